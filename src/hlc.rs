@@ -262,6 +262,7 @@ impl Clock {
     ///
     /// # Errors
     /// As [`stamp`](Clock::stamp). Either all timestamps are made or none.
+    #[inline]
     pub fn stamps(&mut self, now: Now, count: u64) -> Result<Stamp, Error> {
         let wall = self.wall_millis(now).ok_or(Error::NoTime)?;
         let first = self.last.next().ok_or(Error::Exhausted)?.max(Stamp::at_millis(wall));

@@ -16,6 +16,7 @@ impl Rng {
     }
 
     /// The next 64 bits.
+    #[inline]
     pub fn draw(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
@@ -26,6 +27,7 @@ impl Rng {
 
     /// A random number below `bound`, or zero if `bound` is zero. It scales by multiplication, so small
     /// bounds are drawn evenly too.
+    #[inline]
     pub fn below(&mut self, bound: u64) -> u64 {
         let wide = u128::from(self.draw()).wrapping_mul(u128::from(bound));
         u64::try_from(wide >> 64).unwrap_or(0)

@@ -41,7 +41,7 @@ impl<T, const N: usize> Ring<T, N> {
     /// The cell of the element at `position`. Valid only if `position` is below the number of
     /// cells.
     fn cell(&self, position: usize) -> usize {
-        let cell = self.head.saturating_add(position);
+        let cell = self.head.wrapping_add(position);
         cell.checked_sub(self.cells.len()).unwrap_or(cell)
     }
 
@@ -76,7 +76,7 @@ impl<T, const N: usize> Ring<T, N> {
         if let Some(free) = self.cells.get_mut(cell) {
             *free = Some(item);
         }
-        self.len = self.len.saturating_add(1);
+        self.len = self.len.wrapping_add(1);
         Ok(())
     }
 
@@ -129,13 +129,7 @@ impl<T, const N: usize> Ring<T, N> {
 
     /// The elements from position `from` up to but excluding position `to`.
     pub fn range(&self, from: usize, to: usize) -> impl Iterator<Item = &T> + Clone {
-        let from = from.min(self.len);
-        let count = to.min(self.len).saturating_sub(from);
-        // The elements up to the last cell, and those that continue in the first one.
-        let rest = self.cells.get(self.cell(from)..).unwrap_or(&[]);
-        let until_last = rest.get(..count).unwrap_or(rest);
-        let from_first = self.cells.get(..count.saturating_sub(until_last.len())).unwrap_or(&[]);
-        until_last.iter().chain(from_first).filter_map(Option::as_ref)
+        (from..to.min(self.len)).map_while(|position| self.cells.get(self.cell(position))?.as_ref())
     }
 }
 

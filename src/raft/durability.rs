@@ -162,6 +162,7 @@ impl Disk {
     }
 
     /// Since when the disk has confirmed nothing although a write is outstanding. `now` if none is.
+    #[inline]
     pub(super) fn unconfirmed_since(&self, now: Instant) -> Instant {
         if self.is_idle() { now } else { self.unconfirmed_since }
     }
@@ -171,11 +172,13 @@ impl Disk {
         self.unconfirmed_since = now;
     }
 
+    #[inline]
     fn is_idle(&self) -> bool {
         self.ballots_durable == self.ballots_written && self.durable == self.written
     }
 
     /// The host reports that a write, and every write before it, are durable.
+    #[inline]
     pub(super) fn confirm(&mut self, receipt: Receipt, now: Instant) {
         if receipt.boot != self.boot {
             return;
@@ -216,6 +219,7 @@ fn write_at(log: &Log, first: Index) -> Option<Write> {
 
 impl Raft {
     /// Whether everything that must be on disk has been written.
+    #[inline]
     pub(super) fn is_written(&self) -> bool {
         let disk = &self.disk;
         disk.ballots_written == disk.ballots
@@ -250,6 +254,7 @@ impl Raft {
     }
 
     /// Outputs the next write. Returns whether it is durable already.
+    #[inline(always)]
     pub(super) fn output_write<X: Outbox<Output> + ?Sized>(
         &mut self,
         write: Write,
@@ -355,6 +360,7 @@ impl Raft {
 
     /// Whether the log has room for another run, if the entry begins one, and for another configuration, if
     /// the entry is one.
+    #[inline]
     pub(super) fn has_room_for(
         &self,
         before: Index,

@@ -59,6 +59,7 @@ impl Following {
     }
 
     /// Whether this member follows `leader`, and nothing but its entries is in progress.
+    #[inline]
     pub(super) fn only_follows(&self, leader: Option<Slot>) -> bool {
         self.leader.is_some()
             && leader.is_none_or(|leader| self.leader == Some(leader))
@@ -78,6 +79,7 @@ impl Following {
     }
 
     /// Records the round of a message from the leader. A new round must be acknowledged.
+    #[inline]
     pub(super) fn record_round(&mut self, round: u64) {
         if round > self.round {
             self.round = round;
@@ -87,6 +89,7 @@ impl Following {
     }
 
     /// Records that the log agrees with the leader's up to `index`.
+    #[inline]
     pub(super) fn record_match(&mut self, index: Index) {
         self.matched = self.matched.max(index);
     }
@@ -126,6 +129,7 @@ impl Raft {
     }
 
     /// Records that a message of the leader arrived. With it begins the promise to vote for no other candidate.
+    #[inline]
     pub(super) fn record_heard(&mut self, round: u64) {
         self.promised_until = self.now.after(self.config.election_timeout);
         self.reset_election_timer();
@@ -181,6 +185,7 @@ impl Raft {
 
     /// Records that the log agrees with the leader's up to `agreed`, and is committed up to `commit` there. The
     /// leader has sent the entries after `before` and up to `last`.
+    #[inline(always)]
     pub(super) fn record_agreement(
         &mut self,
         (before, last): (Index, Index),
@@ -264,6 +269,7 @@ impl Raft {
 
     /// Acknowledges what matches the leader's log and is on disk. This waits for the ballot too: a member
     /// that forgot its term could let an older leader replace entries that it had acknowledged.
+    #[inline]
     pub(super) fn send_ack<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let (term, durable, on_disk) = (self.term, self.disk.durable(), self.disk.has_ballot());
         let Role::Follower(following) = &mut self.role else { return };

@@ -148,6 +148,7 @@ impl Leadership {
     }
 
     /// When the next heartbeat is due, or a leadership transfer times out.
+    #[inline]
     pub(super) fn next_deadline(&self) -> Instant {
         let transfer = self.transfer.map_or(self.next_heartbeat, |transfer| transfer.until());
         self.next_heartbeat.min(transfer)
@@ -231,6 +232,7 @@ impl Leadership {
     }
 
     /// Begins the requested round, unless one is still unanswered.
+    #[inline]
     pub(super) fn begin_round(&mut self, quorums: Quorums<'_>, me: Slot, now: Instant) {
         if self.next_round_requested && self.round_confirmed(quorums, me) >= self.round {
             self.next_round(now);
@@ -238,6 +240,7 @@ impl Leadership {
     }
 
     /// The newest round that a quorum has answered.
+    #[inline(never)]
     pub(super) fn round_confirmed(&self, quorums: Quorums<'_>, me: Slot) -> u64 {
         let heard = |slot: Slot| match self.peers.get(slot.position()) {
             _ if slot == me => self.round,

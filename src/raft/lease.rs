@@ -85,6 +85,7 @@ impl Lease {
     }
 
     /// Records that a member has acknowledged the log up to `matched`.
+    #[inline]
     pub(super) fn acknowledged(&mut self, slot: Slot, matched: Index) {
         if matched > self.successors_up_to {
             self.successors = self.successors.without(slot);

@@ -84,6 +84,7 @@ impl Log {
 
     /// The first configuration change at or after `first`.
     #[must_use]
+    #[inline]
     pub fn next_change(&self, first: Index) -> Option<&Configured> {
         self.configured.iter().find(|it| it.at >= first)
     }
@@ -139,18 +140,28 @@ impl Log {
 
     /// The run that contains the entry at `index`.
     #[must_use]
+    #[inline]
     pub fn run_at(&self, index: Index) -> Option<Run> {
         // Nearly every call is about the newest run.
         let newest = self.runs.last().filter(|run| run.first <= index);
-        let run = newest.or_else(|| {
-            let begun = self.runs.partition_point(|run| run.first <= index);
-            self.runs.get(begun.checked_sub(1)?)
-        });
+        let run = newest.or_else(|| self.runs.get(self.runs_up_to(index).checked_sub(1)?));
         run.copied().filter(|run| index <= run.last)
+    }
+
+    /// The number of runs that begin at or before `index`.
+    #[inline(never)]
+    fn runs_up_to(&self, index: Index) -> usize {
+        // After an election, calls are about the last two runs.
+        match &*self.runs {
+            [.., newest] if newest.first <= index => self.runs.len(),
+            [.., before, _] if before.first <= index => self.runs.len().saturating_sub(1),
+            runs => runs.partition_point(|run| run.first <= index),
+        }
     }
 
     /// The term at `index`. None before the log start, where it is unknown, and after the last entry.
     #[must_use]
+    #[inline]
     pub fn term_at(&self, index: Index) -> Option<Term> {
         if index == self.last.index {
             return Some(self.last.term);
@@ -168,27 +179,33 @@ impl Log {
     }
 
     /// The number of runs after the entry at `last` is followed by an entry of `term`.
+    #[inline]
     pub(super) fn runs_with(&self, last: Index, term: Term) -> usize {
         // Nearly every call is about the end of the log.
-        let kept = if last == self.last.index {
-            self.runs.len()
-        } else {
-            self.runs.partition_point(|run| run.first <= last)
-        };
+        if EntryId::new(term, last) == self.last {
+            return self.runs.len().max(1);
+        }
+        let kept = self.runs_up_to(last);
         let newest = kept.checked_sub(1).and_then(|newest| self.runs.get(newest));
         let begins_one = newest.is_none_or(|run| run.term != term);
         kept.saturating_add(usize::from(begins_one))
     }
 
     /// Appends `count` entries of `term`. The caller has ensured that there is room.
+    #[inline]
     pub(super) fn append(&mut self, term: Term, count: u64) {
-        let (first, last) = (self.last.index.next(), self.last.index.plus(count));
-        if let Some(run) = self.runs.last_mut().filter(|run| run.term == term) {
-            run.last = last;
-        } else if self.runs.push(Run { term, first, last }).is_err() {
-            return;
+        let last = self.last.index.plus(count);
+        match self.runs.last_mut().filter(|run| run.term == term) {
+            Some(run) => (run.last, self.last.index) = (last, last),
+            None => self.begin_run(term, last),
         }
-        self.last = EntryId::new(term, last);
+    }
+
+    #[inline(never)]
+    fn begin_run(&mut self, term: Term, last: Index) {
+        if self.runs.push(Run { term, first: self.last.index.next(), last }).is_ok() {
+            self.last = EntryId::new(term, last);
+        }
     }
 
     /// Truncates the log: drops every entry from `from` on.

@@ -15,7 +15,7 @@
 //!   index: `follower::on_append`.
 //! - An acknowledgement covers entries that match *and* are on disk, and waits for the ballot:
 //!   `follower::send_ack`.
-//! - A leader commits by counting only entries of its own term (3.6.2): `replication::advance_commit`.
+//! - A leader commits by counting only entries of its own term (3.6.2): `replication::commit_held`.
 //! - A commit is reported up to what is on this member's disk, and waits for the ballot: `settle`.
 //! - A read waits for a round that began after it, and until an entry of this term is committed (6.4):
 //!   `read`. Or it is served at once while no other leader can be elected (6.4.1): `lease`.
@@ -318,11 +318,17 @@ impl Raft {
 
     /// The members to which a leader sends its log: those of every configuration that may still be in use. A
     /// member that is being removed receives the log until its removal is committed.
+    #[inline]
     fn log_receivers(&self) -> Members {
         let newest = self.log.configured();
         if newest.at <= self.commit {
             return newest.configuration.members().without(self.config.me);
         }
+        self.log_receivers_during_change()
+    }
+
+    #[cold]
+    fn log_receivers_during_change(&self) -> Members {
         let newest = self.log.configurations().rev();
         let mut may_count = true;
         let counted =
@@ -345,6 +351,7 @@ impl Raft {
     }
 
     /// Raises the commit index.
+    #[inline]
     fn commit_to(&mut self, index: Index) {
         if index > self.commit {
             self.commit = index;
@@ -357,6 +364,7 @@ impl Machine for Raft {
     type Input<'a> = Input;
     type Output = Output;
 
+    #[inline]
     fn step<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -364,12 +372,10 @@ impl Machine for Raft {
         out: &mut X,
     ) -> Result<(), Refused> {
         check_outbox(out, self.max_outputs())?;
-        if self.take_short_way(now, &input, out) {
-            return Ok(());
-        }
-        self.step_in_full(now, input, out)
+        self.take_step(now, &input, out)
     }
 
+    #[inline]
     fn deadline(&self) -> Option<Instant> {
         match (&self.role, self.election_timer) {
             _ if self.stopped.is_some() => None,
@@ -380,6 +386,7 @@ impl Machine for Raft {
         }
     }
 
+    #[inline]
     fn max_outputs(&self) -> usize {
         // A leader sends each follower two messages and the reply to its read. Besides, a step makes at most three writes (a
         // ballot and two runs), a reply, a message that asks the successor to campaign, and outputs about the role, the
@@ -395,6 +402,7 @@ impl Raft {
     /// # Errors
     /// As [`step`](Machine::step), except that the outbox is not checked.
     #[doc(hidden)]
+    #[inline(never)]
     pub fn step_in_full<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -403,7 +411,9 @@ impl Raft {
     ) -> Result<(), Refused> {
         self.check(&input)?;
         self.update_time(now, out);
-        self.unquiesce(&input);
+        if self.is_quiesced() {
+            self.unquiesce(&input);
+        }
         match input {
             Input::Tick => self.tick(out),
             Input::Message { from, message } => {
@@ -427,6 +437,7 @@ impl Raft {
     }
 
     /// Refuses a request of the host that is not allowed now, before anything changes.
+    #[inline(always)]
     pub(crate) fn check(&self, input: &Input) -> Result<(), Refused> {
         let not_leader = || Err(Refused::NotLeader { leader: self.leader() });
         if self.stopped.is_some() {
@@ -450,6 +461,7 @@ impl Raft {
         }
     }
 
+    #[inline]
     fn check_proposal(&self, count: u32) -> Result<(), Refused> {
         let last = self.log.last().index;
         if self.is_transferring() {
@@ -471,6 +483,7 @@ impl Raft {
     /// room for another run also has room for its first entry. Otherwise a member with a full log could
     /// neither campaign nor compact after a restart, because it does not know then which entries are
     /// committed.
+    #[inline]
     fn last_index_with_room(
         &self,
         term: Term,
@@ -512,6 +525,7 @@ impl Raft {
 
     /// Restarts the election timer. A random jitter makes it unlikely that two members campaign at the same
     /// time.
+    #[inline]
     fn reset_election_timer(&mut self) {
         let timeout = self.config.election_timeout;
         let wait = if self.leads() {
@@ -590,10 +604,12 @@ impl Raft {
     }
 
     /// Whether a slot can belong to another member.
+    #[inline]
     fn is_other_member(&self, slot: Slot) -> bool {
         slot != self.config.me && slot.position() < self.config.limits.members
     }
 
+    #[inline]
     fn validate(&self, from: Slot, message: &Message) -> Result<(), Ignored> {
         if !self.is_other_member(from) {
             Err(Ignored::Stranger)
@@ -641,6 +657,7 @@ impl Raft {
 
     /// Reports the commit index, as far as the entries are on disk. The host may store what it applies. So this
     /// waits for the ballot, because the member must not keep what it learned in a term and forget the term.
+    #[inline]
     fn report_commit<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let committed = self.commit.min(self.disk.durable());
         if committed > self.reported.commit && self.disk.has_ballot() {

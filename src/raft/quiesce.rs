@@ -96,11 +96,9 @@ impl Raft {
         None
     }
 
-    /// Wakes this member up, if it is quiesced and the input requires it.
+    /// Wakes this quiesced member up, if the input requires it.
+    #[cold]
     pub(super) fn unquiesce(&mut self, input: &Input) {
-        if !self.is_quiesced() {
-            return;
-        }
         match input {
             Input::Tick | Input::Persisted(_) => return,
             Input::Suspect(slot) if self.leader() != Some(*slot) => return,

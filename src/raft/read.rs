@@ -146,11 +146,16 @@ impl Raft {
     }
 
     /// On the leader: reports the reads that may be served, and replies to followers' requests.
+    #[inline]
     pub(super) fn settle_leader_reads<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        let (me, term, index) = (self.config.me, self.term, self.commit);
-        if !matches!(&self.role, Role::Leader(leading) if leading.awaits_round()) {
-            return;
+        if matches!(&self.role, Role::Leader(leading) if leading.awaits_round()) {
+            self.confirm_reads(out);
         }
+    }
+
+    #[inline(never)]
+    fn confirm_reads<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
+        let (me, term, index) = (self.config.me, self.term, self.commit);
         let may_serve = self.may_serve();
         let configuration = &self.log.configured().configuration;
         let quorums = Quorums { configuration, liars: self.liars };
@@ -178,11 +183,19 @@ impl Raft {
 
     /// On a follower: reports the reads that may be served or have timed out, and requests a read index for
     /// the others.
+    #[inline]
     pub(super) fn settle_follower_reads<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
+        if matches!(&self.role, Role::Follower(following) if following.reads.are_waiting()) {
+            self.advance_follower_reads(out);
+        }
+    }
+
+    #[inline(never)]
+    fn advance_follower_reads<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let (term, life, timeout) = (self.term, self.config.boot, self.config.election_timeout);
         let committed = self.commit.min(self.disk.durable());
         let Role::Follower(following) = &mut self.role else { return };
-        let Some(leader) = following.leader().filter(|_| following.reads.are_waiting()) else {
+        let Some(leader) = following.leader() else {
             return;
         };
         let read_index = following.reads.read_index;

@@ -14,6 +14,7 @@ use crate::machine::Outbox;
 impl Raft {
     /// Records a message from a follower of this leader, and returns the follower's progress. None if the
     /// message is outdated.
+    #[inline]
     pub(super) fn record_reply<X: Outbox<Output> + ?Sized>(
         &mut self,
         from: Slot,
@@ -36,6 +37,7 @@ impl Raft {
         }
     }
 
+    #[inline(always)]
     pub(super) fn on_matched<X: Outbox<Output> + ?Sized>(
         &mut self,
         from: Slot,
@@ -100,17 +102,28 @@ impl Raft {
         None
     }
 
-    /// Commits what a quorum holds, if its last entry is of this term. An older entry that a quorum holds can
-    /// still be replaced until an entry of this term follows it (3.6.2, figure 3.7).
+    /// Begins the round that reads wait for, and raises the commit index if it may rise.
+    #[inline(always)]
     pub(super) fn advance_commit(&mut self) {
-        let (me, durable) = (self.config.me, self.disk.durable());
         let configuration = &self.log.configured().configuration;
         let quorums = Quorums { configuration, liars: self.liars };
         let Role::Leader(leading) = &mut self.role else { return };
-        leading.begin_round(quorums, me, self.now);
-        if self.commit == self.log.last().index {
-            return;
+        leading.begin_round(quorums, self.config.me, self.now);
+        // If there are other voters, every quorum contains one. So counting is useless until a follower holds more.
+        if self.commit != self.log.last().index
+            && (leading.peers.iter().any(|peer| peer.matched > self.commit)
+                || configuration.voters().without(self.config.me).is_empty())
+        {
+            self.commit_held();
         }
+    }
+
+    /// Commits what a quorum holds, if its last entry is of this term. An older entry that a quorum holds can
+    /// still be replaced until an entry of this term follows it (3.6.2, figure 3.7).
+    fn commit_held(&mut self) {
+        let (me, durable) = (self.config.me, self.disk.durable());
+        let quorums = Quorums { configuration: self.configuration(), liars: self.liars };
+        let Role::Leader(leading) = &self.role else { return };
         let held = quorums.committed(|slot| match leading.peers.get(slot.position()) {
             _ if slot == me => Some(durable),
             peer => peer.map(|peer| peer.matched),
@@ -123,28 +136,51 @@ impl Raft {
     /// Sends every follower the entries, rounds and commits that it lacks. Each receives at most two messages
     /// in one step. So an acknowledgement makes room for two messages, and the stream to a follower that lags
     /// doubles until the window is full.
+    #[inline(always)]
     pub(super) fn send_entries<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        let mut lacking = self.log_receivers();
-        for _ in 0..2 {
-            lacking = self.lacking(lacking, out);
-            if lacking.is_empty() {
-                return;
-            }
-            let mut remaining = lacking;
-            while let Some(first) = remaining.iter().next() {
-                let Some(message) = self.next_message(first, out) else { break };
-                let gets_same = |&slot: &Slot| {
-                    self.are_level(first, slot) || self.next_message(slot, out) == Some(message)
-                };
-                let to: Members = remaining.iter().filter(gets_same).collect();
-                to.iter().for_each(|slot| self.record_sent(slot, &message));
-                remaining = remaining.minus(to);
-                out.push(Output::Send { to, message });
+        let lacking = self.lacking(self.log_receivers(), out);
+        if !lacking.is_empty() {
+            let behind = self.send_next(lacking, out);
+            if !behind.is_empty() {
+                self.send_second(behind, out);
             }
         }
     }
 
+    #[inline(never)]
+    fn send_second<X: Outbox<Output> + ?Sized>(&mut self, behind: Members, out: &mut X) {
+        self.send_next(self.lacking(behind, out), out);
+    }
+
+    /// Sends one message to each of these followers. Returns those that may need another.
+    fn send_next<X: Outbox<Output> + ?Sized>(&mut self, lacking: Members, out: &mut X) -> Members {
+        let (mut remaining, mut behind) = (lacking, Members::NONE);
+        while let Some(first) = remaining.iter().next() {
+            let Some(message) = &self.next_message(first, out) else { break };
+            let gets_same = |&slot: &Slot| {
+                self.are_level(first, slot) || self.is_next_message(slot, message, out)
+            };
+            let others: Members = remaining.without(first).iter().filter(gets_same).collect();
+            let to = others.with(first);
+            behind = behind.and(self.record_sent(to, message));
+            remaining = remaining.minus(to);
+            out.push(Output::Send { to, message: *message });
+        }
+        behind
+    }
+
+    #[cold]
+    fn is_next_message<X: Outbox<Output> + ?Sized>(
+        &self,
+        slot: Slot,
+        message: &Message,
+        out: &X,
+    ) -> bool {
+        self.next_message(slot, out).as_ref() == Some(message)
+    }
+
     /// Whether the next message to two followers is certainly the same, because the leader knows the same of both.
+    #[inline]
     fn are_level(&self, one: Slot, other: Slot) -> bool {
         let Role::Leader(leading) = &self.role else { return false };
         let peers = &leading.peers;
@@ -162,16 +198,22 @@ impl Raft {
     }
 
     /// Those of these followers that need a message now.
+    #[inline(always)]
     fn lacking<X: Outbox<Output> + ?Sized>(&self, followers: Members, out: &X) -> Members {
         let Role::Leader(leading) = &self.role else { return Members::NONE };
-        let lacks = |slot: &Slot| {
-            let peer = leading.peers.get(slot.position());
-            peer.is_some_and(|peer| self.needs_message(peer, leading.round, out))
-        };
-        followers.iter().filter(lacks).collect()
+        let mut lacking = Members::NONE;
+        for slot in followers.iter() {
+            if let Some(peer) = leading.peers.get(slot.position())
+                && self.needs_message(peer, leading.round, out)
+            {
+                lacking = lacking.with(slot);
+            }
+        }
+        lacking
     }
 
     /// Whether a follower needs a message now.
+    #[inline(always)]
     fn needs_message<X: Outbox<Output> + ?Sized>(
         &self,
         peer: &Progress,
@@ -194,11 +236,13 @@ impl Raft {
 
     /// Whether a follower may learn the commit index later. It must learn at once that a configuration is
     /// committed, because a leader that this removes then steps down.
+    #[inline]
     fn may_defer(&self, peer: &Progress) -> bool {
         self.defers_commits && peer.commit_sent >= self.log.configured().at
     }
 
     /// How many more entries may be in flight to a follower (flow control).
+    #[inline]
     fn free_window<X: Outbox<Output> + ?Sized>(&self, peer: &Progress, out: &X) -> u64 {
         let (limits, under_way) = (&self.config.limits, peer.next.previous().above(peer.matched));
         if under_way > 0
@@ -284,26 +328,46 @@ impl Raft {
         Some(Message::Append { term, prev, entries, count, commit, round })
     }
 
-    /// Records that a message was sent to a follower.
-    fn record_sent(&mut self, slot: Slot, message: &Message) {
-        let (snapshot, commit) = (self.snapshot, self.commit);
-        let Role::Leader(leading) = &mut self.role else { return };
-        let round = leading.round;
-        let Some(peer) = leading.peers.get_mut(slot.position()) else { return };
-        peer.round_sent = round;
-        match (message, snapshot) {
-            (Message::Append { count, .. }, _) => {
-                peer.commit_sent = commit;
-                if peer.probing {
-                    peer.waiting = peer.waiting || *count > 0;
-                } else {
-                    peer.next = peer.next.plus(u64::from(*count));
+    /// Records that a message was sent to these followers. Returns those that may need another.
+    #[inline(always)]
+    fn record_sent(&mut self, to: Members, message: &Message) -> Members {
+        let Role::Leader(leading) = &mut self.role else { return Members::NONE };
+        let (mut behind, last) = (Members::NONE, self.log.last().index);
+        for slot in to.iter() {
+            let Some(peer) = leading.peers.get_mut(slot.position()) else { continue };
+            peer.round_sent = leading.round;
+            if let Message::Append { count, .. } = *message {
+                peer.commit_sent = self.commit;
+                peer.entries_sent(count);
+                if peer.next > last {
+                    continue;
                 }
+            } else {
+                peer.other_sent(message, self.snapshot.as_ref());
             }
-            (Message::Configure { .. }, _) if peer.probing => peer.waiting = true,
-            (Message::Configure { .. }, _) => peer.next = peer.next.next(),
+            behind = behind.with(slot);
+        }
+        behind
+    }
+}
+
+impl Progress {
+    #[inline]
+    fn entries_sent(&mut self, count: u32) {
+        if self.probing {
+            self.waiting = self.waiting || count > 0;
+        } else {
+            self.next = self.next.plus(u64::from(count));
+        }
+    }
+
+    /// Records that a configuration change or a snapshot chunk was sent.
+    #[cold]
+    fn other_sent(&mut self, message: &Message, snapshot: Option<&Snapshot>) {
+        match (message, snapshot) {
+            (Message::Configure { .. }, _) => self.entries_sent(1),
             (Message::Chunk { .. }, Some(snapshot)) => {
-                peer.sending = Some(super::snapshot::Sending::after(peer.sending, &snapshot));
+                self.sending = Some(super::snapshot::Sending::after(self.sending, snapshot));
             }
             _ => {}
         }

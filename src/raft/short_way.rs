@@ -3,33 +3,73 @@
 //! While a leader is undisputed, nearly every step is one of four: the leader appends entries, a follower appends
 //! what follows its last entry, a write becomes durable, or the leader receives an acknowledgement. If nothing
 //! else is in progress, most parts of [`Raft::step_in_full`] find nothing to do in such a step.
-//! [`Raft::take_short_way`] recognises these steps and calls only the other parts, in the same order.
+//! The functions `usual_*` recognise these steps and call only the other parts, in the same order. For any other step they
+//! return false, and have changed nothing.
 //!
 //! So no rule of the protocol is here: each stays in the function that both ways call. A law (`tests/laws`) takes
 //! both ways for every generated input, and compares the states, the outputs and the events.
 
-use super::{Input, Message, Output, Raft, Role, Write};
+use super::{Input, Message, Output, Raft, Receipt, Role, Write};
 use crate::id::{EntryId, Index, Slot, Term};
-use crate::machine::Outbox;
+use crate::machine::{Outbox, Refused};
 use crate::time::{Instant, Now};
 
 impl Raft {
-    /// Takes a usual step. Otherwise returns false, and has changed nothing.
-    pub(super) fn take_short_way<X: Outbox<Output> + ?Sized>(
+    /// Takes a step into an outbox that was checked.
+    #[inline(always)]
+    pub(crate) fn take_step<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
         input: &Input,
         out: &mut X,
-    ) -> bool {
-        if !self.is_undisturbed(now.mono) {
-            return false;
+    ) -> Result<(), Refused> {
+        let is_taken = match input {
+            Input::Message { from, message } => self.usual_message(now.mono, *from, message, out),
+            Input::Propose { count } => self.usual_proposal(now.mono, *count, out),
+            Input::Persisted(receipt) => self.usual_receipt(now.mono, receipt, out),
+            _ => false,
+        };
+        if is_taken { Ok(()) } else { self.step_in_full(now, *input, out) }
+    }
+
+    /// The same for a message, which the caller need not copy into an input.
+    #[inline]
+    pub(crate) fn take_message<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        from: Slot,
+        message: &Message,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        if self.usual_message(now.mono, from, message, out) {
+            return Ok(());
         }
-        match *input {
-            Input::Message {
-                from,
-                message: Message::Append { term, prev, entries, count, commit, round },
-            } if self.is_next(from, (term, entries), prev, count) => {
-                self.now = now.mono;
+        self.unusual_message(now, from, message, out)
+    }
+
+    #[inline(never)]
+    fn unusual_message<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        from: Slot,
+        message: &Message,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        self.step_in_full(now, Input::Message { from, message: *message }, out)
+    }
+
+    fn usual_message<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Instant,
+        from: Slot,
+        message: &Message,
+        out: &mut X,
+    ) -> bool {
+        match *message {
+            Message::Append { term, prev, entries, count, commit, round }
+                if self.is_undisturbed(now) && self.is_next(from, (term, entries), prev, count) =>
+            {
+                self.now = now;
                 self.record_heard(round);
                 if count > 0 {
                     self.log.append(term, u64::from(count));
@@ -41,46 +81,69 @@ impl Raft {
                 }
                 self.settle_follower(out);
             }
-            Input::Message { from, message: Message::Matched { term, matched, round } }
-                if term == self.term && self.only_leads() && self.is_other_member(from) =>
+            Message::Matched { term, matched, round }
+                if self.is_undisturbed(now)
+                    && term == self.term
+                    && self.only_leads()
+                    && self.is_other_member(from) =>
             {
-                self.now = now.mono;
+                self.now = now;
                 self.on_matched(from, term, matched, round, out);
                 self.settle_leader(out);
-            }
-            Input::Propose { count } if self.only_leads() && self.check(input).is_ok() => {
-                self.now = now.mono;
-                let before = self.log.last().index;
-                self.log.append(self.term, u64::from(count));
-                self.write_after(before, out);
-                self.settle_leader(out);
-            }
-            Input::Persisted(receipt) if self.only_leads() => {
-                self.now = now.mono;
-                self.disk.confirm(receipt, self.now);
-                self.settle_leader(out);
-            }
-            Input::Persisted(receipt) if self.only_follows(None) => {
-                self.now = now.mono;
-                self.disk.confirm(receipt, self.now);
-                self.settle_follower(out);
             }
             _ => return false,
         }
         true
     }
 
+    fn usual_proposal<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Instant,
+        count: u32,
+        out: &mut X,
+    ) -> bool {
+        if !(self.is_undisturbed(now) && self.only_leads() && self.check_proposal(count).is_ok()) {
+            return false;
+        }
+        self.now = now;
+        let before = self.log.last().index;
+        self.log.append(self.term, u64::from(count));
+        self.write_after(before, out);
+        self.settle_leader(out);
+        true
+    }
+
+    fn usual_receipt<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Instant,
+        receipt: &Receipt,
+        out: &mut X,
+    ) -> bool {
+        if !(self.is_undisturbed(now) && (self.only_leads() || self.only_follows(None))) {
+            return false;
+        }
+        self.now = now;
+        self.disk.confirm(*receipt, now);
+        if self.leads() {
+            self.settle_leader(out);
+        } else {
+            self.settle_follower(out);
+        }
+        true
+    }
+
     /// Whether the member runs, time passes as usual, and everything was written, the ballot durably.
+    #[inline]
     fn is_undisturbed(&self, now: Instant) -> bool {
-        let timeout = self.config.election_timeout;
         self.stopped.is_none()
             && now >= self.now
-            && self.election_timer.is_some_and(|timer| now.since(timer) <= timeout)
+            && self.election_timer.is_some_and(|timer| now <= timer)
             && self.disk.has_ballot()
             && self.is_written()
     }
 
     /// Whether this member leads, and nothing but entries and rounds is in progress.
+    #[inline]
     fn only_leads(&self) -> bool {
         let newest = self.log.configured();
         newest.at <= self.commit
@@ -89,12 +152,14 @@ impl Raft {
     }
 
     /// Whether this member follows `leader`, or any leader, and nothing but its entries is in progress.
+    #[inline]
     fn only_follows(&self, leader: Option<Slot>) -> bool {
         matches!(&self.role, Role::Follower(following) if following.only_follows(leader))
     }
 
     /// Whether a message of the leader continues this log, which ends with an entry of the same term, and the log
     /// has room for all its entries.
+    #[inline]
     fn is_next(
         &self,
         from: Slot,
@@ -111,11 +176,13 @@ impl Raft {
     }
 
     /// Writes the entries after `before`, which are of this term. Everything before them was written.
+    #[inline(always)]
     fn write_after<X: Outbox<Output> + ?Sized>(&mut self, before: Index, out: &mut X) {
         let (term, first, last) = (self.term, before.next(), self.log.last().index);
         self.output_write(Write::Append { term, first, last }, out);
     }
 
+    #[inline(always)]
     fn settle_leader<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         self.advance_commit();
         self.send_entries(out);
@@ -123,6 +190,7 @@ impl Raft {
         self.report_commit(out);
     }
 
+    #[inline(always)]
     fn settle_follower<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         self.send_ack(out);
         self.settle_follower_reads(out);

@@ -194,6 +194,7 @@ impl<C> Window<C> {
 
     /// Appends the entries that follow the last one, and returns the last timestamp. `size` gives the size of a
     /// command. The entries always fit, because Raft has the same limit; those that did not would be missing.
+    #[inline(always)]
     pub(super) fn extend(
         &mut self,
         entries: impl Iterator<Item = Entry<C>>,
@@ -217,7 +218,15 @@ impl<C> Window<C> {
     }
 
     /// Drops the entries that Raft's log does not have any more: those up to `start` and those after `last`.
+    #[inline]
     pub(super) fn match_log(&mut self, start: Index, last: Index) {
+        if last < self.last() || start > self.start {
+            self.keep(start, last);
+        }
+    }
+
+    #[cold]
+    fn keep(&mut self, start: Index, last: Index) {
         if last < self.last() {
             self.truncate_from(last.next());
         }

@@ -53,7 +53,7 @@ impl<S: StateMachine> Replica<S> {
         self.roster.check(&command).map_err(Refused::Unfit)?;
         let stamp = self.clock.stamps(self.stamping_time(now), 1).map_err(Refused::Clock)?;
         let first = EntryId::new(self.raft.term(), self.raft.log().last().index.next());
-        self.step_raft(now, propose, Source::Own(stamp, Body::Roster(command)), out)?;
+        self.step_raft(now, propose, Source::Own(stamp, &Body::Roster(command)), out)?;
         out.push(Output::Submitted { first, count: 1 });
         Ok(())
     }
@@ -81,7 +81,7 @@ impl<S: StateMachine> Replica<S> {
         };
         let input = match step {
             Step::Propose(command) if self.applied.entry.index >= self.last_own_entry => {
-                return self.propose(now, Body::Roster(command), out).map(|()| true);
+                return self.propose(now, &Body::Roster(command), out).map(|()| true);
             }
             Step::Change(to) => raft::Input::Reconfigure(to),
             Step::Transfer(to) if now.mono >= self.no_transfer_until => {

@@ -616,7 +616,7 @@ impl<S: StateMachine> Machine for Replica<S> {
         }
         match input {
             Input::Tick => self.tick(now, out)?,
-            Input::Message { from, header, entries, chunk } => {
+            Input::Message { from, ref header, entries, chunk } => {
                 self.receive(now, from, header, (entries, chunk), out)?;
             }
             Input::Submit { requests } => self.submit(now, requests, out)?,
@@ -656,8 +656,12 @@ impl<S: StateMachine> Machine for Replica<S> {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        let due_at = self.due_at.filter(|_| self.raft.stopped().is_none());
-        self.raft.deadline().into_iter().chain(due_at).min()
+        match (self.raft.deadline(), self.due_at) {
+            (of_raft, Some(due_at)) if self.raft.stopped().is_none() => {
+                Some(of_raft.map_or(due_at, |at| at.min(due_at)))
+            }
+            (of_raft, _) => of_raft,
+        }
     }
 
     fn max_outputs(&self) -> usize {
@@ -697,37 +701,56 @@ impl<S: StateMachine> Replica<S> {
         source: Source<'_, S::Command>,
         out: &mut X,
     ) -> Result<(), Refused> {
-        let forward = self.monotonic(now);
-        if now.mono < forward.mono {
-            self.raft.check(&input)?;
-            self.raft.clock_went_back(forward.mono);
+        if now.mono < self.now {
+            self.raft.check(&input)?; // A refusal must not end the read lease.
         }
-        let mut witnesses = self.raft.configuration().witnesses();
+        let (raft, mut out) = self.raft_with_outbox(now, source, out);
         if let raft::Input::Reconfigure(next) = &input {
-            witnesses = witnesses.and(next.witnesses());
+            out.witnesses = out.witnesses.and(next.witnesses());
         }
-        let mut raft_out = RaftOutbox {
-            window: &mut self.window,
-            clock: &mut self.clock,
-            pace: S::MEASURES_TIME.then_some(&mut self.pace),
-            from_raft: &mut self.from_raft,
-            source,
-            command_size: S::weight,
-            witnesses,
-            now: forward,
-            out,
-        };
-        self.raft.step(forward, input, &mut raft_out)?;
-        self.window.match_log(self.raft.log().start().index, self.raft.log().last().index);
+        raft.take_step(out.now, &input, &mut out)?;
+        self.match_log();
         Ok(())
     }
 
+    /// Prepares a step of Raft. The caller must call `match_log` after the step.
+    #[inline(always)]
+    fn raft_with_outbox<'a, X: ?Sized>(
+        &'a mut self,
+        now: Now,
+        source: Source<'a, S::Command>,
+        out: &'a mut X,
+    ) -> (&'a mut Raft, RaftOutbox<'a, S, X>) {
+        let forward = self.monotonic(now);
+        if now.mono < forward.mono {
+            self.raft.clock_went_back(forward.mono);
+        }
+        let out = RaftOutbox {
+            window: &mut self.window,
+            clock: &mut self.clock,
+            pace: &mut self.pace,
+            from_raft: &mut self.from_raft,
+            source,
+            witnesses: self.raft.configuration().witnesses(),
+            now: forward,
+            out,
+        };
+        (&mut self.raft, out)
+    }
+
+    #[inline]
+    fn match_log(&mut self) {
+        self.window.match_log(self.raft.log().start().index, self.raft.log().last().index);
+    }
+
+    #[inline(never)]
     fn tick<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) -> Result<(), Refused> {
         self.step_raft(now, raft::Input::Tick, Source::Nothing, out)?;
         self.propose_own(now, out)
     }
 
     /// Proposes what this leader has to propose itself: the next step of the roster, or else a due command.
+    #[inline(never)]
     fn propose_own<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -739,14 +762,14 @@ impl<S: StateMachine> Replica<S> {
         let Some((_, command)) = self.state.due().filter(|_| is_due) else { return Ok(()) };
         // If the command cannot be proposed now, it is tried again a heartbeat later.
         self.due_retry_at = now.mono.after(self.raft.config().heartbeat);
-        if has_changed { Ok(()) } else { self.propose(now, Body::Due(command), out) }
+        if has_changed { Ok(()) } else { self.propose(now, &Body::Due(command), out) }
     }
 
     /// Proposes an entry of the leader's own, if that is possible now.
     fn propose<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        body: Body<S::Command>,
+        body: &Body<S::Command>,
         out: &mut X,
     ) -> Result<(), Refused> {
         let propose = raft::Input::Propose { count: 1 };
@@ -759,6 +782,7 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
+    #[inline(never)]
     fn submit<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -772,7 +796,10 @@ impl<S: StateMachine> Replica<S> {
         let stamps = self.clock.stamps(self.stamping_time(now), u64::from(count));
         let stamp = stamps.map_err(Refused::Clock)?;
         let index = self.raft.log().last().index.next();
-        self.step_raft(now, propose, Source::Requests(stamp, index, requests), out)?;
+        let source = Source::Requests(stamp, index, requests);
+        let (raft, mut raft_out) = self.raft_with_outbox(now, source, out);
+        raft.take_step(raft_out.now, &propose, &mut raft_out)?;
+        self.match_log();
         let first = EntryId::new(self.raft.term(), index);
         out.push(Output::Submitted { first, count });
         Ok(())
@@ -793,44 +820,50 @@ impl<S: StateMachine> Replica<S> {
             all = all.saturating_add(weight);
         }
         let (committed, last) = (self.raft.commit(), self.raft.log().last().index);
-        let waiting = self.window.weight(committed.next(), last);
+        let waiting = if committed < last { self.window.weight(committed.next(), last) } else { 0 };
         if waiting > 0 && waiting.saturating_add(all) > u64::from(limits.uncommitted_bytes) {
             return Err(Refused::Full(Limit::UncommittedBytes));
         }
         Ok(())
     }
 
+    #[inline(always)]
     fn receive<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
         from: Slot,
-        mut header: Header,
+        header: &Header,
         (entries, chunk): (&[Entry<S::Command>], &[u8]),
         out: &mut X,
     ) -> Result<(), Refused> {
-        let mut source = Source::Nothing;
-        match &mut header.message {
+        let (mut source, mut message) = (Source::Nothing, &header.message);
+        // The message without the entries that this member refuses.
+        let shortened;
+        match header.message {
             // Raft itself replies to messages of former leaders.
-            raft::Message::Append { term, prev, count, commit, .. }
-                if *term >= self.raft.term() =>
+            raft::Message::Append { term, prev, entries: of, count, commit, round }
+                if (count > 0 || !entries.is_empty()) && term >= self.raft.term() =>
             {
-                if *count as usize != entries.len() {
+                if count as usize != entries.len() {
                     out.event(Event::Ignored { from, why: Ignored::Malformed });
                     return Ok(());
                 }
-                source = Source::Entries(prev.index.next(), entries, *commit);
-                *count = self.acceptable_entries(
-                    self.monotonic(now),
-                    *term,
-                    *prev,
-                    *commit,
-                    entries,
-                    out,
-                );
+                source = Source::Entries(prev.index.next(), entries, commit);
+                let taken =
+                    self.acceptable_entries(self.monotonic(now), term, prev, commit, entries, out);
+                if taken < count {
+                    shortened = raft::Message::Append {
+                        term,
+                        prev,
+                        entries: of,
+                        count: taken,
+                        commit,
+                        round,
+                    };
+                    message = &shortened;
+                }
             }
-            &mut raft::Message::Configure { term, prev, committed, .. }
-                if term >= self.raft.term() =>
-            {
+            raft::Message::Configure { term, prev, committed, .. } if term >= self.raft.term() => {
                 if entries.len() != 1 {
                     out.event(Event::Ignored { from, why: Ignored::Malformed });
                     return Ok(());
@@ -841,16 +874,16 @@ impl<S: StateMachine> Replica<S> {
                     == 0
                 {
                     let (entries, count, commit, round) = (prev.term, 0, Index::ZERO, 0);
-                    header.message =
-                        raft::Message::Append { term, prev, entries, count, commit, round };
+                    shortened = raft::Message::Append { term, prev, entries, count, commit, round };
+                    message = &shortened;
                 }
             }
-            raft::Message::Chunk { length, .. } if *length as usize != chunk.len() => {
+            raft::Message::Chunk { length, .. } if length as usize != chunk.len() => {
                 out.event(Event::Ignored { from, why: Ignored::Malformed });
                 return Ok(());
             }
             raft::Message::Matched { term, .. } | raft::Message::Conflict { term, .. }
-                if *term == self.raft.term() =>
+                if term == self.raft.term() =>
             {
                 let others = self.refused_by.without(from);
                 self.refused_by = if header.early { others.with(from) } else { others };
@@ -858,7 +891,9 @@ impl<S: StateMachine> Replica<S> {
             _ => {}
         }
         let before = self.raft.incoming();
-        self.step_raft(now, raft::Input::Message { from, message: header.message }, source, out)?;
+        let (raft, mut raft_out) = self.raft_with_outbox(now, source, out);
+        raft.take_message(raft_out.now, from, message, &mut raft_out)?;
+        self.match_log();
         if before.is_none() && self.raft.incoming().is_none() {
             return Ok(());
         }
@@ -877,9 +912,6 @@ impl<S: StateMachine> Replica<S> {
         entries: &[Entry<S::Command>],
         out: &mut X,
     ) -> u32 {
-        if entries.is_empty() {
-            return 0;
-        }
         let most = self.raft.config().limits.entries as u64;
         let end = self.raft.log().start().index.plus(most);
         let mut last_stamp = self.window.get(prev.index).map_or(Stamp::ZERO, |entry| entry.stamp);
@@ -944,13 +976,14 @@ impl<S: StateMachine> Replica<S> {
         }
         self.evicted_in_step = false;
         let most = self.raft.config().limits.sessions;
-        let (mut run, mut next_session) = (None, 0);
+        let (mut run_end, mut next_session) = (EntryId::ZERO, 0);
         for entry in self.window.range(before.next(), self.from_raft.committed) {
             let index = self.applied.entry.index.next();
-            run = run.filter(|run: &raft::Run| index <= run.last);
-            run = run.or_else(|| self.raft.log().run_at(index));
-            let Some(raft::Run { term, .. }) = run else { break };
-            let at = Position { entry: EntryId::new(term, index), stamp: entry.stamp };
+            if index > run_end.index {
+                let Some(run) = self.raft.log().run_at(index) else { break };
+                run_end = EntryId::new(run.term, run.last);
+            }
+            let at = Position { entry: EntryId::new(run_end.term, index), stamp: entry.stamp };
             match &entry.body {
                 Body::Barrier => self.state.leader_changed(at),
                 Body::Change => {}

@@ -6,6 +6,7 @@ use crate::hlc::{Clock, Stamp};
 use crate::id::{Index, Members};
 use crate::machine::Outbox;
 use crate::raft::{self, Write};
+use crate::state_machine::StateMachine;
 use crate::time::Now;
 
 /// Where the payloads come from for entries that Raft appends in this step.
@@ -17,28 +18,24 @@ pub(super) enum Source<'a, C> {
     /// Clients' requests: the timestamp and the index of the first, and the requests.
     Requests(Stamp, Index, &'a [Request<C>]),
     /// An entry that this leader proposes itself, with its timestamp.
-    Own(Stamp, Body<C>),
+    Own(Stamp, &'a Body<C>),
 }
 
 /// The outbox that Raft writes to during one step of the replica.
-pub(super) struct RaftOutbox<'a, C, F, X: ?Sized> {
-    pub(super) window: &'a mut Window<C>,
+pub(super) struct RaftOutbox<'a, S: StateMachine, X: ?Sized> {
+    pub(super) window: &'a mut Window<S::Command>,
     pub(super) clock: &'a mut Clock,
     /// The group's time, if the state measures time.
-    pub(super) pace: Option<&'a mut Pace>,
+    pub(super) pace: &'a mut Pace,
     pub(super) from_raft: &'a mut FromRaft,
-    pub(super) source: Source<'a, C>,
-    /// The size of a command.
-    pub(super) command_size: F,
+    pub(super) source: Source<'a, S::Command>,
     /// The members that receive no payloads.
     pub(super) witnesses: Members,
     pub(super) now: Now,
     pub(super) out: &'a mut X,
 }
 
-impl<C: Clone, F: Fn(&C) -> u64, X: Outbox<Output> + ?Sized> Outbox<raft::Output>
-    for RaftOutbox<'_, C, F, X>
-{
+impl<S: StateMachine, X: Outbox<Output> + ?Sized> Outbox<raft::Output> for RaftOutbox<'_, S, X> {
     fn is_empty(&self) -> bool {
         true // The outbox only holds outputs of the current step.
     }
@@ -48,17 +45,17 @@ impl<C: Clone, F: Fn(&C) -> u64, X: Outbox<Output> + ?Sized> Outbox<raft::Output
         usize::MAX
     }
 
-    #[inline]
+    #[inline(always)]
     fn push(&mut self, output: raft::Output) {
         match output {
             raft::Output::Persist { receipt, write } => {
                 if let Some((first, last)) = write.entries() {
-                    self.attach_payloads(first, last, &write);
+                    self.attach_payloads(first, last, matches!(write, Write::Configure { .. }));
                 }
                 self.out.push(Output::Persist { receipt, write });
             }
             raft::Output::Send { to, message } => {
-                let early = self.from_raft.refusing == Some(message.term());
+                let early = self.from_raft.refusing.is_some_and(|term| term == message.term());
                 let brings_entries = match message {
                     raft::Message::Append { count, .. } => count > 0,
                     raft::Message::Configure { .. } => true,
@@ -110,29 +107,29 @@ impl<C: Clone, F: Fn(&C) -> u64, X: Outbox<Output> + ?Sized> Outbox<raft::Output
     }
 }
 
-impl<C: Clone, F: Fn(&C) -> u64, X: ?Sized> RaftOutbox<'_, C, F, X> {
+impl<S: StateMachine, X: ?Sized> RaftOutbox<'_, S, X> {
     /// Stores the payloads of the entries that Raft has just appended, at the indices that Raft gave them.
-    fn attach_payloads(&mut self, first: Index, last: Index, write: &Write) {
+    #[inline(never)]
+    fn attach_payloads(&mut self, first: Index, last: Index, is_change: bool) {
         self.window.truncate_from(first);
         let range = (first, last);
         let mut newest = match &self.source {
             Source::Entries(from, entries, _) => {
                 let entries = within(entries, *from, range).iter().cloned();
-                self.window.extend(entries, &self.command_size)
+                self.window.extend(entries, S::weight)
             }
             Source::Requests(stamp, from, requests) => {
                 let requests = within(requests, *from, range).iter().zip(first.above(*from)..);
-                let entry = |(request, nth): (&Request<C>, u64)| Entry {
+                let entry = |(request, nth): (&Request<S::Command>, u64)| Entry {
                     stamp: stamp.plus(nth),
                     body: Body::Request(request.clone()),
                 };
-                self.window.extend(requests.map(entry), &self.command_size)
+                self.window.extend(requests.map(entry), S::weight)
             }
             Source::Nothing | Source::Own(..) => None,
         };
-        for _ in 0..last.above(self.window.last()) {
-            let entry = self.own_entry(write);
-            newest = self.window.extend(core::iter::once(entry), &self.command_size);
+        if last > self.window.last() {
+            newest = self.append_own_entries(last, is_change);
         }
         // Timestamps rise along the log, so observing the last one is enough.
         if let Some(stamp) = newest
@@ -140,22 +137,35 @@ impl<C: Clone, F: Fn(&C) -> u64, X: ?Sized> RaftOutbox<'_, C, F, X> {
         {
             self.clock.raise(stamp); // The entry is committed, or this member's own.
         }
-        if let (Some(stamp), Some(pace)) = (newest, &mut self.pace) {
+        if let Some(stamp) = newest.filter(|_| S::MEASURES_TIME) {
             let is_new = !matches!(self.source, Source::Entries(_, _, commit) if last <= commit);
-            pace.appended(self.now, stamp, is_new);
+            self.pace.appended(self.now, stamp, is_new);
         }
     }
 
+    /// Fills the window up to `last` with entries of this member, and returns the last timestamp.
+    #[cold]
+    fn append_own_entries(&mut self, last: Index, is_change: bool) -> Option<Stamp> {
+        let mut newest = None;
+        for _ in 0..last.above(self.window.last()) {
+            let entry = self.own_entry(is_change);
+            newest = self.window.extend(core::iter::once(entry), S::weight);
+        }
+        newest
+    }
+
     /// An entry that this member appends itself: its own proposal, a no-op entry or a configuration change.
-    fn own_entry(&mut self, write: &Write) -> Entry<C> {
-        let body = match (write, &self.source) {
-            (Write::Configure { .. }, _) => Body::Change,
-            (_, Source::Own(stamp, body)) => return Entry { stamp: *stamp, body: body.clone() },
+    fn own_entry(&mut self, is_change: bool) -> Entry<S::Command> {
+        let body = match &self.source {
+            _ if is_change => Body::Change,
+            Source::Own(stamp, body) => {
+                return Entry { stamp: *stamp, body: Body::clone(body) };
+            }
             _ => Body::Barrier,
         };
         // The timestamp must be above that of the entry before, even if this clock is wrong.
         let last = self.clock.last();
-        let now = self.pace.as_ref().map_or(self.now, |pace| pace.steady(self.now));
+        let now = if S::MEASURES_TIME { self.pace.steady(self.now) } else { self.now };
         let stamp = self.clock.stamp(now).ok().or(last.next()).unwrap_or(last);
         Entry { stamp, body }
     }

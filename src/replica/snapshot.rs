@@ -102,7 +102,20 @@ impl<S: StateMachine> Replica<S> {
     /// limit of entries, runs or configuration changes, and enough of these are applied; or when a follower's
     /// log is nearly full. It does not happen while another snapshot is being received or stored. While one
     /// is being sent to a follower, it waits until three quarters of the log are used.
+    #[inline]
     pub(super) fn take_snapshot<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
+        let (limits, log) = (&self.raft.config().limits, self.raft.log());
+        if self.pending_snapshot.is_some()
+            || self.window.len() >= limits.entries / 2
+            || log.runs().len() >= limits.runs / 2
+            || log.change_count() >= limits.configurations / 2
+        {
+            self.consider_snapshot(out);
+        }
+    }
+
+    #[inline(never)]
+    fn consider_snapshot<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         // A snapshot that this member was receiving is useless once the log has passed it.
         let applied = self.applied.entry.index;
         self.pending_snapshot
@@ -217,6 +230,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Appends a chunk that Raft has accepted to the ones before. When the snapshot is complete, checks it.
+    #[inline(never)]
     pub(super) fn receive_chunk<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -255,6 +269,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// Handles the report that a snapshot is durable: the log now starts after it. If the snapshot is ahead
     /// of the state, it replaces the state.
+    #[inline(never)]
     pub(super) fn stored<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
