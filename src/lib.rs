@@ -7,6 +7,10 @@
     clippy::needless_for_each,
     reason = "for a short action, `for_each` is as clear as a loop"
 )]
+#![allow(
+    clippy::inline_always,
+    reason = "used on the usual steps, where the benchmarks show a gain"
+)]
 #![deny(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -105,6 +105,7 @@ impl<S: StateMachine> Replica<S> {
     #[inline]
     pub(super) fn take_snapshot<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let (limits, log) = (&self.raft.config().limits, self.raft.log());
+        // A nearly full log is at least half full, because `Raft::new` allows at most half as many runs as entries.
         if self.pending_snapshot.is_some()
             || self.window.len() >= limits.entries / 2
             || log.runs().len() >= limits.runs / 2
