@@ -8,7 +8,7 @@ use quorate::lease::{Command, Response};
 use quorate_host::frame::{self, Kind};
 use quorate_host::lease::{Answer, Query};
 use quorate_host::protocol::{Hello, MemberMessage, Reply, Request, Welcome};
-use quorate_host::short::{Received, Short};
+use quorate_host::short;
 use serde::{Serialize, de::DeserializeOwned};
 
 const GROUP: GroupId = GroupId::new(1);
@@ -37,11 +37,17 @@ fn read_body<T: Serialize + DeserializeOwned>(kind: Kind, body: &[u8]) {
 
 /// A message of a member, in either form, is the same after it was sent in its short form.
 fn read_message(body: &[u8]) {
-    let Ok(Received::<Command>(message)) = postcard::from_bytes(body) else { return };
-    if let Some(short) = Short::of(&message.header, message.entries.iter()) {
-        let bytes = postcard::to_stdvec(&short).expect("what was read can be written");
-        let again: Received<Command> = postcard::from_bytes(&bytes).expect("and read again");
-        assert_eq!((again.0.header, again.0.entries), (message.header, message.entries));
+    let (mut message, mut bytes) = (MemberMessage::<Command>::empty(), Vec::new());
+    if message.read(body).is_ok()
+        && short::write(&message.header, || message.entries.iter(), &mut bytes).is_some()
+    {
+        let mut again = MemberMessage::<Command>::empty();
+        again.read(&bytes).expect("what was written can be read");
+        assert_eq!(again.header, message.header);
+        // Entries beside a header that names none are not sent.
+        if matches!(message.header.message, quorate::raft::Message::Append { count: 1.., .. }) {
+            assert_eq!(again.entries, message.entries);
+        }
     }
 }
 

@@ -17,7 +17,7 @@ struct Curve {
     units: u64,
 }
 
-const CURVES: [Curve; 7] = [
+const CURVES: [Curve; 8] = [
     Curve {
         title: "a commit, by entries committed before",
         load: "ours wire 3 1 1 after #",
@@ -41,6 +41,12 @@ const CURVES: [Curve; 7] = [
         load: "ours sessions #",
         sizes: &[1, 16, 256, 4_096],
         units: 8_192,
+    },
+    Curve {
+        title: "an entry encoded and decoded, by its bytes",
+        load: "ours payload #",
+        sizes: &[16, 256, 4_096, 65_536],
+        units: 200,
     },
     Curve {
         title: "a renewal, by leases in the table",

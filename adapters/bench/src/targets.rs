@@ -47,6 +47,9 @@ pub(crate) const ALL: [Target; 15] = [
     Target { id: "T19", name: "leader election", measure: election },
 ];
 
+/// OmniPaxos with commands that need no allocation, and messages that need no queue.
+const TUNED: &str = "omnipaxos, tuned, no wire";
+
 const INSTRUCTIONS: &str = "instructions per commit";
 
 /// A peer's figure: the load that measures it, and the recorded value.
@@ -111,7 +114,8 @@ fn one_at_a_time(bench: &mut Bench) -> Rows {
     };
     let in_memory = [
         in_memory("n3 b1 d1 wire, memory", "ours wire+durable 3 1 1", 1.0)?,
-        in_memory("the same, commits deferred", "ours wire+durable+defers 3 1 1", 0.8)?,
+        in_memory("the same, commits deferred", "ours wire+durable+defers 3 1 1", 1.0)?
+            .required(7_000.0),
         in_memory("n3 b1 d1 sessions, memory", "ours replica+durable 3 1 1", 0.5)?,
         in_memory("n3 b1 d1 no sessions, memory", "ours log+durable 3 1 1", 0.5)?,
     ];
@@ -126,6 +130,13 @@ fn one_at_a_time(bench: &mut Bench) -> Rows {
         traffic(("T1", "n3 b1 d1 wire"), "ours wire 3 1 1", true)?,
     ];
     rows.extend(in_memory);
+    let tuned = theirs(TUNED, "omnipaxos-tuned 3 1 1", 32_768, 1.0);
+    for (shape, load) in [
+        ("n3 b1 d1 wire, memory", "ours wire+durable 3 1 1"),
+        ("n3 b1 d1 no sessions, memory", "ours log+durable 3 1 1"),
+    ] {
+        rows.push(bench.beside(("T1", shape), (load, PERIOD), &tuned)?);
+    }
     Ok(rows)
 }
 
@@ -140,11 +151,17 @@ fn in_batches(bench: &mut Bench) -> Rows {
     let sailing = Some(recorded("sailing 95e417f, d64", 3_522.0));
     // While a batch is in progress, the requests of 64 clients wait. The host then submits them together.
     let waiting = bench.counter.cost(Cost::Instructions, "ours core 3 64 1", 4 * PERIOD)?;
+    let tuned = theirs(TUNED, "omnipaxos-tuned 3 64 16", 65_536, 2.0);
+    let same_work = ("ours log+durable 3 64 16", 2 * PERIOD);
+    let beside_omni = bench.beside(shape, ours, &omni)?;
+    let third = beside_omni.peer.as_ref().map_or(omni.recorded, |it| it.1) / 3.0;
     let single = bench.counter.cost(Cost::Instructions, "ours wire-one 3 64 16", 2 * PERIOD)?;
     Ok(vec![
         bench.beside(shape, ours, &best)?.required(625.0).goal(460.0),
         bench.beside(shape, ours, &raft)?,
-        bench.beside(shape, ours, &omni)?,
+        beside_omni.required(third.min(1_100.0)),
+        bench.beside(shape, ours, &tuned)?,
+        bench.beside(("T2", "n3 b64 d16 no sessions, memory"), same_work, &tuned)?,
         bench.beside(shape, ours, &open)?,
         bench
             .beside(("T2", "n3 b64 d16 core, no wire"), core, &raft_core)?
@@ -201,7 +218,7 @@ fn per_second(bench: &mut Bench) -> Rows {
         // Each peer beside the load of ours that does the same work. Only raft-rs encodes its messages. OmniPaxos and openraft
         // keep no client sessions, and their storage is memory.
         for (ours, name, theirs, share) in [
-            ("log+durable", "omnipaxos 0.2.4, no wire", format!("omnipaxos {words}"), 1),
+            ("log+durable", TUNED, format!("omnipaxos-tuned {words}"), 1),
             ("wire", "raft-rs 0.7.0, its best, wire", format!("raft-rs multi-wire {words}"), 4),
             ("log+durable", "openraft 0.9.25, no wire", format!("openraft {nodes} {batch}"), 16),
         ] {
@@ -415,7 +432,7 @@ fn election(bench: &mut Bench) -> Rows {
     let (units, load) = (1_000, "ours elect");
     let raft = theirs("raft-rs 0.7.0", "raft-rs elect", units, 50_242.0);
     let peer = bench.peer(Cost::Instructions, &raft)?;
-    let required = peer.as_ref().map_or(raft.recorded, |(_, theirs)| *theirs) / 10.0;
+    let theirs = peer.as_ref().map_or(raft.recorded, |(_, theirs)| *theirs);
     let ours = bench.counter.cost(Cost::Instructions, load, units)?;
     let shape = "n3, pre-vote, core, no wire";
     let messages = |words: &str| -> Result<f64, Error> {
@@ -428,10 +445,14 @@ fn election(bench: &mut Bench) -> Rows {
     };
     let applied = "messages until all applied";
     let count = Row::new("T19", shape, applied, messages(load)?).beside(Some(their_messages));
-    let ours = Row::new("T19", shape, "instructions per election", ours).beside(peer);
+    let ours = Row::new("T19", shape, "instructions per election", ours).beside(peer.clone());
     let in_memory = bench.counter.cost(Cost::Instructions, "ours elect+durable", units)?;
     let in_memory = Row::new("T19", "the same, memory", "instructions per election", in_memory);
-    Ok(vec![ours.required(required), in_memory.required(13_500.0), count.required(12.0)])
+    Ok(vec![
+        ours.required(theirs / 10.0),
+        in_memory.beside(peer).required((theirs / 4.0).min(13_500.0)),
+        count.required(12.0),
+    ])
 }
 
 /// How many positions the Byzantine loads commit: enough to contain their share of checkpoints.
@@ -475,7 +496,7 @@ fn byzantine_signatures(bench: &mut Bench) -> Rows {
         let share = Row::new("T9", shape, "percent in signature code", share).required(90.0);
         // With one position in progress no signatures can be checked together, so that rate is for
         // information.
-        let rate = if depth == 1 { rate } else { rate.required(4.0 * theirs) };
+        let rate = if depth == 1 { rate } else { rate.required(5.0 * theirs) };
         rows.extend([rate, share].map(|row| Row { better: Better::More, is_gate: false, ..row }));
     }
     Ok(rows)

@@ -27,7 +27,7 @@ use crate::protocol::{
 };
 use crate::recording::Recorder;
 use crate::settings::Settings;
-use crate::short::{self, Readers, Short};
+use crate::short::{self, Readers};
 use crate::store::{self, Done, Task};
 use crate::trouble;
 use quorate::id::{ClientId, GroupId, Incarnation, Index, NodeId, Slot, Term};
@@ -252,6 +252,8 @@ pub struct Driver<S: Service, M = Replica<S>> {
     batch_from: Vec<(u64, u64)>,
     /// Clients that wait for an entry to be applied, in log order.
     waiting: VecDeque<Waiter>,
+    /// Reads that will begin together, with the connection and number of each.
+    queries: Vec<(u64, u64, Reading<S::Query>)>,
     /// Reads that wait until they are linearizable, in the order in which they become so.
     reading: VecDeque<(Read, u64, u64, Reading<S::Query>)>,
     /// The state that a client fetches as a backup.
@@ -285,6 +287,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             batch: Vec::new(),
             batch_from: Vec::new(),
             waiting: VecDeque::new(),
+            queries: Vec::new(),
             reading: VecDeque::new(),
             backup: Kept::default(),
             readers: Readers::NONE,
@@ -302,8 +305,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self
     }
 
-    /// Lets other members send messages in the [short form](crate::short). The host must then decode them as
-    /// [`Received`](crate::short::Received).
+    /// Lets other members send messages in the [short form](crate::short). The host must then decode them with
+    /// [`MemberMessage::of_frame`].
     #[must_use]
     pub fn reading_short_form(mut self) -> Self {
         self.readers.add_me();
@@ -370,7 +373,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         step: impl FnOnce(&mut M, &mut Vec<Output>) -> T,
     ) -> T {
         let result = step(&mut self.core, &mut self.outbox);
-        self.perform(None, io);
+        self.perform(io);
         result
     }
 
@@ -384,7 +387,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.turn = now.mono;
         let result = step(&mut self.core, &mut self.observer.beside(&mut self.outbox));
         self.observer.observe(now, self.core.replica(), &self.book);
-        self.perform(None, io);
+        self.perform(io);
         result
     }
 
@@ -398,7 +401,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         &self.book
     }
 
-    /// Handles events in order. Client requests that follow each other are submitted to the replica together.
+    /// Handles events in order. Of client requests that follow each other, the commands take one step, and the reads one.
     pub fn take(&mut self, now: Now, events: impl Iterator<Item = Event<S>>, io: &mut impl Io) {
         self.turn = now.mono;
         self.backup.drop_old(now.mono);
@@ -436,12 +439,18 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                     }
                     continue;
                 }
+                Event::Request(connection, Request { number, ask: Ask::Query(query) }) => {
+                    self.queries.push((connection, number, Reading::Query(query)));
+                    continue;
+                }
                 other => other,
             };
             self.submit(now, io);
+            self.read(now, io);
             self.take_one(now, event, io);
         }
         self.submit(now, io);
+        self.read(now, io);
         self.run_errands(now, io);
         let (lines, clocks) = self.observer.turn(now, self.core.replica(), &self.book);
         lines.iter().for_each(|line| io.log(line));
@@ -461,7 +470,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 Errand::Submit(requests) => {
                     // The machine asks again if this node does not lead any more, or the log is full.
                     if self.step(now, Input::Submit { requests: &requests }).is_ok() {
-                        self.perform(None, io);
+                        self.perform(io);
                     }
                 }
                 Errand::Log(line) => io.warn(&line),
@@ -515,7 +524,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         };
         // Only a stopped replica refuses these inputs, and it has no outputs.
         if stepped.is_ok() {
-            self.perform(None, io);
+            self.perform(io);
             self.introduce(now, io);
         }
     }
@@ -548,7 +557,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         match self.step(now, input) {
             Ok(()) => {
                 self.introducing = self.core.replica().raft().log().last().index;
-                self.perform(None, io);
+                self.perform(io);
             }
             Err(Refused::Unfit(_) | Refused::Meaningless) => {
                 self.introduced.remove(&slot);
@@ -588,7 +597,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         io: &mut impl Io,
     ) {
         match ask {
-            Ask::Submit(_) => {} // `take` submits these together.
+            Ask::Submit(_) | Ask::Query(_) => {} // `take` collects these.
             Ask::Status if part_asked(number).is_some_and(|part| part > 0) => {
                 let part = part_asked(number).unwrap_or_default();
                 let part = self.backup.part(connection, part);
@@ -599,7 +608,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 self.reply(connection, number, ReplyBody::Rejected(why.to_owned()), io);
             }
             Ask::Status if part_asked(number).is_some() => {
-                self.read(now, (connection, number, Reading::Backup), io);
+                self.queries.push((connection, number, Reading::Backup));
             }
             Ask::Status => {
                 let trouble = || self.observer.trouble(now, self.core.replica(), &self.book);
@@ -645,7 +654,6 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                     }
                 }
             }
-            Ask::Query(query) => self.read(now, (connection, number, Reading::Query(query)), io),
         }
     }
 
@@ -654,22 +662,23 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.core.answer(trouble::EPOCH).is_some()
     }
 
-    /// Begins a linearizable read.
-    fn read(
-        &mut self,
-        now: Now,
-        (connection, number, what): (u64, u64, Reading<S::Query>),
-        io: &mut impl Io,
-    ) {
-        if self.reading.len() >= READS {
+    /// Begins the linearizable reads that were collected. All have arrived before this step, so one read of the replica
+    /// confirms them.
+    fn read(&mut self, now: Now, io: &mut impl Io) {
+        let room = READS.saturating_sub(self.reading.len()).min(self.queries.len());
+        for (connection, number, _) in self.queries.split_off(room) {
             let body = ReplyBody::Busy("too many reads wait; try again later".to_owned());
-            return self.reply(connection, number, body, io);
+            self.reply(connection, number, body, io);
+        }
+        if self.queries.is_empty() {
+            return;
         }
         match self.step(now, Input::Read) {
-            Ok(()) => self.perform(Some((connection, number, what)), io),
+            Ok(()) => self.perform(io),
             Err(refused) => {
-                let body = self.refusal(refused);
-                self.reply(connection, number, body, io);
+                for (connection, number, _) in std::mem::take(&mut self.queries) {
+                    self.reply(connection, number, self.refusal(refused), io);
+                }
             }
         }
     }
@@ -715,7 +724,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let input = Input::Admit { life: id, address, founder: Some(slot), replaces: None };
         match self.step(now, input) {
             Ok(()) => {
-                self.perform(None, io);
+                self.perform(io);
                 ReplyBody::Busy("the group first registers the node; ask again".to_owned())
             }
             Err(refused) => self.refusal(refused),
@@ -735,7 +744,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 let index = self.core.replica().raft().log().last().index;
                 let since = now.mono;
                 self.waiting.push_back(Waiter { index, since, connection, number, waits_for });
-                self.perform(None, io);
+                self.perform(io);
             }
             Err(refused) => {
                 let body = self.refusal(refused);
@@ -753,7 +762,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let stepped = self.step(now, Input::Submit { requests: &batch });
         self.batch = batch;
         match stepped {
-            Ok(()) => self.perform(None, io),
+            Ok(()) => self.perform(io),
             Err(refused) => {
                 for (connection, number) in std::mem::take(&mut self.batch_from) {
                     let body = self.refusal(refused);
@@ -765,9 +774,10 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.batch_from.clear();
     }
 
-    /// Encodes and performs every output of a step. `query` is the read that the step began, if it began one.
-    fn perform(&mut self, mut query: Option<(u64, u64, Reading<S::Query>)>, io: &mut impl Io) {
-        for output in std::mem::take(&mut self.outbox) {
+    /// Encodes and performs every output of a step.
+    fn perform(&mut self, io: &mut impl Io) {
+        let mut outbox = std::mem::take(&mut self.outbox);
+        for output in outbox.drain(..) {
             match output {
                 Output::Persist { receipt, write } => {
                     let rebase = matches!(write, Write::Rebase { .. });
@@ -781,19 +791,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                     });
                 }
                 Output::Send { to, header } => {
-                    let entries = self.core.replica().entries_of(&header);
                     let is_read = self.readers.include(to);
-                    let short = is_read.then(|| Short::of(&header, entries.clone())).flatten();
-                    let frame = match short {
-                        Some(short) => frame::encode(Kind::Member, self.group, &short),
-                        None => {
-                            let chunk = self.core.replica().chunk_of(&header);
-                            let message = Outgoing { header, entries, chunk };
-                            frame::encode(Kind::Member, self.group, &message)
-                        }
-                    };
+                    let encode = if is_read { short::encode_into } else { short::encode_long };
+                    let mut frame = Vec::with_capacity(frame::USUAL);
                     // A message that is too large to be sent counts as lost.
-                    if let Ok(frame) = frame {
+                    if encode(self.group, &header, self.core.replica(), &mut frame).is_ok() {
                         let frame = frame.into();
                         to.iter().for_each(|slot| io.send(slot, &frame));
                     }
@@ -815,14 +817,14 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 // The node stops even without a successor.
                 Output::NotTransferred { .. } => {}
                 Output::Reading { read } => {
-                    if let Some((connection, number, query)) = query.take() {
-                        self.reading.push_back((read, connection, number, query));
-                    }
+                    let named = |(connection, number, what)| (read, connection, number, what);
+                    self.reading.extend(self.queries.drain(..).map(named));
                 }
                 Output::Readable { read } => self.answer_reads(read, io),
                 Output::Unreadable { read } => self.refuse_reads(read, io),
             }
         }
+        self.outbox = outbox;
     }
 
     /// Gives a member time to win its election, if this node hands leadership over and that member has begun a new term.

@@ -42,6 +42,9 @@ pub const HEAD: usize = 16;
 /// The bytes after the body: the checksum.
 const SUM: usize = 4;
 
+/// Most frames have at most so many bytes, so their buffer is allocated once.
+pub(crate) const USUAL: usize = 120;
+
 /// The kind of a body.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
@@ -152,7 +155,7 @@ impl From<io::Error> for Error {
 /// # Errors
 /// [`Error::TooLarge`], or [`Error::Malformed`] if the value cannot be encoded.
 pub fn encode<T: Serialize>(kind: Kind, group: GroupId, value: &T) -> Result<Vec<u8>, Error> {
-    let mut frame = Vec::new();
+    let mut frame = Vec::with_capacity(USUAL);
     encode_into(kind, group, value, &mut frame)?;
     Ok(frame)
 }
@@ -173,21 +176,25 @@ pub fn encode_into<T: Serialize>(
 }
 
 /// Begins a frame whose body has several values.
+#[inline]
 pub(crate) fn begin(frame: &mut Vec<u8>) {
     frame.clear();
-    frame.resize(HEAD, 0);
+    frame.extend_from_slice(&[0; HEAD]);
 }
 
 /// Appends a value to the body of a frame.
+#[inline]
 pub(crate) fn append<T: Serialize>(value: &T, frame: &mut Vec<u8>) -> Result<(), Error> {
     postcard::serialize_with_flavor(value, Tail(frame)).map_err(|_| Error::Malformed)
 }
 
 /// Ends a frame: writes its header and its checksum.
+#[inline(always)]
 pub(crate) fn finish(kind: Kind, group: GroupId, frame: &mut Vec<u8>) -> Result<(), Error> {
     let length = frame.len().saturating_sub(HEAD);
-    let short = u32::try_from(length).ok().filter(|_| length <= kind.most());
-    let short = short.ok_or(Error::TooLarge { length })?;
+    let Some(short) = u32::try_from(length).ok().filter(|_| length <= kind.most()) else {
+        return Err(Error::TooLarge { length });
+    };
     let mut head = [0; HEAD];
     head[..4].copy_from_slice(&short.to_le_bytes());
     (head[4], head[5]) = (VERSION, kind as u8);
@@ -195,7 +202,7 @@ pub(crate) fn finish(kind: Kind, group: GroupId, frame: &mut Vec<u8>) -> Result<
     if let Some(front) = frame.first_chunk_mut::<HEAD>() {
         *front = head;
     }
-    let sum = crc32c::crc32c(frame);
+    let sum = crc_fast::crc32_iscsi(frame);
     frame.extend_from_slice(&sum.to_le_bytes());
     Ok(())
 }
@@ -206,11 +213,13 @@ struct Tail<'a>(&'a mut Vec<u8>);
 impl Flavor for Tail<'_> {
     type Output = ();
 
+    #[inline]
     fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
         self.0.push(byte);
         Ok(())
     }
 
+    #[inline]
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
         match bytes {
             // Most numbers take one byte, for which a call to copy would cost more than the copy.
@@ -229,14 +238,15 @@ impl Flavor for Tail<'_> {
 ///
 /// # Errors
 /// [`Error`]; read no more from its source.
+#[inline(always)]
 pub fn body_of(frame: &[u8], expected: Kind, group: GroupId) -> Result<&[u8], Error> {
-    let head = frame.first_chunk().ok_or(Error::Closed)?;
+    let Some(head) = frame.first_chunk() else { return Err(Error::Closed) };
     let whole = read_head(head, expected, group)?;
     if frame.len() != whole {
         return Err(Error::Closed);
     }
-    let (covered, sum) = frame.split_last_chunk::<SUM>().ok_or(Error::Closed)?;
-    if crc32c::crc32c(covered) != u32::from_le_bytes(*sum) {
+    let Some((covered, sum)) = frame.split_last_chunk::<SUM>() else { return Err(Error::Closed) };
+    if crc_fast::crc32_iscsi(covered) != u32::from_le_bytes(*sum) {
         return Err(Error::Checksum);
     }
     Ok(covered.get(HEAD..).unwrap_or(&[]))
@@ -246,30 +256,30 @@ pub fn body_of(frame: &[u8], expected: Kind, group: GroupId) -> Result<&[u8], Er
 ///
 /// # Errors
 /// [`Error`]; read no more from its source.
+#[inline]
 pub fn read_head(head: &[u8; HEAD], expected: Kind, group: GroupId) -> Result<usize, Error> {
-    let word = |at: usize| {
-        head.get(at..).and_then(|rest| rest.first_chunk()).map_or(0, |b| u32::from_le_bytes(*b))
-    };
-    let length = word(0) as usize;
-    if length > MOST {
-        return Err(Error::Oversize { length });
+    let [a, b, c, d, e, f, g, h, theirs @ ..] = *head;
+    let length = u32::from_le_bytes([a, b, c, d]) as usize;
+    let theirs = GroupId::new(u64::from_le_bytes(theirs));
+    let form = [e, f, g, h];
+    if length <= expected.most() && form == [VERSION, expected as u8, 0, 0] && theirs == group {
+        return Ok(length.saturating_add(HEAD + SUM));
     }
-    if head[4] != VERSION {
-        return Err(Error::Version { theirs: head[4] });
+    Err(fault_of(length, form, (theirs != group).then_some(theirs)))
+}
+
+/// What is wrong with a header that was refused.
+#[cold]
+fn fault_of(length: usize, form: [u8; 4], other_group: Option<GroupId>) -> Error {
+    match (form, other_group) {
+        _ if length > MOST => Error::Oversize { length },
+        ([theirs, ..], _) if theirs != VERSION => Error::Version { theirs },
+        (_, Some(theirs)) => Error::Group { theirs },
+        ([_, kind, 0, 0], _) if Kind::of(kind).is_some_and(|kind| length > kind.most()) => {
+            Error::Oversize { length }
+        }
+        _ => Error::Malformed,
     }
-    let theirs = GroupId::new((u64::from(word(12)) << 32) | u64::from(word(8)));
-    if theirs != group {
-        return Err(Error::Group { theirs });
-    }
-    let kind = Kind::of(head[5]).filter(|_| (head[6], head[7]) == (0, 0));
-    let kind = kind.ok_or(Error::Malformed)?;
-    if length > kind.most() {
-        return Err(Error::Oversize { length });
-    }
-    if kind != expected {
-        return Err(Error::Malformed);
-    }
-    Ok(length.saturating_add(HEAD + SUM))
 }
 
 /// Checks a complete frame and decodes its value.

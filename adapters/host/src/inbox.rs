@@ -2,6 +2,7 @@
 //! and the next read continues there.
 
 use crate::frame::{self, Error, Kind};
+use crate::protocol::MemberMessage;
 use quorate::id::GroupId;
 use serde::de::DeserializeOwned;
 
@@ -24,11 +25,31 @@ impl Inbox {
         expected: Kind,
         group: GroupId,
     ) -> Result<Option<T>, Error> {
+        self.take_by(expected, group, |whole| frame::value_of(whole, expected, group))
+    }
+
+    /// As [`take`](Self::take), for a member's message in either form.
+    ///
+    /// # Errors
+    /// As [`take`](Self::take).
+    pub fn take_message<C: DeserializeOwned>(
+        &mut self,
+        group: GroupId,
+    ) -> Result<Option<MemberMessage<C>>, Error> {
+        self.take_by(Kind::Member, group, |whole| MemberMessage::of_frame(whole, group))
+    }
+
+    fn take_by<T>(
+        &mut self,
+        expected: Kind,
+        group: GroupId,
+        decode: impl FnOnce(&[u8]) -> Result<T, Error>,
+    ) -> Result<Option<T>, Error> {
         let here = self.bytes.get(self.at..).unwrap_or_default();
         let Some(head) = here.first_chunk() else { return Ok(None) };
         let length = frame::read_head(head, expected, group)?;
         let Some(whole) = here.get(..length) else { return Ok(None) };
-        let value = frame::value_of(whole, expected, group)?;
+        let value = decode(whole)?;
         self.at = self.at.saturating_add(length);
         Ok(Some(value))
     }

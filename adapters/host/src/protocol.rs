@@ -12,7 +12,7 @@ use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use quorate::raft::Write;
 use quorate::replica::{Entry, Header, Replica};
-use serde::de::{DeserializeOwned, DeserializeSeed as _};
+use serde::de::DeserializeOwned;
 use serde::ser::{SerializeSeq, SerializeStruct, Serializer};
 use serde::{Deserialize, Serialize};
 
@@ -113,21 +113,48 @@ pub struct MemberMessage<C> {
 }
 
 impl<C: DeserializeOwned> MemberMessage<C> {
+    /// A message to [`read`](Self::read) into.
+    #[must_use]
+    pub const fn empty() -> Self {
+        let message = quorate::raft::Message::Stale { term: quorate::id::Term::ZERO };
+        let header = Header { message, early: false, bare: false };
+        Self { header, entries: Vec::new(), chunk: Vec::new() }
+    }
+
+    /// Checks a complete frame, and decodes its message from the long form or the [short one](short).
+    ///
+    /// # Errors
+    /// [`frame::Error`]; read no more from its source.
+    pub fn of_frame(frame: &[u8], group: GroupId) -> Result<Self, frame::Error> {
+        let mut message = Self::empty();
+        message.read(frame::body_of(frame, frame::Kind::Member, group)?)?;
+        Ok(message)
+    }
+
     /// Decodes the body of a frame into this message, and reuses its buffers.
     ///
     /// # Errors
     /// [`frame::Error::Malformed`]. The content of this message is undefined then.
+    #[inline(always)]
     pub fn read(&mut self, body: &[u8]) -> Result<(), frame::Error> {
-        self.read_parts(body).map_err(|_| frame::Error::Malformed)
+        self.entries.clear();
+        self.chunk.clear();
+        let read = match body {
+            [short::MARK, rest @ ..] => short::read(rest, self),
+            _ => self.read_long(body),
+        };
+        if read.is_some() { Ok(()) } else { Err(frame::Error::Malformed) }
     }
 
-    fn read_parts(&mut self, body: &[u8]) -> postcard::Result<()> {
+    #[inline(never)]
+    fn read_long(&mut self, body: &[u8]) -> Option<()> {
         let mut bytes = postcard::Deserializer::from_bytes(body);
-        short::Into(self).deserialize(&mut bytes)?;
-        match bytes.finalize()? {
-            [] => Ok(()),
-            _ => Err(postcard::Error::DeserializeBadEncoding),
+        self.header = Header::deserialize(&mut bytes).ok()?;
+        for _ in 0..usize::deserialize(&mut bytes).ok()? {
+            self.entries.push(Entry::deserialize(&mut bytes).ok()?);
         }
+        self.chunk.extend_from_slice(<&[u8]>::deserialize(&mut bytes).ok()?);
+        bytes.finalize().ok()?.is_empty().then_some(())
     }
 }
 

@@ -344,7 +344,7 @@ impl<S: Service, M: Core<S>> Work<S, M> {
         self.found(now)?;
         let may_listen = self.may_listen(now);
         let mut failure = None;
-        let mut events = Vec::with_capacity(AT_ONCE);
+        let mut events = Vec::with_capacity(happened.size_hint().0);
         let mut is_idle = true;
         for event in happened {
             is_idle = false;

@@ -4,32 +4,32 @@
 use crate::clients::{Letter, Mailbox, Newcomer};
 use crate::listening::Listener;
 use crate::stream::{Socket, Stream};
+use crate::turns::Turns;
 use quorate::id::{GroupId, Slot};
 use quorate_host::connections::{AcceptLog, End, Ending, Peer, Visit};
 use quorate_host::console::tell;
 use quorate_host::driver;
 use quorate_host::frame::{self, Kind};
+use quorate_host::inbox::Inbox;
 use quorate_host::protocol::{Service, Welcome};
 use quorate_host::server::{HANDSHAKE, PAUSE, ServerContext};
-use quorate_host::short::Received;
 use quorate_host::tls::{Identity, Role};
 use quorate_host::work::Event;
 use serde::Serialize;
-use std::io::{BufReader, Write as _};
+use std::io::{BufRead as _, BufReader, ErrorKind, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::Arc;
-use std::sync::mpsc::SyncSender;
 use std::thread;
 
-/// Takes the events of the members' connections.
+/// Takes the events of connections.
 pub(crate) trait Events<S: Service>: Clone + Send + Sync + 'static {
     /// Waits until there is room. Returns `false` once the node has ended.
-    fn put(&self, event: Event<S>) -> bool;
+    fn put(&self, events: impl IntoIterator<Item = Event<S>>) -> bool;
 }
 
-impl<S: Service> Events<S> for SyncSender<Event<S>> {
-    fn put(&self, event: Event<S>) -> bool {
-        self.send(event).is_ok()
+impl<S: Service> Events<S> for Arc<Turns<Event<S>>> {
+    fn put(&self, events: impl IntoIterator<Item = Event<S>>) -> bool {
+        self.bring(events)
     }
 }
 
@@ -154,7 +154,7 @@ fn listen<S: Service, E: Events<S>>(
             let event = received
                 .introduced
                 .map(|(id, address)| driver::Event::Introduced(slot, id, address));
-            if event.is_some_and(|event| !shared.events.put(Event::Driver(event))) {
+            if event.is_some_and(|event| !shared.events.put([Event::Driver(event)])) {
                 return Ok(None);
             }
             read_member(shared, slot, &mut reader).map(|()| None)
@@ -171,11 +171,19 @@ fn read_member<S: Service, E: Events<S>>(
     slot: Slot,
     reader: &mut BufReader<&Stream>,
 ) -> Result<(), frame::Error> {
-    let mut buffer = Vec::new();
+    let (mut inbox, mut events) = (Inbox::default(), Vec::new());
     loop {
-        let group = shared.server.group;
-        let Received(message) = frame::read(reader, &mut buffer, Kind::Member, group)?;
-        if !shared.events.put(Event::Driver(driver::Event::Member(slot, message))) {
+        match reader.fill_buf() {
+            Ok([]) => return Err(frame::Error::Closed),
+            Ok(bytes) => inbox.room().extend_from_slice(bytes),
+            Err(error) if error.kind() == ErrorKind::Interrupted => continue,
+            Err(error) => return Err(error.into()),
+        }
+        reader.consume(reader.buffer().len());
+        while let Some(message) = inbox.take_message(shared.server.group)? {
+            events.push(Event::Driver(driver::Event::Member(slot, message)));
+        }
+        if !events.is_empty() && !shared.events.put(events.drain(..)) {
             return Ok(());
         }
     }

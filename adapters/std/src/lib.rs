@@ -1,9 +1,10 @@
 //! The host on std threads: it adds sockets, timers and threads to `quorate_host`.
 //!
-//! A node has one thread that steps the replica (`node`), one that writes to the disk, one that serves all clients
-//! (`clients`), two for each other member, of which one sends (`link`) and one receives (`accept`), and one that accepts
-//! connections. They all send events to the first through one channel. When the node ends, they end too; only a link that is
-//! just connecting ends a little later. `client` and `ask` are for programs that send requests to a group.
+//! A node has one thread for its deadlines (`node`), one that writes to the disk, one that serves all clients (`clients`), two
+//! for each other member, of which one connects (`link`) and one receives (`accept`), and one that accepts connections. A thread
+//! that has an event steps the replica itself if no other thread does (`turns`), and writes short messages to their sockets
+//! (`outlet`). So a state machine is called from several threads, one at a time. When the node ends, the threads end too; only a
+//! link that is just connecting ends a little later. `client` and `ask` are for programs that send requests to a group.
 //!
 //! A node with many groups ([`groups`]) has two threads for each client.
 //!
@@ -19,7 +20,9 @@ pub mod groups;
 mod link;
 mod listening;
 pub mod node;
+mod outlet;
 mod stream;
+mod turns;
 
 pub use council::hybrid;
 

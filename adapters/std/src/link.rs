@@ -1,6 +1,7 @@
 //! The thread that sends to one other member. It connects, introduces this node and sends frames, and
 //! connects again when the connection is lost.
 
+use crate::outlet::Backlog;
 use crate::stream::Stream;
 use quorate::id::GroupId;
 use quorate_host::console::tell;
@@ -16,7 +17,7 @@ use serde::de::DeserializeOwned;
 use std::io::{self, ErrorKind, Write as _};
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
 /// How long a connection attempt, or a write, may take.
@@ -31,7 +32,7 @@ pub(crate) fn run(
     server: &ServerContext,
     identity: Option<&Identity>,
     ends: &Ends,
-    frames: &Receiver<Arc<[u8]>>,
+    frames: &Backlog<Arc<[u8]>>,
     gone: impl Fn(Gone),
 ) {
     let (mut is_reported, mut old) = (false, OldHello::default());
@@ -41,10 +42,11 @@ pub(crate) fn run(
             Ok(stream) => {
                 is_reported = false;
                 log.opened();
-                frames.try_iter().for_each(drop);
+                let stream = Arc::new(stream);
+                frames.discard(Duration::ZERO);
                 loop {
-                    let checked = match frames.recv_timeout(IDLE_CHECK) {
-                        Ok(frame) => (&stream).write_all(&frame),
+                    let checked = match frames.write_next(&stream, IDLE_CHECK) {
+                        Ok(written) => written,
                         Err(RecvTimeoutError::Timeout) => check(&stream),
                         Err(RecvTimeoutError::Disconnected) => return,
                     };
@@ -62,9 +64,8 @@ pub(crate) fn run(
             Err(NoLink::Silent | NoLink::Misfit(_)) => log.failed(),
         }
         // This pause also ends when the node ends, so that the thread does not outlive it.
-        match frames.recv_timeout(PAUSE) {
-            Err(RecvTimeoutError::Disconnected) => return,
-            _ => frames.try_iter().for_each(drop),
+        if !frames.discard(PAUSE) {
+            return;
         }
     }
 }

@@ -1,9 +1,11 @@
-//! A node: starts the threads and runs the one that steps the replica.
+//! A node: starts the threads and the event loop.
 
 use crate::accept::{self, Shared};
 use crate::clients::{Mailbox, Serving};
 use crate::link;
 use crate::listening;
+use crate::outlet::outlet;
+use crate::turns::{Next, Turns};
 use quorate::group::Mergeable;
 use quorate::replica::Replica;
 use quorate_host::config::Config;
@@ -17,15 +19,14 @@ use quorate_host::server::{Ends, ServerContext};
 use quorate_host::settings::Settings;
 use quorate_host::store::{self, OpenError};
 use quorate_host::tls::Identity;
-use quorate_host::work::{AT_ONCE, EVENTS, Event, FRAMES, Link, Put, Wires, Work};
+use quorate_host::work::{Event, FRAMES, Link, Put, Wires, Work};
 use quorate_host::writing::{self, Take};
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, channel, sync_channel};
+use std::sync::mpsc::{SyncSender, channel};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
 
 pub use quorate_host::lifecycle::{StartError, Stopped};
 
@@ -129,15 +130,12 @@ impl Node {
         let (listener, closer) = listening::listen(&config.node.listen).map_err(listen)?;
         let address = listener.address().map_err(listen)?;
 
-        let (events, inbox) = sync_channel(EVENTS);
+        let events = Arc::new(Turns::new());
         let (tasks, waiting) = channel();
         let (book, syncs) = (store.book().clone(), store.syncs());
         let server = ServerContext::of_node(config, &replica, book.clone());
         let waking = events.clone();
-        let wake = Box::new(move || {
-            // If the queue is full, the event loop takes a turn anyway.
-            let _ = waking.try_send(Event::Driver(driver::Event::Tick));
-        });
+        let wake = Box::new(move || waking.nudge(Event::Driver(driver::Event::Tick)));
         let core = core(replica, wake).map_err(StartError::Open)?;
         let disk_events = events.clone();
         let writing = spawn("disk", move || {
@@ -146,7 +144,7 @@ impl Node {
                 Take::Look => waiting.try_recv().ok(),
             };
             writing::run(store, take, |done| {
-                let _ = disk_events.send(Event::of_disk(done));
+                disk_events.bring([Event::of_disk(done)]);
             });
         })?;
         let connections = Arc::clone(&server.door);
@@ -156,31 +154,30 @@ impl Node {
             link: Box::new(move |ends| link(ends, context.clone(), shown.clone(), linking.clone())),
             house: server.clone(),
         };
-        let asked = events.clone();
-        let put = move |event| asked.send(event).is_ok();
-        let clients = Serving::start::<S>(server.group, Arc::clone(&connections), put);
+        let clients = Serving::start::<S>(server.group, Arc::clone(&connections), events.clone());
         let clients = clients.map_err(StartError::Threads)?;
         let mailbox = clients.mailbox();
         let shared =
             Shared { server, identity, events: events.clone(), mailbox: Arc::clone(&mailbox) };
         let accepting = spawn("accept", move || accept::run(shared, &listener))?;
-        let stop = Stop::new(move || {
-            let _ = events.send(Event::Stop);
-        });
+        let (stopping, turns) = (events.clone(), events.clone());
+        let stop = Stop::new(move || stopping.post(Event::Stop));
         let driver = Driver::new(config, core, book).recorded_by(recorder).with_syncs(syncs);
         let driver = driver.with_settings(settings).reading_short_form();
-        let work = Work::new(driver, wires);
+        let mut work = Work::new(driver, wires);
         let all = Arc::clone(&connections);
         let stepping = spawn("step", move || {
-            let ended = run(work, clock, &inbox, &mailbox);
-            drop(inbox); // Threads that wait to send an event go on.
+            let ended = turns.run(move |events| turn(&mut work, clock, events, &mailbox));
             all.close();
             drop(closer);
             clients.end();
             let _ = (accepting.join(), writing.join());
             ended
         });
-        let stepping = stepping.inspect_err(|_| connections.close())?;
+        let stepping = stepping.inspect_err(|_| {
+            let _ = events.close();
+            connections.close();
+        })?;
         Ok(Self { address, stop, stepping })
     }
 
@@ -228,12 +225,12 @@ fn link<S: Service>(
     ends: Ends,
     server: ServerContext,
     identity: Option<Identity>,
-    events: SyncSender<Event<S>>,
+    events: Arc<Turns<Event<S>>>,
 ) -> Option<Link> {
-    let (frames, outgoing) = sync_channel(FRAMES);
-    let (to, gone) = (ends.to, move |why| drop(events.send(Event::Gone(why))));
+    let (frames, outgoing) = outlet::<Arc<[u8]>>(FRAMES, |frame| frame);
+    let (to, gone) = (ends.to, move |why| events.post(Event::Gone(why)));
     match spawn("link", move || link::run(&server, identity.as_ref(), &ends, &outgoing, gone)) {
-        Ok(_) => Some(put(frames)),
+        Ok(_) => Some(Box::new(move |frame| frames.send(frame))),
         Err(error) => {
             tell(format_args!("node {to}: {error}"));
             None
@@ -241,25 +238,17 @@ fn link<S: Service>(
     }
 }
 
-/// Handles events and deadlines until the node has stopped.
-fn run<S: Service, M: Core<S>>(
-    mut work: Work<S, M>,
+/// Handles events, and the deadline if it has passed.
+fn turn<S: Service, M: Core<S>>(
+    work: &mut Work<S, M>,
     clock: Clock,
-    inbox: &Receiver<Event<S>>,
+    events: &mut Vec<Event<S>>,
     mailbox: &Mailbox,
-) -> Result<(), Stopped> {
-    loop {
-        let wait = work.deadline().map(|at| at.since(clock.now().mono));
-        let first = match inbox.recv_timeout(wait.map_or(Duration::from_secs(60), Duration::from)) {
-            Ok(event) => Some(event),
-            Err(RecvTimeoutError::Timeout) => None,
-            Err(RecvTimeoutError::Disconnected) => return Ok(()),
-        };
-        let more = inbox.try_iter().take(AT_ONCE);
-        let goes_on = work.turn(clock.now(), first.into_iter().chain(more))?;
-        mailbox.ring();
-        if !goes_on {
-            return Ok(());
-        }
+) -> Next {
+    let goes_on = work.turn(clock.now(), events.drain(..));
+    mailbox.ring();
+    match goes_on {
+        Ok(true) => Next::Continue(work.deadline().map(|at| clock.at(at))),
+        ended => Next::Break(ended.map(drop)),
     }
 }

@@ -83,11 +83,48 @@ impl Stream {
         &self.tcp
     }
 
+    /// Writes as much as the socket takes without waiting. `Err` has the number of bytes that were taken: the caller must then
+    /// write the others and flush, which also reports a broken connection.
+    pub(crate) fn write_now(&self, bytes: &[u8]) -> Result<(), usize> {
+        let mut tcp = NoWait(&self.tcp);
+        let (taken, is_flushed) = match &self.tls {
+            None => (tcp.write(bytes).unwrap_or(0), true),
+            Some(tls) => {
+                let _turn = tls.writing.try_lock().map_err(|_| 0_usize)?;
+                let mut session = tls.session();
+                let taken = session.writer().write(bytes).unwrap_or(0);
+                while session.wants_write() && session.write_tls(&mut tcp).is_ok_and(|it| it > 0) {}
+                (taken, !session.wants_write())
+            }
+        };
+        if taken == bytes.len() && is_flushed { Ok(()) } else { Err(taken) }
+    }
+
     /// The same connection, for a thread that serves many and never waits for one.
     pub(crate) fn into_socket(self) -> io::Result<Socket> {
         self.tcp.set_nonblocking(true)?;
         let session = |tls: Tls| tls.session.into_inner().unwrap_or_else(PoisonError::into_inner);
         Ok(Socket { tcp: self.tcp, session: self.tls.map(session), written: 0 })
+    }
+}
+
+/// Writes to a blocking socket without waiting. Only Linux is trusted to do that; elsewhere nothing is written.
+struct NoWait<'a>(&'a TcpStream);
+
+impl Write for NoWait<'_> {
+    #[cfg(target_os = "linux")]
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        use rustix::net::{SendFlags, send};
+        Ok(send(self.0, bytes, SendFlags::DONTWAIT | SendFlags::NOSIGNAL)?)
+    }
+
+    #[cfg(not(target_os = "linux"))]
+    fn write(&mut self, _: &[u8]) -> io::Result<usize> {
+        Err(ErrorKind::WouldBlock.into())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
     }
 }
 
@@ -187,7 +224,7 @@ fn begins_with_tls(tcp: &TcpStream, patience: Duration) -> io::Result<bool> {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -255,6 +292,8 @@ impl Write for &Stream {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        Ok(())
+        let Some(tls) = &self.tls else { return Ok(()) };
+        let _turn = lock(&tls.writing);
+        tls.write_sealed(&self.tcp)
     }
 }

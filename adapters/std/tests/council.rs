@@ -5,11 +5,12 @@ use quorate::id::{ClientId, Digest, GroupId, Index, Members, Slot, View};
 use quorate::lease::{Command, Name, Response, Table};
 use quorate::pbft::{Message, Status};
 use quorate::time::Span;
-use quorate_host::council::config::Config;
+use quorate_host::council::config::{self, Config};
+use quorate_host::council::runtime::SHARERS;
 use quorate_host::council::{Answered, Asked, Packet};
 use quorate_host::frame::{self, Kind};
 use quorate_host::lease::{Answer, Query, table};
-use quorate_host::signing::{Hello, Keys, Signer, Speaker};
+use quorate_host::signing::{Hello, Keys, Reply, Request, Signer, Speaker};
 use quorate_std::council::Node;
 use quorate_std::council::client::{Client, Failure};
 use std::collections::VecDeque;
@@ -103,6 +104,49 @@ fn a_client_can_go_on_after_a_request_that_is_too_large() {
     let (_, answer) = client.ask::<Table>(&list(1)).unwrap();
     assert_eq!(answer, Answered::Read(Answer::Leases(Vec::new())));
     drop(client);
+    nodes.iter().for_each(Node::stop);
+    nodes.into_iter().for_each(|it| it.wait().unwrap());
+}
+
+#[test]
+fn only_a_limited_number_of_clients_with_one_key_share_a_connection() {
+    const STRANGER: u64 = 1;
+    let _alone = alone();
+    let folder = tempfile::tempdir().unwrap();
+    let mut configs = configs(folder.path());
+    let keys = |id| {
+        Keys::open(&folder.path().join(if id == STRANGER { "other" } else { "client" })).unwrap()
+    };
+    let last = CLIENT.number() + SHARERS as u64;
+    for config in &mut configs {
+        let ids = (CLIENT.number() + 1..=last).chain([STRANGER]);
+        config
+            .clients
+            .extend(ids.map(|id| config::Client { id, key: keys(id).public().to_string() }));
+    }
+    let nodes = start(&configs);
+    let (scope, group) = (configs[0].scope(&configs[0].roll().unwrap()), configs[0].group);
+    acquire(folder.path(), &configs[0], 1);
+    let connect = || {
+        let (keys, who) = (keys(CLIENT.number()), Speaker::Client(CLIENT));
+        let stream =
+            greet(nodes[0].address(), |nonce| Hello::sign(&keys, &scope, who, Slot::new(0), nonce));
+        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream
+    };
+    // Asks for the last number of a client.
+    let ask = |mut stream: &TcpStream, id| -> Result<(), frame::Error> {
+        let request = Request::sign(&keys(id), &scope, ClientId::new(id), 0, &[]).unwrap();
+        stream.write_all(&frame::encode(Kind::Request, group, &request)?)?;
+        while frame::read::<Reply>(&mut stream, &mut Vec::new(), Kind::Reply, group)?.client
+            != request.client
+        {}
+        Ok(())
+    };
+    assert!(matches!(ask(&connect(), STRANGER), Err(frame::Error::Closed)), "it has another key");
+    let stream = connect();
+    (CLIENT.number()..last).for_each(|id| ask(&stream, id).unwrap());
+    assert!(matches!(ask(&stream, last), Err(frame::Error::Closed)), "one too many");
     nodes.iter().for_each(Node::stop);
     nodes.into_iter().for_each(|it| it.wait().unwrap());
 }

@@ -1,7 +1,7 @@
 //! The task that accepts connections, and the tasks that serve them.
 
 use crate::secure::Stream;
-use crate::stream::{read, write_hello};
+use crate::stream::{read, receive, write_hello};
 use quorate::id::Slot;
 use quorate_host::connections::{AcceptLog, ConnectionTable, Ending, Peer, Reason, Visit};
 use quorate_host::console::tell;
@@ -9,7 +9,6 @@ use quorate_host::frame::{self, Kind};
 use quorate_host::inbox::Inbox;
 use quorate_host::protocol::{Service, Welcome};
 use quorate_host::server::{HANDSHAKE, IDLE, PAUSE, REPLIES, ServerContext};
-use quorate_host::short::Received;
 use quorate_host::tls::{Guest, Identity, Role};
 use quorate_host::{driver, work::Event};
 use std::future::pending;
@@ -162,7 +161,10 @@ async fn read_member<S: Service>(
     inbox: &mut Inbox,
 ) -> Result<(), frame::Error> {
     loop {
-        let Received(message) = read(from, inbox, Kind::Member, shared.server.group).await?;
+        let Some(message) = inbox.take_message(shared.server.group)? else {
+            receive(from, inbox).await?;
+            continue;
+        };
         let event = Event::Driver(driver::Event::Member(slot, message));
         if shared.events.send(event).await.is_err() {
             return Ok(());

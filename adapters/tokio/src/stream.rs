@@ -30,12 +30,18 @@ pub(crate) async fn read<T: DeserializeOwned>(
         if let Some(value) = inbox.take(kind, group)? {
             return Ok(value);
         }
-        let room = inbox.room();
-        room.reserve(PIECE);
-        if from.read_buf(room).await? == 0 {
-            return Err(frame::Error::Closed);
-        }
+        receive(from, inbox).await?;
     }
+}
+
+/// Waits for more bytes, and adds them to the inbox.
+pub(crate) async fn receive(
+    from: &mut (impl AsyncRead + Unpin),
+    inbox: &mut Inbox,
+) -> Result<(), frame::Error> {
+    let room = inbox.room();
+    room.reserve(PIECE);
+    if from.read_buf(room).await? == 0 { Err(frame::Error::Closed) } else { Ok(()) }
 }
 
 /// Reads a frame without taking more from the stream, using a buffer that is reused. Its length is that of the frame

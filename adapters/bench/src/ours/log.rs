@@ -2,13 +2,13 @@
 //! session. So the group does the same work as the one of OmniPaxos.
 
 use super::command::{Command, SIZE};
+use super::network::{Parcel, Parcels};
 use super::{Memory, Options, raft_config};
 use crate::load::{Measured, Shape};
 use quorate::Machine;
-use quorate::id::{EntryId, Index, Members, Slot};
+use quorate::id::{EntryId, Index};
 use quorate::raft::{Base, Input, Message, Output, Raft, Snapshot, Write};
 use quorate::time::Now;
-use std::collections::VecDeque;
 
 /// How many commands a member applies before it compacts its log, the same as for OmniPaxos.
 const COMPACT_EVERY: u64 = 16_384;
@@ -23,24 +23,26 @@ pub(super) fn run(shape: Shape, options: Options, units: u64) -> Measured {
 struct Node {
     raft: Raft,
     /// The commands of the entries after `start`.
-    log: VecDeque<Command>,
+    log: Vec<Command>,
     start: Index,
     applied: Index,
     sum: u64,
 }
 
 /// A message in transit, with its commands.
-struct Parcel {
-    from: Slot,
-    to: Members,
+struct Content {
     message: Message,
     commands: Vec<Command>,
 }
 
+impl Default for Content {
+    fn default() -> Self {
+        Self { message: super::core::heartbeat(), commands: Vec::new() }
+    }
+}
+
 struct Host {
-    network: VecDeque<Parcel>,
-    /// Buffers of delivered messages, to be reused.
-    free: Vec<Vec<Command>>,
+    sent: Parcels<Content>,
     outbox: Memory<Output>,
     micros: u64,
     messages: u64,
@@ -49,6 +51,7 @@ struct Host {
 struct Group {
     nodes: Vec<Node>,
     host: Host,
+    arrived: Parcels<Content>,
 }
 
 impl Node {
@@ -60,10 +63,10 @@ impl Node {
     /// no-op entry has none.
     fn store(&mut self, (first, last): (Index, Index), from: Index, commands: &[Command]) {
         self.log.truncate(self.position(first));
-        let given = commands.iter().skip(usize::try_from(first.above(from)).expect("is short"));
-        self.log.extend(given.take((last.above(first) + 1) as usize).cloned());
+        let given = commands.get(first.above(from) as usize..=last.above(from) as usize);
+        self.log.extend_from_slice(given.unwrap_or(&[]));
         while self.position(last) >= self.log.len() {
-            self.log.push_back(Command([0; SIZE]));
+            self.log.push(Command([0; SIZE]));
         }
     }
 
@@ -101,16 +104,17 @@ impl Host {
                     done = (!self.outbox.durable).then_some(receipt);
                 }
                 Output::Send { to, message } => {
-                    let mut commands = self.free.pop().unwrap_or_default();
-                    commands.clear();
+                    let content = self.sent.add(node.raft.config().me, to);
+                    content.message = message;
+                    content.commands.clear();
                     if let Message::Append { prev, count, .. } = message
                         && count > 0
                     {
                         let first = node.position(prev.index.next());
-                        commands.extend(node.log.range(first..first + count as usize).cloned());
+                        content
+                            .commands
+                            .extend_from_slice(&node.log[first..first + count as usize]);
                     }
-                    let from = node.raft.config().me;
-                    self.network.push_back(Parcel { from, to, message, commands });
                 }
                 Output::Committed { index } => node.apply(index),
                 _ => {}
@@ -133,16 +137,12 @@ impl Group {
             let raft = Raft::new(raft_config(n, nodes)).expect("the configuration is sound");
             let raft = if options.defers { raft.deferring_commits() } else { raft };
             let (start, applied) = (Index::ZERO, Index::ZERO);
-            Node { raft, log: VecDeque::new(), start, applied, sum: 0 }
+            Node { raft, log: Vec::new(), start, applied, sum: 0 }
         };
-        let host = Host {
-            network: VecDeque::new(),
-            free: Vec::new(),
-            outbox: Memory::new(options),
-            micros: 0,
-            messages: 0,
-        };
-        let mut group = Self { nodes: (0..nodes).map(node).collect(), host };
+        let host =
+            Host { sent: Parcels::default(), outbox: Memory::new(options), micros: 0, messages: 0 };
+        let mut group =
+            Self { nodes: (0..nodes).map(node).collect(), host, arrived: Parcels::default() };
         group
             .nodes
             .iter_mut()
@@ -161,20 +161,17 @@ impl Group {
 
     /// Delivers the messages in transit, then ticks every member whose deadline has passed.
     fn turn(&mut self) {
-        let Self { nodes, host } = self;
-        for _ in 0..host.network.len() {
-            let Some(parcel) = host.network.pop_front() else { break };
-            let Parcel { from, to, message, commands } = parcel;
-            let first = match message {
+        let Self { nodes, host, arrived } = self;
+        for &Parcel { from, to, ref content } in arrived.take(&mut host.sent) {
+            let first = match content.message {
                 Message::Append { prev, .. } => prev.index.next(),
                 _ => Index::ZERO,
             };
             for member in to.iter() {
                 host.messages += 1;
-                let input = Input::Message { from, message };
-                host.step(&mut nodes[member.position()], input, first, &commands);
+                let input = Input::Message { from, message: content.message };
+                host.step(&mut nodes[member.position()], input, first, &content.commands);
             }
-            host.free.push(commands);
         }
         host.micros += 1;
         for node in nodes {

@@ -9,6 +9,7 @@ mod core;
 pub(crate) mod gossip;
 mod log;
 pub(crate) mod merge;
+mod network;
 mod node;
 mod pbft;
 mod replica;
@@ -57,6 +58,7 @@ pub(crate) fn run(words: &[&str], units: u64) -> Option<Measured> {
         }
         ["renewals", leases] => Some(sizes::renewals(leases.parse().ok()?, units)),
         ["terms", leases] => Some(sizes::terms(leases.parse().ok()?, units)),
+        ["payload", bytes] => Some(sizes::payload(bytes.parse().ok()?, units)),
         ["fairness"] => Some(node::fairness(units)),
         ["pbft", depth] => Some(pbft::run(&pbft::Null, depth.parse().ok()?, units)),
         ["pbft-signed", depth] => Some(pbft::run(&pbft::Real::new(), depth.parse().ok()?, units)),

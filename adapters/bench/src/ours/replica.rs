@@ -5,19 +5,19 @@
 
 use super::command::{Command, SIZE, Tally};
 use super::core::{heartbeat, slot};
+use super::network::{Parcel, Parcels};
 use super::{ELECTION_TIMEOUT, Memory, Options, clock, raft_config};
 use crate::load::{Measured, Shape};
 use quorate::group::Charter;
-use quorate::id::{ClientId, GroupId, Members, Slot};
+use quorate::id::{ClientId, GroupId, Members};
 use quorate::limits::Limits;
 use quorate::replica::{Config, Header, Input, Output, Replica, Request};
-use quorate::time::{Instant, Now};
+use quorate::time::Now;
 use quorate::{Machine, Outbox, Refused, hlc};
 use quorate_host::frame::{self, Kind};
-use quorate_host::protocol::{MemberMessage, Outgoing};
-use quorate_host::short::Short;
+use quorate_host::protocol::MemberMessage;
+use quorate_host::short;
 use quorate_host::signing::LogHash;
-use std::collections::VecDeque;
 
 const GROUP: GroupId = GroupId::new(1);
 /// How many sessions are opened at once.
@@ -32,7 +32,9 @@ pub(super) fn run(
     grown: u64,
     units: u64,
 ) -> Measured {
-    let mut group = Group::new(shape.nodes, options, clients, wire, false);
+    let members = (0..shape.nodes).map(|n| member(n, shape.nodes));
+    let members = members.map(|it| if options.defers { it.deferring_commits() } else { it });
+    let mut group = Group::new(members.collect(), options, clients, wire);
     group.commit(Shape { batch: 1_000, depth: 1, ..shape }, grown);
     group.commit(shape, units);
     Measured { messages: group.host.messages, bytes: group.host.bytes }
@@ -40,48 +42,53 @@ pub(super) fn run(
 
 /// Commits `units` commands in a group whose members may lie.
 pub(super) fn run_among_liars(shape: Shape, units: u64) -> Measured {
-    let mut group = Group::new(shape.nodes, Options::default(), shape.batch, true, true);
+    let members = (0..shape.nodes).map(|n| strict(n, shape.nodes)).collect();
+    let mut group = Group::new(members, Options::default(), shape.batch, true);
     group.commit(shape, units);
     Measured { messages: group.host.messages, bytes: group.host.bytes }
 }
 
 /// A member of either kind of group.
-#[expect(clippy::large_enum_variant, reason = "a box would cost the plain one instructions")]
-enum Member {
-    Plain(Replica<Tally>),
-    /// Of a group whose members may lie.
-    Strict(Box<quorate::group::Group<Tally, LogHash>>),
+trait Member: Machine {
+    fn replica(&self) -> &Replica<Tally>;
+    fn take(
+        &mut self,
+        now: Now,
+        input: Input<'_, Command>,
+        outbox: &mut Memory<Output>,
+    ) -> Result<(), Refused>;
 }
 
-impl Member {
-    fn replica(&self) -> &Replica<Tally> {
-        match self {
-            Self::Plain(replica) => replica,
-            Self::Strict(group) => group.replica(),
-        }
+impl Member for Replica<Tally> {
+    fn replica(&self) -> &Self {
+        self
     }
 
-    fn deadline(&self) -> Option<Instant> {
-        match self {
-            Self::Plain(replica) => replica.deadline(),
-            Self::Strict(group) => group.deadline(),
-        }
-    }
-
-    fn step(
+    fn take(
         &mut self,
         now: Now,
         input: Input<'_, Command>,
         outbox: &mut Memory<Output>,
     ) -> Result<(), Refused> {
-        match self {
-            Self::Plain(replica) => replica.step(now, input, outbox),
-            Self::Strict(group) => group.step(
-                now,
-                quorate::group::Input::Replica(input),
-                &mut OfReplica(&mut outbox.outputs),
-            ),
-        }
+        self.step(now, input, outbox)
+    }
+}
+
+/// A member of a group whose members may lie.
+type Strict = quorate::group::Group<Tally, LogHash>;
+
+impl Member for Strict {
+    fn replica(&self) -> &Replica<Tally> {
+        self.replica()
+    }
+
+    fn take(
+        &mut self,
+        now: Now,
+        input: Input<'_, Command>,
+        outbox: &mut Memory<Output>,
+    ) -> Result<(), Refused> {
+        self.step(now, quorate::group::Input::Replica(input), &mut OfReplica(&mut outbox.outputs))
     }
 }
 
@@ -103,9 +110,10 @@ impl Outbox<quorate::group::Output> for OfReplica<'_> {
 }
 
 /// A group and what hosts it.
-struct Group {
-    members: Vec<Member>,
+struct Group<M> {
+    members: Vec<M>,
     host: Host,
+    arrived: Parcels<Content>,
     /// The buffer into which messages are decoded.
     decoded: MemberMessage<Command>,
     /// How many clients have a session.
@@ -119,26 +127,30 @@ struct Group {
 /// One thread that is the host of all members, and the network between them.
 struct Host {
     wire: bool,
-    network: VecDeque<(Slot, Members, Parcel)>,
-    /// Buffers of delivered messages, to be reused.
-    free: Vec<Parcel>,
+    sent: Parcels<Content>,
     outbox: Memory<Output>,
     micros: u64,
     messages: u64,
     bytes: u64,
 }
 
-/// A message in transit.
-enum Parcel {
-    Frame(Vec<u8>),
-    Message(Box<MemberMessage<Command>>),
+/// A message in transit: as a frame with `wire`, and otherwise as it is.
+struct Content {
+    frame: Vec<u8>,
+    message: MemberMessage<Command>,
+}
+
+impl Default for Content {
+    fn default() -> Self {
+        Self { frame: Vec::new(), message: MemberMessage::empty() }
+    }
 }
 
 impl Host {
     /// Takes one step and performs its outputs. Writes are durable at once.
-    fn step(&mut self, member: &mut Member, input: Input<'_, Command>) {
+    fn step(&mut self, member: &mut impl Member, input: Input<'_, Command>) {
         member
-            .step(clock::at(self.micros), input, &mut self.outbox)
+            .take(clock::at(self.micros), input, &mut self.outbox)
             .expect("the input is accepted");
         let replica = member.replica();
         let mut done = None;
@@ -147,10 +159,15 @@ impl Host {
                 Output::Persist { receipt, .. } if !self.outbox.durable => {
                     done = Some(Input::Persisted(receipt));
                 }
-                Output::Send { to, header } => {
-                    let mut parcel = self.free.pop().unwrap_or_else(|| Parcel::new(self.wire));
-                    parcel.pack(header, replica);
-                    self.network.push_back((replica.raft().config().me, to, parcel));
+                Output::Send { to, ref header } => {
+                    let Content { frame, message } = self.sent.add(replica.raft().config().me, to);
+                    if self.wire {
+                        short::encode_into(GROUP, header, replica, frame).expect("fits");
+                    } else {
+                        message.header = *header;
+                        message.entries.clear();
+                        message.entries.extend(replica.entries_of(header).cloned());
+                    }
                 }
                 Output::Store { snapshot } => done = Some(Input::Stored(snapshot)),
                 _ => {}
@@ -163,55 +180,21 @@ impl Host {
     }
 }
 
-impl Parcel {
-    fn new(wire: bool) -> Self {
-        if wire { Self::Frame(Vec::new()) } else { Self::Message(Box::new(empty_message())) }
-    }
-
-    /// Stores a message with its entries. This must happen before the replica's next step.
-    fn pack(&mut self, header: Header, replica: &Replica<Tally>) {
-        match self {
-            Self::Frame(bytes) => {
-                let (entries, chunk) = (replica.entries_of(&header), replica.chunk_of(&header));
-                match Short::of(&header, entries.clone()) {
-                    Some(short) => frame::encode_into(Kind::Member, GROUP, &short, bytes),
-                    None => {
-                        let message = Outgoing { header, entries, chunk };
-                        frame::encode_into(Kind::Member, GROUP, &message, bytes)
-                    }
-                }
-                .expect("fits");
-            }
-            Self::Message(message) => {
-                message.header = header;
-                message.entries.clear();
-                message.entries.extend(replica.entries_of(&header).cloned());
-            }
-        }
-    }
-}
-
-impl Group {
+impl<M: Member> Group<M> {
     /// A group with a leader, and a session for each client.
-    fn new(nodes: usize, options: Options, clients: u64, wire: bool, has_liars: bool) -> Self {
+    fn new(members: Vec<M>, options: Options, clients: u64, wire: bool) -> Self {
         let mut group = Self {
-            members: (0..nodes)
-                .map(|n| match member(n, nodes) {
-                    _ if has_liars => strict(n, nodes),
-                    member if options.defers => Member::Plain(member.deferring_commits()),
-                    member => Member::Plain(member),
-                })
-                .collect(),
+            members,
             host: Host {
                 wire,
-                network: VecDeque::new(),
-                free: Vec::new(),
+                sent: Parcels::default(),
                 outbox: Memory::new(options),
                 micros: 0,
                 messages: 0,
                 bytes: 0,
             },
-            decoded: empty_message(),
+            arrived: Parcels::default(),
+            decoded: MemberMessage::empty(),
             clients,
             sent: 0,
             requests: Vec::new(),
@@ -243,26 +226,22 @@ impl Group {
 
     /// Delivers the messages in transit, then ticks every member whose deadline has passed.
     fn turn(&mut self) {
-        let Self { members, host, decoded, .. } = self;
-        for _ in 0..host.network.len() {
-            let Some((from, to, parcel)) = host.network.pop_front() else { break };
+        let Self { members, host, arrived, decoded, .. } = self;
+        for &Parcel { from, to, ref content } in arrived.take(&mut host.sent) {
             for member in to.iter() {
-                let message = match &parcel {
-                    Parcel::Message(message) => &**message,
-                    Parcel::Frame(bytes) => {
-                        host.bytes += bytes.len() as u64;
-                        let body = frame::body_of(bytes, Kind::Member, GROUP)
-                            .expect("the frame is complete");
-                        decoded.read(body).expect("the frame is valid");
-                        &*decoded
-                    }
+                let message = if host.wire {
+                    host.bytes += content.frame.len() as u64;
+                    let body = frame::body_of(&content.frame, Kind::Member, GROUP);
+                    decoded.read(body.expect("the frame is complete")).expect("the frame is valid");
+                    &*decoded
+                } else {
+                    &content.message
                 };
                 host.messages += 1;
                 let MemberMessage { header, ref entries, ref chunk } = *message;
                 let input = Input::Message { from, header, entries, chunk };
                 host.step(&mut members[member.position()], input);
             }
-            host.free.push(parcel);
         }
         host.micros += 1;
         for replica in members {
@@ -296,17 +275,12 @@ impl Group {
     }
 }
 
-fn empty_message() -> MemberMessage<Command> {
-    let header = Header { message: heartbeat(), early: false, bare: false };
-    MemberMessage { header, entries: Vec::new(), chunk: Vec::new() }
-}
-
-fn strict(n: usize, nodes: usize) -> Member {
+fn strict(n: usize, nodes: usize) -> Strict {
     let mut group = quorate::group::Group::new(member(n, nodes)).expect("it suits");
     let charter = Charter::new(Members::first(nodes), &Limits::default());
     let input = quorate::group::Input::Charter(&charter);
     group.step(clock::at(0), input, &mut OfReplica(&mut Vec::new())).expect("it is accepted");
-    Member::Strict(Box::new(group))
+    group
 }
 
 fn member(n: usize, nodes: usize) -> Replica<Tally> {

@@ -2,11 +2,17 @@
 
 use crate::load::Measured;
 use quorate::hlc::Stamp;
-use quorate::id::{EntryId, Index, Term};
+use quorate::id::{EntryId, GroupId, Index, Term};
 use quorate::lease::{Command, Config, Name, Response, Table, Token};
 use quorate::limits::{LEASES, Limits, SERVER};
+use quorate::raft::Message;
+use quorate::replica::{Body, Entry, Header};
 use quorate::time::Span;
 use quorate::{Position, StateMachine};
+use quorate_host::frame::{self, Kind};
+use quorate_host::protocol::{MemberMessage, Outgoing};
+
+const GROUP: GroupId = GroupId::new(1);
 
 /// A table with `leases`, all held for an hour, and the log that made it.
 struct Log {
@@ -61,6 +67,26 @@ pub(super) fn terms(leases: u64, units: u64) -> Measured {
     for _ in 0..units {
         let at = log.next();
         log.table.leader_changed(at);
+    }
+    Measured::default()
+}
+
+/// Encodes and decodes messages with one entry of this many bytes.
+pub(super) fn payload(bytes: u64, units: u64) -> Measured {
+    let (term, prev) = (Term::new(1), EntryId::new(Term::new(1), Index::new(1)));
+    let message =
+        Message::Append { term, prev, entries: term, count: 1, commit: prev.index, round: 1 };
+    let header = Header { message, early: false, bare: false };
+    let body = Body::Due("x".repeat(usize::try_from(bytes).expect("fits in memory")));
+    let entries = [Entry { stamp: Stamp::at_millis(1_000), body }];
+    let mut decoded = MemberMessage::<String> { header, entries: Vec::new(), chunk: Vec::new() };
+    let mut buffer = Vec::new();
+    for _ in 0..units {
+        let message = Outgoing { header, entries: entries.iter(), chunk: &[] };
+        frame::encode_into(Kind::Member, GROUP, &message, &mut buffer).expect("fits");
+        let body = frame::body_of(&buffer, Kind::Member, GROUP).expect("is complete");
+        decoded.read(body).expect("is valid");
+        assert_eq!(decoded.entries.len(), 1);
     }
     Measured::default()
 }

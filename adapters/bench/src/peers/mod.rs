@@ -34,11 +34,9 @@ pub(crate) fn run(words: &[&str], units: u64) -> Option<Measured> {
             Some(group.measured())
         }
         ["raft-rs", "hold"] => Some(crate::load::hold(units, raft_rs::idle_follower)),
-        ["omnipaxos", shape @ ..] => {
-            let shape = Shape::parse(shape)?;
-            let mut group = omnipaxos::Group::new(shape);
-            group.commit(shape, units);
-            Some(group.measured())
+        ["omnipaxos", shape @ ..] => Some(omnipaxos::run::<Vec<u8>>(Shape::parse(shape)?, units)),
+        ["omnipaxos-tuned", shape @ ..] => {
+            Some(omnipaxos::run::<[u8; 64]>(Shape::parse(shape)?, units))
         }
         ["openraft", nodes, clients] => {
             Some(openraft::commit(nodes.parse().ok()?, clients.parse().ok()?, units))

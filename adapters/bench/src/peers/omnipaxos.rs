@@ -11,29 +11,50 @@ use std::collections::VecDeque;
 const KEEP: usize = 1_024;
 const TRIM_EVERY: usize = 16_384;
 
-#[derive(Clone, Debug)]
-struct Command(Vec<u8>);
+/// The bytes of a command.
+pub(crate) trait Payload: AsRef<[u8]> + From<[u8; 64]> + Clone + std::fmt::Debug {
+    /// Whether this is the tuned load, in which commands need no allocation and messages no queue, as in the loads of Quorate.
+    const IS_TUNED: bool;
+}
 
-impl Entry for Command {
+impl Payload for Vec<u8> {
+    const IS_TUNED: bool = false;
+}
+
+impl Payload for [u8; 64] {
+    const IS_TUNED: bool = true;
+}
+
+#[derive(Clone, Debug)]
+struct Command<P>(P);
+
+impl<P: Payload> Entry for Command<P> {
     type Snapshot = NoSnapshot;
 }
 
-type Node = OmniPaxos<Command, MemoryStorage<Command>>;
+type Node<P> = OmniPaxos<Command<P>, MemoryStorage<Command<P>>>;
+
+/// Commits `units` commands.
+pub(crate) fn run<P: Payload>(shape: Shape, units: u64) -> Measured {
+    let mut group = Group::<P>::new(shape);
+    group.commit(shape, units);
+    group.measured()
+}
 
 /// A group and the network between its members.
-pub(crate) struct Group {
-    nodes: Vec<Node>,
-    inboxes: Vec<VecDeque<Message<Command>>>,
-    outgoing: Vec<Message<Command>>,
+struct Group<P: Payload> {
+    nodes: Vec<Node<P>>,
+    inboxes: Vec<VecDeque<Message<Command<P>>>>,
+    outgoing: Vec<Message<Command<P>>>,
     applied: Vec<usize>,
     sum: u64,
     trimmed: usize,
     messages: u64,
 }
 
-impl Group {
+impl<P: Payload> Group<P> {
     /// A group with a leader. Its batch size is that of the load.
-    pub(crate) fn new(Shape { nodes, batch, .. }: Shape) -> Self {
+    fn new(Shape { nodes, batch, .. }: Shape) -> Self {
         let batch = usize::try_from(batch).expect("batches are small");
         let mut group = Self {
             nodes: (1..=nodes as u64).map(|id| node(id, nodes as u64, batch)).collect(),
@@ -45,7 +66,8 @@ impl Group {
             messages: 0,
         };
         group.nodes[0].try_become_leader();
-        let follows = |node: &Node| node.get_current_leader().is_some_and(|(_, accepted)| accepted);
+        let follows =
+            |node: &Node<P>| node.get_current_leader().is_some_and(|(_, accepted)| accepted);
         while !group.nodes.iter().all(follows) {
             group.nodes.iter_mut().for_each(OmniPaxos::tick);
             while group.turn() {}
@@ -54,7 +76,7 @@ impl Group {
         group
     }
 
-    pub(crate) fn measured(&self) -> Measured {
+    fn measured(&self) -> Measured {
         Measured { messages: self.messages, bytes: 0 }
     }
 
@@ -70,7 +92,7 @@ impl Group {
             if node.get_decided_idx() > self.applied[i] {
                 for entry in node.read_decided_suffix(self.applied[i]).unwrap_or_default() {
                     if let LogEntry::Decided(command) = entry {
-                        self.sum = self.sum.wrapping_add(u64::from(command.0[0]));
+                        self.sum = self.sum.wrapping_add(u64::from(command.0.as_ref()[0]));
                         self.applied[i] += 1;
                     }
                 }
@@ -80,14 +102,18 @@ impl Group {
                 did = true;
                 self.messages += 1;
                 let to = usize::try_from(message.get_receiver() - 1).expect("groups are small");
-                self.inboxes[to].push_back(message);
+                if P::IS_TUNED {
+                    self.nodes[to].handle_incoming(message);
+                } else {
+                    self.inboxes[to].push_back(message);
+                }
             }
         }
         did
     }
 
     /// Commits entries and applies them on every node.
-    pub(crate) fn commit(&mut self, Shape { batch, depth, .. }: Shape, count: u64) {
+    fn commit(&mut self, Shape { batch, depth, .. }: Shape, count: u64) {
         let (leader, _) = self.nodes[0].get_current_leader().expect("has a leader");
         let leader = usize::try_from(leader - 1).expect("groups are small");
         let base = self.applied[leader];
@@ -97,7 +123,7 @@ impl Group {
             if proposed < count && proposed - done(self.applied[leader]) + batch <= depth * batch {
                 let more = batch.min(count - proposed);
                 for _ in 0..more {
-                    self.nodes[leader].append(Command(vec![7; 64])).expect("is taken");
+                    self.nodes[leader].append(Command([7; 64].into())).expect("is taken");
                 }
                 proposed += more;
             }
@@ -111,7 +137,7 @@ impl Group {
     }
 }
 
-fn node(pid: u64, nodes: u64, batch_size: usize) -> Node {
+fn node<P: Payload>(pid: u64, nodes: u64, batch_size: usize) -> Node<P> {
     let cluster =
         ClusterConfig { configuration_id: 1, nodes: (1..=nodes).collect(), flexible_quorum: None };
     let server = ServerConfig {

@@ -12,7 +12,7 @@ use quorate::raft::Message;
 use quorate::replica::Body;
 use quorate_host::frame::{self, Kind};
 use quorate_host::hybrid::{Config, Packet};
-use quorate_host::short::Received;
+use quorate_host::protocol::MemberMessage;
 use quorate_host::signing::{Keys, Signer};
 use quorate_std::hybrid::PacketRewriter;
 
@@ -49,8 +49,7 @@ pub(crate) fn start(config: &Config, after: u32) -> Result<PacketRewriter<Comman
 
 /// The same message of a leader, with no-op entries, which it calls committed.
 fn emptied(group: GroupId, frame: &[u8]) -> Option<Vec<u8>> {
-    let message = frame::read(&mut &*frame, &mut Vec::new(), Kind::Member, group);
-    let Received::<Command>(mut message) = message.ok()?;
+    let mut message = MemberMessage::<Command>::of_frame(frame, group).ok()?;
     let Message::Append { prev, count, commit, .. } = &mut message.header.message else {
         return None;
     };

@@ -11,7 +11,6 @@ use quorate_host::signing::{Keys, Request, Verifier};
 use quorate_tokio::council::Client;
 use std::fs;
 use std::num::NonZero;
-use std::path::Path;
 use std::process::ExitCode;
 use std::sync::{Mutex, PoisonError};
 use std::thread;
@@ -43,40 +42,50 @@ fn measure(clients: u32) -> Result<(), String> {
     fs::create_dir_all(&folder).map_err(|error| error.to_string())?;
     let members = Members::start(&folder, &Cast { clients: clients.into(), keys: 1, lies: false })?;
     let (config, key) = (members.config()?, folder.join("client0"));
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let mut times = runtime.map_err(|error| error.to_string())?.block_on(load(&config, &key))?;
-    let keys = Keys::open(&key).map_err(|error| error.to_string())?;
+    let keys = || Keys::open(&key).map_err(|error| error.to_string());
+    let run = |shares| -> Result<_, String> {
+        let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
+        runtime.map_err(|error| error.to_string())?.block_on(load(&config, keys()?, shares))
+    };
+    // Measured before and after each load, because the speed of a shared machine changes.
+    let limit = || allowed_by_signatures(&config, keys()?);
+    let (first, shared, second, separate, third) =
+        (limit()?, run(true)?, limit()?, run(false)?, limit()?);
+    let (times, allowed) = ([shared, separate], (first + second + third) / 3.0);
     drop(members);
-    let allowed = allowed_by_signatures(&config, keys)?;
-    times.sort_unstable();
-    let at = |part: usize| times.get(times.len() * part / 100).copied().unwrap_or_default();
-    let answered = times.len() as f64 / MEASURED.as_secs_f64();
-    let rows = [
-        ("clients, each with one request under way", clients.to_string()),
-        ("requests answered a second", format!("{answered:.0}")),
-        ("median time for an answer", format!("{:.1} ms", at(50).as_secs_f64() * 1_000.0)),
-        ("99th percentile", format!("{:.1} ms", at(99).as_secs_f64() * 1_000.0)),
-        ("a second, if signatures were all the work", format!("{allowed:.0}")),
-        ("reached of these", format!("{:.0} %", 100.0 * answered / allowed)),
-    ];
-    for (name, value) in rows {
-        println!("{name:<45} {value:>10}");
-    }
-    if times.is_empty() { Err("no request was answered".to_owned()) } else { Ok(()) }
+    let row = |name: &str, value: &dyn Fn(&[Duration]) -> String| {
+        println!("{name:<45} {:>10} {:>10}", value(&times[0]), value(&times[1]));
+    };
+    let at = |times: &[Duration], part: usize| {
+        let time = times.get(times.len() * part / 100).copied().unwrap_or_default();
+        format!("{:.1} ms", time.as_secs_f64() * 1_000.0)
+    };
+    let rate = |times: &[Duration]| times.len() as f64 / MEASURED.as_secs_f64();
+    println!("{:<45} {:>10} {:>10}", "connections of the clients", "shared", "separate");
+    row("clients, each with one request under way", &|_| clients.to_string());
+    row("requests answered a second", &|times| format!("{:.0}", rate(times)));
+    row("median time for an answer", &|times| at(times, 50));
+    row("99th percentile", &|times| at(times, 99));
+    row("a second, if signatures were all the work", &|_| format!("{allowed:.0}"));
+    row("reached of these", &|times| format!("{:.0} %", 100.0 * rate(times) / allowed));
+    if times.iter().any(Vec::is_empty) { Err("no request was answered".to_owned()) } else { Ok(()) }
 }
 
-/// Every client renews a lease of its own again and again. Returns how long each answer took that came in the measured time.
-async fn load(config: &Config, key: &Path) -> Result<Vec<Duration>, String> {
-    let keys = Keys::open(key).map_err(|error| error.to_string())?;
-    let client = Client::<Table>::new(config, keys, PATIENCE).map_err(|error| error.to_string())?;
+/// Every client renews a lease of its own again and again. Returns how long each answer took that came in the measured time,
+/// the shortest first. `shares` says whether the clients share connections.
+async fn load(config: &Config, keys: Keys, shares: bool) -> Result<Vec<Duration>, String> {
+    let connect = if shares { Client::<Table>::multiplexed } else { Client::secured };
+    let client = connect(config, None, keys, PATIENCE).map_err(|error| error.to_string())?;
+    let first = usize::from(shares) * client.limit();
     let begin = Instant::now() + WARM_UP;
     let clients: Vec<_> = (0..client.limit())
-        .map(|number| tokio::spawn(renew(client.clone(), number, begin)))
+        .map(|number| tokio::spawn(renew(client.clone(), first + number, begin)))
         .collect();
     let mut all = Vec::new();
     for client in clients {
         all.extend(client.await.map_err(|error| error.to_string())??);
     }
+    all.sort_unstable();
     Ok(all)
 }
 

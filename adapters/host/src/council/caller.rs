@@ -18,7 +18,7 @@ use super::Answered;
 use super::config::Config;
 use crate::protocol::Service;
 use crate::signing::{
-    Hello, Keys, MOST_COMMAND, Reply, Request, RollError, Speaker, Verifier, nonce,
+    Checked, Hello, Keys, MOST_COMMAND, Reply, Request, RollError, Speaker, Verifier, nonce,
 };
 use quorate::client::broadcast::{self, Answer, Client, Input, Kind, Outcome, Output};
 use quorate::id::{ClientId, Digest, Index, Members, Slot};
@@ -231,16 +231,59 @@ impl Caller {
 
     /// Handles a reply, whose signature need not be checked yet.
     pub fn hear<S: Service>(&mut self, now: Now, reply: Reply, out: &mut Vec<Call>) {
-        let Some(pending) = self.pending.as_ref().filter(|_| reply.client == self.client) else {
+        let Some(length) = self.sift::<S>(now, &reply, out) else { return };
+        if let Ok(reply) = self.group.verifier.reply(reply, true) {
+            self.count(now, &reply, length, out);
+        }
+    }
+
+    /// Handles replies to clients that were made from [one another](Self::another), and checks their signatures in batches.
+    /// The runtime must have dropped replies that name another member than their sender.
+    /// `out` takes the place of a client, and what to do for it.
+    pub fn hear_all<S: Service>(
+        callers: &mut [Self],
+        now: Now,
+        replies: impl IntoIterator<Item = Reply>,
+        mut out: impl FnMut(usize, Call),
+    ) {
+        let Some(verifier) = callers.first().map(|it| Arc::clone(&it.group.verifier)) else {
             return;
         };
+        // One member after the other: a liar spoils only its own batch, and replies to ended requests are not checked.
+        let mut by_member = BTreeMap::<Slot, Vec<Reply>>::new();
+        replies.into_iter().for_each(|it| by_member.entry(it.from).or_default().push(it));
+        let mut calls = Vec::new();
+        for mut replies in by_member.into_values() {
+            let mut awaited = Vec::new();
+            replies.retain(|reply| {
+                let Some(place) = callers.iter().position(|it| it.client == reply.client) else {
+                    return false;
+                };
+                if awaited.iter().any(|(known, _)| *known == place) {
+                    return false; // A member has one answer to a request.
+                }
+                let length = callers[place].sift::<S>(now, reply, &mut calls);
+                calls.drain(..).for_each(|call| out(place, call));
+                awaited.extend(length.map(|length| (place, length)));
+                length.is_some()
+            });
+            for ((place, length), reply) in awaited.into_iter().zip(verifier.replies(replies)) {
+                reply.iter().for_each(|it| callers[place].count(now, it, length, &mut calls));
+                calls.drain(..).for_each(|call| out(place, call));
+            }
+        }
+    }
+
+    /// The length of the answer in a reply to the request that is under way. Handles any other reply.
+    fn sift<S: Service>(&mut self, now: Now, reply: &Reply, out: &mut Vec<Call>) -> Option<usize> {
+        let pending = self.pending.as_ref().filter(|_| reply.client == self.client)?;
         let (kind, question) = (pending.kind, pending.numbered_at.is_some());
         let Some((signed, name)) = pending.signed.as_ref().filter(|_| !question) else {
             if question && reply.is_stale && reply.sequence == 0 {
                 let name = self.sign(0, &[]).map(|it| self.group.verifier.name_of(&it));
                 self.note_refusal(now, reply, name, out);
             }
-            return;
+            return None;
         };
         let (sequence, name) = (signed.sequence, *name);
         if reply.sequence != sequence {
@@ -252,22 +295,25 @@ impl Caller {
         } else if reply.is_stale == (kind == Kind::StaleRead) {
             let split =
                 postcard::take_from_bytes::<Answered<S::Response, S::Answer>>(&reply.result);
-            let Ok((_, rest)) = split else { return };
-            if !rest.is_empty() && rest != name.bytes() {
-                return self.hurry(now, out);
+            let (_, rest) = split.ok()?;
+            if rest.is_empty() || rest == name.bytes() {
+                return Some(reply.result.len().saturating_sub(rest.len()));
             }
-            let length = reply.result.len().saturating_sub(rest.len());
-            let Ok(reply) = self.group.verifier.reply(reply, true) else { return };
-            // A read of an older state would contradict what this client was answered before. The member answers
-            // again when the request is repeated.
-            if reply.entry.index < self.seen {
-                return;
-            }
-            let at = Position { entry: reply.entry, stamp: reply.stamp };
-            let answer = reply.result.get(..length).unwrap_or_default().to_vec();
-            let answer = Answer { at, answer };
-            self.step(now, Input::Reply { from: reply.from, sequence, answer }, out);
+            self.hurry(now, out);
         }
+        None
+    }
+
+    /// Counts the answer of a member, which is the first `length` bytes of its result.
+    fn count(&mut self, now: Now, reply: &Checked<Reply>, length: usize, out: &mut Vec<Call>) {
+        // A read of an older state would contradict what this client was answered before. The member answers
+        // again when the request is repeated.
+        if reply.entry.index < self.seen {
+            return;
+        }
+        let at = Position { entry: reply.entry, stamp: reply.stamp };
+        let answer = Answer { at, answer: reply.result.get(..length).unwrap_or_default().to_vec() };
+        self.step(now, Input::Reply { from: reply.from, sequence: reply.sequence, answer }, out);
     }
 
     /// Sends the request again at once, with pauses. Another request was executed under its number or a higher
@@ -283,14 +329,14 @@ impl Caller {
     }
 
     /// Handles a refusal of the request with this name.
-    fn note_refusal(&mut self, now: Now, reply: Reply, name: Option<Digest>, out: &mut Vec<Call>) {
+    fn note_refusal(&mut self, now: Now, reply: &Reply, name: Option<Digest>, out: &mut Vec<Call>) {
         let split = postcard::take_from_bytes::<Refusal>(&reply.result);
         let Some((refusal, _)) =
             split.ok().filter(|it| name.is_some_and(|name| it.1 == name.bytes()))
         else {
             return;
         };
-        let Ok(reply) = self.group.verifier.reply(reply, true) else { return };
+        let Ok(reply) = self.group.verifier.reply(reply.clone(), true) else { return };
         let liars = quorum::liars(self.group.members.len());
         let Some(pending) =
             self.pending.as_mut().filter(|_| self.group.members.contains(reply.from))

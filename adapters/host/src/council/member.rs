@@ -89,6 +89,8 @@ pub struct Member<S: Service> {
     missing: BTreeSet<Digest>,
     /// When they were last requested.
     asked_at: Instant,
+    /// Set while more packets are about to be handled. The primary proposes after the last one.
+    hears_more: bool,
     /// What each member was sent lately because it had asked for it.
     served: BTreeMap<Slot, Served>,
     /// How much each client was sent lately in reply to stale reads.
@@ -217,6 +219,7 @@ impl<S: Service> Member<S> {
             wanted: Vec::new(),
             missing: BTreeSet::new(),
             asked_at: Instant::ORIGIN,
+            hears_more: false,
             served: BTreeMap::new(),
             stale: BTreeMap::new(),
             votes: Mutex::default(),

@@ -269,7 +269,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
         for effect in std::mem::take(&mut self.effects) {
             match effect {
                 Effect::Send(to, packet) => self.send(to, packet),
-                Effect::Reply(reply) => self.clients.reply(self.group, &reply),
+                Effect::Reply(reply) => self.clients.reply(self.group, &[reply]),
                 // After a task that was not taken, no other may be: its receipt would confirm both.
                 Effect::Disk(task) => {
                     self.disk_is_gone = self.disk_is_gone || !(self.council_disk)(task);

@@ -4,11 +4,9 @@ use super::core::{CouncilView, Errand, GroupCore, GroupHolder};
 use super::generation::Generation;
 use super::rules::{Decided, Epoch, Rules};
 use crate::council::{self, Answered, Asked, Done, Heard, check};
-use crate::frame::{self, Kind};
 use crate::lifecycle::Stopped;
 use crate::observer::Durations;
-use crate::protocol::Service;
-use crate::short::Received;
+use crate::protocol::{MemberMessage, Service};
 use crate::signing::{Accusation, LogHash, Reply, Signer, Verifier};
 use crate::work::{self, Work};
 use crate::{driver, signing};
@@ -223,9 +221,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
         match packet {
             Packet::Council(_) => {}
             Packet::Log(frame) => {
-                let message =
-                    frame::read(&mut &frame[..], &mut Vec::new(), Kind::Member, self.group);
-                let Received(message) = message.ok()?;
+                let message = MemberMessage::of_frame(&frame, self.group).ok()?;
                 return Some(work::Event::Driver(driver::Event::Member(from, message)));
             }
             Packet::Fetch(request) => feed(Input::Fetch { from, request }),

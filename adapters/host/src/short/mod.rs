@@ -1,339 +1,182 @@
 //! A short form for the messages that members send most: client commands, and their acknowledgement.
 //!
-//! Its numbers have a fixed width, which is quicker to encode and decode. The form takes the place of the header in a
-//! [`MemberMessage`]: the variant 100 of the message, and then the header's numbers as one run of bytes, eight for each.
-//! After that come the entries, each of them a timestamp, a run of two numbers (the client, the sequence number) and the command.
+//! Its numbers have a fixed width, which is quicker to encode and decode. A *run* is its length in one byte, and then numbers of
+//! eight bytes each, little-endian. The body of a frame is:
+//!
+//! | part | content |
+//! |---|---|
+//! | the byte 100 | no message of the long form begins with it |
+//! | a run | `Append`: term, term and index of the entry before, term of the entries, count, commit index, round. `Matched`: term, index, round |
+//! | the number of entries | in `postcard`'s format |
+//! | each entry | a run with the timestamp, a run with the client and the sequence number, and the command in `postcard`'s format |
 //!
 //! Programs of version 0.1 do not know this form. So a node sends it only to members that have said that they read it:
-//! `Readers`.
+//! `readers`. [`MemberMessage::read`] reads both forms.
 
-use crate::extended::Extended;
-use crate::protocol::MemberMessage;
+mod readers;
+
+pub(crate) use readers::{Readers, is_meant};
+
+use crate::frame::{self, Kind};
+use crate::protocol::{MemberMessage, Outgoing};
+use quorate::StateMachine;
 use quorate::hlc::Stamp;
-use quorate::id::{ClientId, EntryId, Index, Members, Slot, Term};
+use quorate::id::{ClientId, EntryId, GroupId, Index, Term};
 use quorate::raft::Message;
-use quorate::replica::{Body, Entry, Header, Request};
-use quorate::time::Instant;
-use serde::de::{DeserializeOwned, DeserializeSeed, Error, SeqAccess, Visitor};
-use serde::ser::{SerializeSeq, SerializeTuple, Serializer};
-use serde::{Deserialize, Deserializer, Serialize};
-use std::collections::BTreeMap;
-use std::fmt;
-use std::marker::PhantomData;
+use quorate::replica::{Body, Entry, Header, Replica, Request};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
-/// The members that read the short form.
+/// The first byte of the short form.
+pub(crate) const MARK: u8 = 100;
+
+/// Encodes a message of a replica as a frame, in the short form if the message has one. The former content of `frame` is
+/// replaced.
 ///
-/// When a member connects, the node asks it with a fresh number, and only the answer to that number counts. So an answer that
-/// was on its way when the member started anew, perhaps with another program, changes nothing. A question can be lost, if the
-/// connection to the member is not open yet. Then the node asks again when the member asks. Other programs ignore both.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Readers {
-    others: Members,
-    /// Whether this node's host reads it.
-    and_me: bool,
-    /// The number of the last question to each member.
-    asked: BTreeMap<Slot, u64>,
+/// # Errors
+/// As [`frame::encode_into`].
+#[inline]
+pub fn encode_into<S: StateMachine<Command: Serialize>>(
+    group: GroupId,
+    header: &Header,
+    replica: &Replica<S>,
+    frame: &mut Vec<u8>,
+) -> Result<(), frame::Error> {
+    frame::begin(frame);
+    match write(header, || replica.entries_of(header), frame) {
+        Some(()) => frame::finish(Kind::Member, group, frame),
+        None => encode_long(group, header, replica, frame),
+    }
 }
 
-/// Asks whether the receiver reads the short form. A number follows.
-const QUESTION: &[u8] = b"short form?";
-/// Says that the sender reads the short form. The number of the question follows.
-const ANSWER: &[u8] = b"short form!";
-
-/// Whether these bytes are a question or an answer.
-pub(crate) fn is_meant(bytes: &[u8]) -> bool {
-    bytes.starts_with(QUESTION) || bytes.starts_with(ANSWER)
+/// As [`encode_into`], in the form that every version reads.
+#[inline(never)]
+pub(crate) fn encode_long<S: StateMachine<Command: Serialize>>(
+    group: GroupId,
+    header: &Header,
+    replica: &Replica<S>,
+    frame: &mut Vec<u8>,
+) -> Result<(), frame::Error> {
+    let (entries, chunk) = (replica.entries_of(header), replica.chunk_of(header));
+    frame::encode_into(Kind::Member, group, &Outgoing { header: *header, entries, chunk }, frame)
 }
 
-impl Readers {
-    pub(crate) const NONE: Self =
-        Self { others: Members::NONE, and_me: false, asked: BTreeMap::new() };
-
-    /// For groups that version 0.1 did not have: every member reads the short form.
-    pub(crate) const ALL: Self =
-        Self { others: Members::first(Members::MOST), and_me: true, asked: BTreeMap::new() };
-
-    /// Records that this node's host reads the short form.
-    pub(crate) const fn add_me(&mut self) {
-        self.and_me = true;
-    }
-
-    /// What to send to a member that has connected: it may have started anew, with another program.
-    pub(crate) fn met(&mut self, member: Slot, now: Instant) -> Option<Vec<u8>> {
-        self.others = self.others.without(member);
-        let last = self.asked.entry(member).or_default();
-        *last = now.as_micros().max(last.saturating_add(1));
-        self.question(member)
-    }
-
-    fn question(&self, member: Slot) -> Option<Vec<u8>> {
-        let number = self.asked.get(&member).filter(|_| self.and_me)?;
-        Some([QUESTION, &number.to_le_bytes()].concat())
-    }
-
-    /// Takes a question or an answer, and returns what to send to its sender.
-    pub(crate) fn hear(&mut self, from: Slot, bytes: &[u8]) -> Vec<Vec<u8>> {
-        let asked = self.asked.get(&from).map(|number| number.to_le_bytes());
-        if asked.is_some_and(|number| bytes.strip_prefix(ANSWER) == Some(&number)) {
-            self.others = self.others.with(from);
+/// Appends the short form of a message to `body`. `None` if the message has none; `body` may have grown then.
+#[inline]
+pub fn write<'a, C: Serialize + 'a, E: Iterator<Item = &'a Entry<C>>>(
+    header: &Header,
+    entries: impl FnOnce() -> E,
+    body: &mut Vec<u8>,
+) -> Option<()> {
+    match header.message {
+        _ if header.early || header.bare => return None,
+        Message::Matched { term, matched, round } => {
+            body.extend_from_slice(&head::<27>(&[term.number(), matched.number(), round]));
         }
-        let Some(number) = bytes.strip_prefix(QUESTION).filter(|_| self.and_me) else {
-            return Vec::new();
-        };
-        let question = self.question(from).filter(|_| !self.others.contains(from));
-        std::iter::once([ANSWER, number].concat()).chain(question).collect()
+        Message::Append { term, prev, entries: of, count, commit, round } => {
+            body.extend_from_slice(&head::<59>(&[
+                term.number(),
+                prev.term.number(),
+                prev.index.number(),
+                of.number(),
+                u64::from(count),
+                commit.number(),
+                round,
+            ]));
+            if count > 0 {
+                body.pop();
+                write_commands(count, entries(), body)?;
+            }
+        }
+        _ => return None,
     }
-
-    /// Whether all of these members read the short form.
-    pub(crate) fn include(&self, members: Members) -> bool {
-        members.minus(self.others).is_empty()
-    }
+    Some(())
 }
 
-/// A message to be sent in the short form, with borrowed entries.
-#[derive(Clone, Debug)]
-pub struct Short<E> {
-    message: Message,
-    entries: E,
-}
-
-impl<'a, C: 'a, E: Iterator<Item = &'a Entry<C>> + Clone> Short<E> {
-    /// The short form of a message. `None` if it has none.
-    pub fn of(header: &Header, entries: E) -> Option<Self> {
-        let is_command =
-            |entry: &Entry<C>| matches!(entry.body, Body::Request(Request::Command { .. }));
-        let is_usual = match header.message {
-            Message::Matched { .. } => true,
-            Message::Append { .. } => entries.clone().all(is_command),
-            _ => false,
-        };
-        let is_short = is_usual && !header.early && !header.bare;
-        is_short.then_some(Self { message: header.message, entries })
-    }
-}
-
-impl<'a, C: Serialize + 'a, E: Iterator<Item = &'a Entry<C>> + Clone> Serialize for Short<E> {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let mut parts = to.serialize_tuple(2)?;
-        parts.serialize_element(&Extended::<Message, Numbers>::Second(Numbers(self.message)))?;
-        parts.serialize_element(&Commands(&self.entries))?;
-        parts.end()
-    }
-}
-
-/// A header as a run of numbers.
-struct Numbers(Message);
-
-/// The numbers of a message with entries, and of an acknowledgement.
-const APPEND: usize = 7;
-const MATCHED: usize = 3;
-
-/// Numbers as bytes.
-fn bytes_of<const N: usize, const B: usize>(numbers: [u64; N]) -> [u8; B] {
-    let mut bytes = [0; B];
-    for (to, number) in bytes.chunks_exact_mut(8).zip(numbers) {
-        to.copy_from_slice(&number.to_le_bytes());
-    }
+/// A message without entries: the mark, a run, and the number zero.
+#[inline]
+fn head<const BYTES: usize>(numbers: &[u64]) -> [u8; BYTES] {
+    let mut bytes = [0; BYTES];
+    bytes[0] = MARK;
+    put_run(numbers, &mut bytes[1..]);
     bytes
 }
 
-/// The numbers in bytes, if there are that many.
-fn numbers_in<const N: usize>(bytes: &[u8]) -> Option<[u64; N]> {
-    let (chunks, rest) = bytes.as_chunks::<8>();
-    let chunks: &[[u8; 8]; N] = chunks.try_into().ok().filter(|_| rest.is_empty())?;
-    Some(chunks.map(u64::from_le_bytes))
-}
-
-impl Serialize for Numbers {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        match self.0 {
-            Message::Append { term, prev, entries, count, commit, round } => {
-                let numbers: [u64; APPEND] = [
-                    term.number(),
-                    prev.term.number(),
-                    prev.index.number(),
-                    entries.number(),
-                    u64::from(count),
-                    commit.number(),
-                    round,
-                ];
-                to.serialize_bytes(&bytes_of::<APPEND, { 8 * APPEND }>(numbers))
-            }
-            Message::Matched { term, matched, round } => {
-                let numbers: [u64; MATCHED] = [term.number(), matched.number(), round];
-                to.serialize_bytes(&bytes_of::<MATCHED, { 8 * MATCHED }>(numbers))
-            }
-            _ => Err(serde::ser::Error::custom("the message has no short form")),
-        }
+/// `None` unless the entries are `count` commands of clients.
+fn write_commands<'a, C: Serialize + 'a>(
+    count: u32,
+    entries: impl Iterator<Item = &'a Entry<C>>,
+    to: &mut Vec<u8>,
+) -> Option<()> {
+    frame::append(&count, to).ok()?;
+    let mut missing = count;
+    for Entry { stamp, body } in entries {
+        let Body::Request(Request::Command { client, sequence, command }) = body else {
+            return None;
+        };
+        let mut runs = [0; 26];
+        put_run(&[stamp.millis() << 16 | u64::from(stamp.counter())], &mut runs);
+        put_run(&[client.number(), *sequence], &mut runs[9..]);
+        to.extend_from_slice(&runs);
+        frame::append(command, to).ok()?;
+        missing = missing.checked_sub(1)?;
     }
+    (missing == 0).then_some(())
 }
 
-impl<'de> Deserialize<'de> for Numbers {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        struct Run;
-        impl Visitor<'_> for Run {
-            type Value = Numbers;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("the numbers of a message")
-            }
-            fn visit_bytes<E: Error>(self, bytes: &[u8]) -> Result<Numbers, E> {
-                if let Some([term, matched, round]) = numbers_in::<MATCHED>(bytes) {
-                    let (term, matched) = (Term::new(term), Index::new(matched));
-                    return Ok(Numbers(Message::Matched { term, matched, round }));
-                }
-                let numbers = numbers_in::<APPEND>(bytes);
-                let [term, before, index, entries, count, commit, round] =
-                    numbers.ok_or_else(|| E::invalid_length(bytes.len(), &self))?;
-                let prev = EntryId::new(Term::new(before), Index::new(index));
-                let count = u32::try_from(count).map_err(E::custom)?;
-                let (term, entries, commit) =
-                    (Term::new(term), Term::new(entries), Index::new(commit));
-                Ok(Numbers(Message::Append { term, prev, entries, count, commit, round }))
-            }
-        }
-        from.deserialize_bytes(Run)
+#[inline]
+fn put_run(numbers: &[u64], to: &mut [u8]) {
+    to[0] = size_of_val(numbers) as u8;
+    for (to, number) in to[1..].as_chunks_mut().0.iter_mut().zip(numbers) {
+        *to = number.to_le_bytes();
     }
 }
 
-/// Encodes client commands as a list.
-struct Commands<'a, E>(&'a E);
-
-impl<'a, C: Serialize + 'a, E: Iterator<Item = &'a Entry<C>> + Clone> Serialize
-    for Commands<'_, E>
-{
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let mut list = to.serialize_seq(Some(self.0.clone().count()))?;
-        for Entry { stamp, body } in self.0.clone() {
-            let Body::Request(Request::Command { client, sequence, command }) = body else {
-                return Err(serde::ser::Error::custom("the entry has no short form"));
-            };
-            list.serialize_element(&(stamp, Key(*client, *sequence), command))?;
-        }
-        list.end()
-    }
+/// Removes a run of `N` numbers from the front, if the bytes begin with one.
+#[inline]
+fn take_run<const N: usize>(bytes: &mut &[u8]) -> Option<[u64; N]> {
+    let (run, rest) = bytes.split_at_checked(1 + 8 * N)?;
+    let (_, numbers) = run.split_first().filter(|(length, _)| usize::from(**length) == 8 * N)?;
+    let numbers = numbers.as_chunks().0.first_chunk::<N>()?;
+    *bytes = rest;
+    Some(std::array::from_fn(|nth| u64::from_le_bytes(numbers[nth])))
 }
 
-/// The session of a command, and its number there.
-struct Key(ClientId, u64);
-
-impl Serialize for Key {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_bytes(&bytes_of::<2, 16>([self.0.number(), self.1]))
+/// Decodes the bytes after the mark into a message that has no entries yet. `None` if they are malformed.
+#[inline(always)]
+pub(crate) fn read<C: DeserializeOwned>(
+    mut bytes: &[u8],
+    into: &mut MemberMessage<C>,
+) -> Option<()> {
+    (into.header.early, into.header.bare) = (false, false);
+    if let Some([term, before, index, entries, count, commit, round]) = take_run(&mut bytes) {
+        let prev = EntryId::new(Term::new(before), Index::new(index));
+        let (term, entries, commit) = (Term::new(term), Term::new(entries), Index::new(commit));
+        let count = u32::try_from(count).ok()?;
+        into.header.message = Message::Append { term, prev, entries, count, commit, round };
+    } else {
+        let [term, matched, round] = take_run(&mut bytes)?;
+        let (term, matched) = (Term::new(term), Index::new(matched));
+        into.header.message = Message::Matched { term, matched, round };
     }
+    if bytes == [0] { Some(()) } else { read_commands(bytes, &mut into.entries) }
 }
 
-impl<'de> Deserialize<'de> for Key {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        struct Two;
-        impl Visitor<'_> for Two {
-            type Value = Key;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("two numbers")
-            }
-            fn visit_bytes<E: Error>(self, bytes: &[u8]) -> Result<Key, E> {
-                let numbers = numbers_in(bytes);
-                let [client, sequence] =
-                    numbers.ok_or_else(|| E::invalid_length(bytes.len(), &self))?;
-                Ok(Key(ClientId::new(client), sequence))
-            }
-        }
-        from.deserialize_bytes(Two)
+fn read_commands<C: DeserializeOwned>(bytes: &[u8], into: &mut Vec<Entry<C>>) -> Option<()> {
+    let (count, mut bytes) = postcard::take_from_bytes::<u32>(bytes).ok()?;
+    for _ in 0..count {
+        let ([stamp], [client, sequence]) = (take_run(&mut bytes)?, take_run(&mut bytes)?);
+        let (command, rest) = postcard::take_from_bytes(bytes).ok()?;
+        let request = Request::Command { client: ClientId::new(client), sequence, command };
+        into.push(Entry { stamp: Stamp::ZERO.plus(stamp), body: Body::Request(request) });
+        bytes = rest;
     }
-}
-
-/// A message that has arrived, in either form.
-#[derive(Clone, Debug)]
-pub struct Received<C>(pub MemberMessage<C>);
-
-impl<'de, C: DeserializeOwned> Deserialize<'de> for Received<C> {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let message = Message::Stale { term: Term::ZERO };
-        let header = Header { message, early: false, bare: false };
-        let mut message = MemberMessage { header, entries: Vec::new(), chunk: Vec::new() };
-        Into(&mut message).deserialize(from)?;
-        Ok(Self(message))
-    }
-}
-
-/// Decodes either form into an existing message, whose buffers are reused.
-pub(crate) struct Into<'a, C>(pub(crate) &'a mut MemberMessage<C>);
-
-impl<'de, C: DeserializeOwned> DeserializeSeed<'de> for Into<'_, C> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<(), D::Error> {
-        // A message, two flags, the entries and a chunk: the parts of a `MemberMessage`, whose encodings follow each other.
-        from.deserialize_tuple(5, self)
-    }
-}
-
-impl<'de, C: DeserializeOwned> Visitor<'de> for Into<'_, C> {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a message of a member")
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut from: A) -> Result<(), A::Error> {
-        let MemberMessage { header, entries, chunk } = self.0;
-        entries.clear();
-        chunk.clear();
-        match next(&mut from)? {
-            Extended::First(message) => {
-                let (early, bare) = (next(&mut from)?, next(&mut from)?);
-                *header = Header { message, early, bare };
-                let listed = from.next_element_seed(Refill(entries, |entry| entry, PhantomData))?;
-                listed.ok_or_else(|| Error::custom("the entries are missing"))?;
-                chunk.extend_from_slice(next::<&[u8], _>(&mut from)?);
-            }
-            Extended::Second(Numbers(message)) => {
-                *header = Header { message, early: false, bare: false };
-                let command = |(stamp, Key(client, sequence), command): (Stamp, Key, C)| {
-                    let body = Body::Request(Request::Command { client, sequence, command });
-                    Entry { stamp, body }
-                };
-                let listed = from.next_element_seed(Refill(entries, command, PhantomData))?;
-                listed.ok_or_else(|| Error::custom("the entries are missing"))?;
-            }
-        }
-        Ok(())
-    }
-}
-
-fn next<'de, T: Deserialize<'de>, A: SeqAccess<'de>>(from: &mut A) -> Result<T, A::Error> {
-    from.next_element()?.ok_or_else(|| Error::custom("a part of the message is missing"))
-}
-
-/// Decodes a list of items into an existing vector of what `make` makes of them.
-struct Refill<'a, T, F, I>(&'a mut Vec<T>, F, PhantomData<I>);
-
-impl<'de, T, I: Deserialize<'de>, F: Fn(I) -> T> DeserializeSeed<'de> for Refill<'_, T, F, I> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<(), D::Error> {
-        from.deserialize_seq(self)
-    }
-}
-
-impl<'de, T, I: Deserialize<'de>, F: Fn(I) -> T> Visitor<'de> for Refill<'_, T, F, I> {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a list")
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut from: A) -> Result<(), A::Error> {
-        while let Some(item) = from.next_element()? {
-            self.0.push(self.1(item));
-        }
-        Ok(())
-    }
+    bytes.is_empty().then_some(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::Outgoing;
 
     fn entry(stamp: u64, body: Body<String>) -> Entry<String> {
         Entry { stamp: Stamp::at_millis(stamp), body }
@@ -352,8 +195,13 @@ mod tests {
     }
 
     fn read(bytes: &[u8]) -> Option<MemberMessage<String>> {
-        let (Received(message), rest) = postcard::take_from_bytes(bytes).ok()?;
-        rest.is_empty().then_some(message)
+        let mut message = MemberMessage::empty();
+        message.read(bytes).ok().map(|()| message)
+    }
+
+    fn short(header: &Header, entries: &[Entry<String>]) -> Option<Vec<u8>> {
+        let mut body = Vec::new();
+        write(header, || entries.iter(), &mut body).map(|()| body)
     }
 
     fn parts(message: &MemberMessage<String>) -> (Header, &[Entry<String>], &[u8]) {
@@ -367,8 +215,7 @@ mod tests {
         let matched = Header { message, ..append(0) };
         let commands: Vec<_> = (1..4).map(|n| entry(1_000 + n, command(n))).collect();
         for (header, entries) in [(matched, &[][..]), (append(0), &[]), (append(3), &commands)] {
-            let short = Short::of(&header, entries.iter()).expect("it has a short form");
-            let short = postcard::to_stdvec(&short).unwrap();
+            let short = short(&header, entries).expect("it has a short form");
             let long = Outgoing { header, entries: entries.iter(), chunk: &[] };
             let long = postcard::to_stdvec(&long).unwrap();
             for bytes in [&short, &long] {
@@ -384,50 +231,27 @@ mod tests {
 
     #[test]
     fn messages_with_other_content_have_no_short_form() {
-        let none: [Entry<String>; 0] = [];
+        assert!(short(&append(2), &[entry(1, command(1))]).is_none(), "an entry is missing");
         let vote = Message::VoteReply { term: Term::new(1), granted: true };
-        assert!(Short::of(&Header { message: vote, ..append(0) }, none.iter()).is_none());
-        assert!(Short::of(&Header { early: true, ..append(0) }, none.iter()).is_none());
-        assert!(Short::of(&Header { bare: true, ..append(1) }, none.iter()).is_none());
+        assert!(short(&Header { message: vote, ..append(0) }, &[]).is_none());
+        assert!(short(&Header { early: true, ..append(0) }, &[]).is_none());
+        assert!(short(&Header { bare: true, ..append(1) }, &[]).is_none());
         for body in [Body::Barrier, Body::Due("due".to_owned())] {
             let entries = [entry(1, command(1)), entry(2, body)];
-            assert!(Short::of(&append(2), entries.iter()).is_none());
+            assert!(short(&append(2), &entries).is_none());
         }
     }
 
     #[test]
-    fn members_agree_on_the_short_form_although_a_question_is_lost() {
-        let (one, two, now) = (Slot::new(1), Slot::new(2), Instant::ORIGIN);
-        let (mut mine, mut theirs) = (Readers::NONE, Readers::NONE);
-        assert!(mine.met(two, now).is_none(), "its host does not read it");
-        assert!(mine.include(Members::NONE) && !mine.include(Members::only(two)));
-        mine.add_me();
-        theirs.add_me();
-        let lost = mine.met(two, now);
-        assert!(lost.is_some_and(|bytes| is_meant(&bytes)) && !is_meant(b"something else"));
-        let mut to_me = vec![theirs.met(one, now).unwrap()];
-        for _ in 0..3 {
-            let answers: Vec<_> = to_me.iter().flat_map(|it| mine.hear(two, it)).collect();
-            to_me = answers.iter().flat_map(|it| theirs.hear(one, it)).collect();
-        }
-        assert!(to_me.is_empty(), "nothing more to say");
-        assert!(mine.include(Members::only(two)) && theirs.include(Members::only(one)));
-        assert!(!mine.include(Members::only(two).with(one)));
-    }
-
-    #[test]
-    fn an_answer_from_before_a_restart_does_not_count() {
-        let (one, two, now) = (Slot::new(1), Slot::new(2), Instant::ORIGIN);
-        let (mut mine, mut theirs) = (Readers::NONE, Readers::NONE);
-        mine.add_me();
-        theirs.add_me();
-        let late = theirs.hear(one, &mine.met(two, now).unwrap());
-        let question = mine.met(two, now).unwrap();
-        late.iter().for_each(|it| drop(mine.hear(two, it)));
-        assert!(!mine.include(Members::only(two)), "it may have started with another program");
-        theirs.hear(one, &question).iter().for_each(|it| drop(mine.hear(two, it)));
-        assert!(mine.include(Members::only(two)));
-        let _ = mine.met(two, now);
-        assert!(!mine.include(Members::only(two)));
+    fn the_bytes_are_those_of_the_table() {
+        let run =
+            |numbers: &[u64]| numbers.iter().flat_map(|it| it.to_le_bytes()).collect::<Vec<_>>();
+        let commands = vec![Entry { stamp: Stamp::at_millis(5).plus(6), body: command(2) }; 200];
+        let each = (commands[0].stamp, run(&[u64::MAX - 2, 2]), "xx");
+        let table = (100_u8, run(&[3, 2, 1 << 40, 3, 200, 7, 9]), vec![each; 200]);
+        assert_eq!(short(&append(200), &commands), postcard::to_stdvec(&table).ok());
+        let message = Message::Matched { term: Term::new(3), matched: Index::new(12), round: 1 };
+        let table = (100_u8, run(&[3, 12, 1]), 0_u8);
+        assert_eq!(short(&Header { message, ..append(0) }, &[]), postcard::to_stdvec(&table).ok());
     }
 }

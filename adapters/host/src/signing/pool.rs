@@ -87,7 +87,20 @@ impl<K: Ord + Clone + Send + 'static, T: Send + 'static> Pool<K, T> {
     /// # Errors
     /// The job, if the queue is full.
     pub fn offer(&self, sender: K, job: T) -> Result<(), T> {
+        self.add(&mut self.queues.lock(), sender, job)?;
+        self.queues.changed.notify_one();
+        Ok(())
+    }
+
+    /// Adds jobs before a thread takes any, so that they are done in batches. Drops a job whose queue is full.
+    pub fn offer_all(&self, jobs: impl IntoIterator<Item = (K, T)>) {
         let mut state = self.queues.lock();
+        jobs.into_iter().for_each(|(sender, job)| drop(self.add(&mut state, sender, job)));
+        drop(state);
+        self.queues.changed.notify_one();
+    }
+
+    fn add(&self, state: &mut State<K, T>, sender: K, job: T) -> Result<(), T> {
         match state.waiting.get_mut(&sender) {
             Some(queue) if queue.len() >= self.depth => return Err(job),
             Some(queue) => queue.push_back(job),
@@ -97,8 +110,6 @@ impl<K: Ord + Clone + Send + 'static, T: Send + 'static> Pool<K, T> {
                 state.line.push_back(sender);
             }
         }
-        drop(state);
-        self.queues.changed.notify_one();
         Ok(())
     }
 }
@@ -111,7 +122,9 @@ impl<K: Ord + Clone, T> Queues<K, T> {
     fn work(&self, is_small: &impl Fn(&T) -> bool, work: &impl Fn(Vec<(K, T)>) -> Vec<K>) {
         let mut state = self.lock();
         while !state.is_closed {
-            let mut senders = state.next(self.threads);
+            // Small jobs cost least in one batch. Beside a large one the threads share the line, so that it delays few senders.
+            let threads = if state.are_small(is_small) { 1 } else { self.threads };
+            let mut senders = state.next(threads);
             if senders.is_empty() {
                 state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
                 continue;
@@ -144,6 +157,12 @@ impl<K, T> Default for State<K, T> {
 }
 
 impl<K: Ord + Clone, T> State<K, T> {
+    /// Whether all jobs are small that the next batch could contain.
+    fn are_small(&self, is_small: &impl Fn(&T) -> bool) -> bool {
+        let mut queues = self.line.iter().take(BATCH).filter_map(|it| self.waiting.get(it));
+        queues.all(|queue| queue.iter().take(BATCH).all(is_small))
+    }
+
     /// The senders to serve next: this thread's part of the line, or one sender that is served alone.
     fn next(&mut self, threads: usize) -> Vec<K> {
         let share = self.line.len().div_ceil(threads).min(BATCH);

@@ -12,7 +12,7 @@ use super::wire::{
     Certificate, Proofs, Reply, Request, Signature, Signed, SignedNewView, SignedPrepared,
     SignedStable, SignedViewChange,
 };
-use quorate::id::{Digest, Index, Members, Slot, View};
+use quorate::id::{ClientId, Digest, Index, Members, Slot, View};
 use quorate::pbft::statement::CLIENT;
 use quorate::pbft::{
     Checkpoint, Config, Message, Phase, Scope, Stable, Statement, ViewChange, Vote, is_quorum,
@@ -99,6 +99,12 @@ impl Verifier {
     /// What all signatures are bound to.
     pub(super) const fn scope(&self) -> &Scope {
         &self.scope
+    }
+
+    /// Whether both clients are listed, with the same key.
+    pub(crate) fn have_same_key(&self, one: ClientId, other: ClientId) -> bool {
+        let keys = self.roll.client(one).zip(self.roll.client(other));
+        keys.is_some_and(|(one, other)| one.as_ref() == other.as_ref())
     }
 
     /// Each member with its key, in the order of the slots.
@@ -275,6 +281,11 @@ impl Verifier {
         wanted(wants)?;
         self.member(&reply.statement(), reply.from, &reply.signature)?;
         Ok(Checked(reply))
+    }
+
+    /// Checks answers in batches. Each result is the same as that of a single check.
+    pub(crate) fn replies(&self, replies: Vec<Reply>) -> Vec<Result<Checked<Reply>, Rejected>> {
+        self.each(replies, |it| self.claim_of(&it.statement(), it.from, &it.signature))
     }
 
     /// Checks which peer speaks on a connection. `to` is this member, and `nonce` the number that it sent to

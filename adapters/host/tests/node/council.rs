@@ -1337,3 +1337,55 @@ fn the_next_member_can_be_replaced_only_when_the_first_has_caught_up() {
     assert!(matches!(world.acquire(31), Response::Granted { .. }));
     assert_eq!(world.leases(), 31);
 }
+
+#[test]
+fn requests_that_arrive_together_share_a_position_and_a_forged_reply_counts_for_none() {
+    let mut world = World::new();
+    for slot in 0..4 {
+        let key = world.client.public();
+        world.configs[usize::from(slot)]
+            .clients
+            .extend([8, 9].map(|id| Client { id, key: key.to_string() }));
+        world.crash(slot);
+        world.start(slot);
+    }
+    world.settle();
+    let keys = Arc::new(Keys::open(&world._folder.path().join("client")).unwrap());
+    let first = Caller::start(&world.config(0), keys, CLIENT, Span::secs(10)).unwrap();
+    let mut callers = [7, 8, 9].map(|id| first.another(ClientId::new(id)));
+    let read = Asked::<Command, _>::Read(Query::List { prefix: String::new() }).to_bytes().unwrap();
+    let (now, mut calls) = (world.now(), Vec::new());
+    assert!(callers.iter_mut().all(|it| it.ask(now, broadcast::Kind::Read, &read, &mut calls)));
+    let packet = |call| match call {
+        Call::Send(_, request) => Packet::Request(Box::new(Request::clone(&request))),
+        other => panic!("{other:?}"),
+    };
+    world.with(0, |member, now, effects| {
+        let verifier = member.verifier();
+        let heard = check(&verifier, calls.into_iter().map(packet).collect());
+        member.hear_all(
+            now,
+            heard.map(|it| (quorate::pbft::statement::CLIENT, it.unwrap())),
+            effects,
+        );
+    });
+    world.settle();
+    assert_eq!(world.replies.len(), 12);
+    assert_eq!(world.hosts[0].as_ref().unwrap().member.council().pbft().committed(), Index::new(1));
+
+    let mut ended_by = |replies: Vec<Reply>| {
+        let mut ended = Vec::new();
+        Caller::hear_all::<Table>(&mut callers, now, replies, |place, call| {
+            assert!(matches!(call, Call::Done(broadcast::Outcome::Done(_))), "{call:?}");
+            ended.push(place);
+        });
+        ended.sort_unstable();
+        ended
+    };
+    let (mut early, late): (Vec<_>, _) =
+        world.replies.drain(..).partition(|it| it.from < Slot::new(2));
+    early.iter_mut().find(|it| it.client == ClientId::new(8)).unwrap().signature =
+        late[0].signature;
+    assert_eq!(ended_by(early), [0, 2]);
+    assert_eq!(ended_by(late), [1]);
+}

@@ -14,9 +14,9 @@ use quorate_host::connections::{Ending, Peer};
 use quorate_host::driver;
 use quorate_host::frame::{self, Kind};
 use quorate_host::introduction::{FirstFrame, OldHello};
+use quorate_host::protocol::MemberMessage;
 use quorate_host::protocol::Welcome;
 use quorate_host::server::{FirstAnswer, NoLink, PAUSE};
-use quorate_host::short::Received;
 use quorate_host::work::Event;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -462,8 +462,7 @@ impl Site {
                 let Some(at) = self.node_of(connection.to).filter(|_| connection.is_open()) else {
                     return Ok(());
                 };
-                let message = frame::value_of(&frame, Kind::Member, GROUP);
-                let Received(message) = message.map_err(|error| {
+                let message = MemberMessage::of_frame(&frame, GROUP).map_err(|error| {
                     let what = format!("{} sent a frame that is not understood: {error}", from);
                     Violation { oracle: "N5", what }
                 })?;

@@ -9,6 +9,7 @@ mod mailbox;
 pub(crate) use connection::Newcomer;
 pub(crate) use mailbox::{Letter, Mailbox};
 
+use crate::accept::Events;
 use connection::Connection;
 use mio::unix::SourceFd;
 use mio::{Interest, Poll, Token, Waker};
@@ -49,16 +50,16 @@ impl Drop for Serving {
 }
 
 impl Serving {
-    /// Starts the thread. `put` gives an event to the thread that steps the node, and returns `false` once that has ended.
+    /// Starts the thread.
     pub(crate) fn start<S: Service>(
         group: GroupId,
         door: Arc<ConnectionTable>,
-        put: impl Fn(Event<S>) -> bool + Send + 'static,
+        node: impl Events<S>,
     ) -> io::Result<Self> {
         let clients = Clients::new(group, door)?;
         let mailbox = Arc::clone(&clients.mailbox);
         let thread = thread::Builder::new().name("clients".to_owned());
-        let thread = thread.spawn(move || clients.run(put))?;
+        let thread = thread.spawn(move || clients.run(&node))?;
         Ok(Self { mailbox, thread: Some(thread) })
     }
 
@@ -116,7 +117,7 @@ impl Clients {
     }
 
     /// Serves the clients until the node has ended, and then writes the replies that still wait.
-    fn run<S: Service>(mut self, put: impl Fn(Event<S>) -> bool) {
+    fn run<S: Service>(mut self, node: &impl Events<S>) {
         let mut events = Vec::new();
         let mut until: Option<Instant> = None;
         loop {
@@ -134,7 +135,7 @@ impl Clients {
             self.check();
             self.write();
             self.read(&mut events);
-            goes_on &= events.drain(..).all(&put);
+            goes_on &= events.is_empty() || node.put(events.drain(..));
             if !goes_on {
                 until.get_or_insert_with(|| Instant::now() + FAREWELL);
             }

@@ -58,8 +58,8 @@ impl<S: Service<Command: Codec>> Clone for Events<S> {
 }
 
 impl<S: Service<Command: Codec>> accept::Events<S> for Events<S> {
-    fn put(&self, event: work::Event<S>) -> bool {
-        self.0.send(Event::Node(event)).is_ok()
+    fn put(&self, events: impl IntoIterator<Item = work::Event<S>>) -> bool {
+        events.into_iter().all(|event| self.0.send(Event::Node(event)).is_ok())
     }
 }
 
@@ -70,8 +70,10 @@ impl<S: Service<Command: Codec>> Inbox for Events<S> {
         self.0.send(Event::Packet(from, packet, reservation)).is_ok()
     }
 
-    fn request(&self, from: ClientId, request: Request, reservation: Reservation) -> bool {
-        self.0.send(Event::Request(from, request, reservation)).is_ok()
+    fn requests(&self, requests: Vec<(Request, Reservation)>) -> bool {
+        requests.into_iter().all(|(it, reservation)| {
+            self.0.send(Event::Request(it.client, it, reservation)).is_ok()
+        })
     }
 
     fn opened(&self, connection: u64, client: ClientId, replies: SendQueue) -> bool {
@@ -187,9 +189,7 @@ impl Node {
         };
         let connections = Arc::clone(&context.door);
         let asker = Asker::new(identity.clone());
-        let asked = events.clone();
-        let put = move |event| asked.0.send(Event::Node(event)).is_ok();
-        let clients = Serving::start::<S>(context.group, Arc::clone(&connections), put);
+        let clients = Serving::start::<S>(context.group, Arc::clone(&connections), events.clone());
         let clients = clients.map_err(StartError::Threads)?;
         let mailbox = clients.mailbox();
         let shared = Shared {
@@ -201,13 +201,11 @@ impl Node {
         let accepting = spawn("accept clients", move || accept::run::<S, _>(shared, &listener))?;
 
         let checked = events.clone();
-        let pool = checking::<Rules<S>>(
-            &config.council,
-            council.verifier(),
-            move |from, heard, reservation| {
+        let pool = checking::<Rules<S>>(&config.council, council.verifier(), move |valid| {
+            for (from, heard, reservation) in valid {
                 let _ = checked.0.send(Event::Heard(from, heard, reservation));
-            },
-        );
+            }
+        });
         let pool = pool.map_err(StartError::Threads)?;
         let signer = council.signer();
         let greet: links::Greet = Arc::new(move |to, nonce| signer.hello(to, nonce));

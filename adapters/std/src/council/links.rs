@@ -1,25 +1,23 @@
 //! The connections that this process opens: one to each member, with a thread that sends on it.
 
 use super::{StartError, handshake, spawn};
+use crate::outlet::{Backlog, outlet};
 use crate::stream::Stream;
 use quorate::id::{GroupId, Members, Slot};
 use quorate_host::council::config::Config;
-use quorate_host::council::runtime::{self, LinkHealth, PATIENCE, PAUSE, Reservation, Waiting};
+use quorate_host::council::runtime::{self, LinkHealth, PATIENCE, PAUSE, Waiting, join};
 use quorate_host::frame::{self, Kind};
 use quorate_host::server::break_when_cut;
 use quorate_host::signing::Hello;
 use quorate_host::tls::{Identity, any_node};
+use quorate_host::work::FRAMES;
 use serde::Serialize;
 use std::io::{self, Write as _};
 use std::net::{Shutdown, TcpStream, ToSocketAddrs as _};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Receiver, channel};
 use std::thread::{self, JoinHandle};
-use std::time::Instant;
-
-/// So many bytes are written at once, even if more frames wait.
-const TOGETHER: usize = 64 << 10;
+use std::time::{Duration, Instant};
 
 /// Makes the signed hello that answers the nonce of a member.
 pub(super) type Greet = Arc<dyn Fn(Slot, u64) -> Hello + Send + Sync>;
@@ -56,7 +54,8 @@ impl Links {
             Self { queues: runtime::Links::new(kind, config.group), threads: Threads::default() };
         for to in to.iter() {
             let Some(address) = config.address(to).map(str::to_owned) else { continue };
-            let (frames, waiting) = channel();
+            // Room for both quotas of the queue.
+            let (frames, waiting) = outlet::<Waiting>(2 * FRAMES, |frame| &frame.0);
             let (group, is_over) = (config.group, Arc::clone(&it.threads.is_over));
             let (greet, opened) = (Arc::clone(greet), Arc::clone(opened));
             let (report, health) = (report.map(Arc::clone), LinkHealth::new(to, address.clone()));
@@ -74,7 +73,7 @@ impl Links {
                 health,
             };
             it.threads.links.push(spawn("link", move || link.run(&waiting))?);
-            it.queues.add(to, Box::new(move |frame| frames.send(frame).is_ok()));
+            it.queues.add(to, Box::new(move |frame| frames.send(frame)));
         }
         Ok(it)
     }
@@ -90,21 +89,6 @@ impl Drop for Threads {
         self.is_over.store(true, Ordering::Relaxed);
         self.links.drain(..).for_each(|it| drop(it.join()));
     }
-}
-
-/// Joins the frames that wait, so that one call writes them.
-fn join(
-    (mut frames, reservation): Waiting,
-    waiting: &Receiver<Waiting>,
-) -> (Arc<Vec<u8>>, Vec<Reservation>) {
-    let mut reservations = vec![reservation];
-    while frames.len() < TOGETHER
-        && let Ok((next, reservation)) = waiting.try_recv()
-    {
-        Arc::make_mut(&mut frames).extend_from_slice(&next);
-        reservations.push(reservation);
-    }
-    (frames, reservations)
 }
 
 /// The link to one member.
@@ -124,19 +108,22 @@ struct Link {
 
 impl Link {
     /// Sends frames until the links are dropped, whether the member can be reached or not.
-    fn run(mut self, waiting: &Receiver<Waiting>) {
-        while let Ok(first) = waiting.recv() {
+    fn run(mut self, waiting: &Backlog<Waiting>) {
+        // A connection that the member may still refuse is not lent, because each write must look at it first.
+        while let Ok((first, written)) =
+            waiting.next(self.stream.as_ref().filter(|_| !self.is_watched()), Duration::MAX)
+        {
             if self.is_over.load(Ordering::Relaxed) {
                 return;
             }
-            let (frames, _reservations) = join(first, waiting);
+            let (frames, _reservations) = join(first, || waiting.behind());
             // If the member has restarted, the old connection is closed. Then the frames go over a new one.
             let was_open = self.stream.is_some();
-            let is_sent = self.write(&frames) || (was_open && self.write(&frames));
+            let is_sent = self.write(&frames[written..]) || (was_open && self.write(&frames));
             if !is_sent {
                 // The frames that waited meanwhile are outdated.
                 thread::sleep(PAUSE);
-                waiting.try_iter().for_each(drop);
+                waiting.discard(Duration::ZERO);
             }
         }
     }
@@ -171,6 +158,9 @@ impl Link {
                 _ => self.close(),
             }
         }
+        if self.stream.as_deref().is_some_and(|mut it| it.flush().is_err()) {
+            self.close();
+        }
         if self.stream.is_some() {
             let line = self.health.sent();
             self.report(line);
@@ -178,10 +168,13 @@ impl Link {
         self.stream.is_some()
     }
 
+    const fn is_watched(&self) -> bool {
+        self.report.is_some() && self.health.is_new()
+    }
+
     /// Whether the member has closed a new connection, on which it never sends anything.
     fn is_refused(&mut self) -> bool {
-        let is_watched = self.report.is_some() && self.health.is_new();
-        let Some(stream) = self.stream.as_ref().filter(|_| is_watched) else { return false };
+        let Some(stream) = self.stream.as_ref().filter(|_| self.is_watched()) else { return false };
         let peek = || {
             let stream = stream.tcp();
             stream.set_nonblocking(true)?;

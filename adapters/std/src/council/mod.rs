@@ -10,19 +10,20 @@ mod handshake;
 pub mod hybrid;
 mod links;
 mod net;
+mod requests;
 pub mod status;
 
 use links::Links;
 use net::Server;
-use quorate::id::{ClientId, GroupId, Members, Slot};
+use quorate::id::{ClientId, GroupId, Members};
 use quorate::pbft::Output;
 use quorate::time::Instant;
 use quorate_host::council::config::Config;
 use quorate_host::council::runtime::{
-    self, Checking, Clients, LOST_DISK, Monitor, Quota, Reservation, SendQueue, TakeStatus,
-    Waiting, checking, line_of,
+    self, Checking, Clients, LOST_DISK, Monitor, Reservation, SendQueue, TakeStatus, Valid,
+    checking, line_of,
 };
-use quorate_host::council::{Done, Effect, Heard, Member, Packet, Task, open};
+use quorate_host::council::{Done, Effect, Member, Packet, Task, open};
 use quorate_host::frame::Kind;
 use quorate_host::lifecycle::{Clock, Stopped};
 use quorate_host::observer::EventLog;
@@ -47,10 +48,10 @@ const TASKS: usize = 256;
 
 /// An event for the thread that steps the member. The quotas of the senders bound how many packets wait.
 enum Event<S: Service> {
-    /// A packet has arrived. Its signature is not checked yet.
-    Packet(Speaker, Packet, Reservation),
-    /// A packet has a valid signature.
-    Heard(Slot, Heard<S>, Reservation),
+    /// Packets have arrived. Their signatures are not checked yet.
+    Packets(Vec<(Speaker, Packet, Reservation)>),
+    /// Packets have valid signatures.
+    Heard(Vec<Valid<S>>),
     /// A client has connected. The queue is for its replies.
     Opened(u64, ClientId, SendQueue),
     /// A client's connection has ended.
@@ -132,8 +133,8 @@ impl Node {
             });
         })?;
         let checked = events.clone();
-        let pool = checking::<S>(config, member.verifier(), move |from, heard, reservation| {
-            let _ = checked.send(Event::Heard(from, heard, reservation));
+        let pool = checking::<S>(config, member.verifier(), move |valid| {
+            let _ = checked.send(Event::Heard(valid));
         });
         let pool = pool.map_err(StartError::Threads)?;
         let others = config.machine(0).members.without(config.me);
@@ -201,12 +202,6 @@ pub(crate) fn spawn<T: Send + 'static>(
     thread::Builder::new().name(name.to_owned()).spawn(work).map_err(StartError::Threads)
 }
 
-/// A queue of frames, and its receiving end.
-fn send_queue(quota: Quota) -> (SendQueue, Receiver<Waiting>) {
-    let (frames, waiting) = channel();
-    (SendQueue::new(quota, Box::new(move |frame| frames.send(frame).is_ok())), waiting)
-}
-
 /// A function with which a thread that writes to a disk takes its tasks.
 fn take_from<T>(waiting: Receiver<T>) -> impl FnMut(Take) -> Option<T> {
     move |how| match how {
@@ -258,13 +253,20 @@ impl<S: Service> Work<S> {
     fn take(&mut self, clock: Clock, event: Event<S>, pool: &Checking, effects: &mut Vec<Effect>) {
         let now = clock.now();
         match event {
-            Event::Packet(who, packet, reservation) => {
-                if let Some(packet) = self.member.sift(who.slot(), packet) {
+            Event::Packets(packets) => {
+                let wanted = |(who, packet, reservation): (Speaker, _, _)| {
+                    Some((who, (self.member.sift(who.slot(), packet)?, reservation)))
+                };
+                let wanted: Vec<_> = packets.into_iter().filter_map(wanted).collect();
+                if !wanted.is_empty() {
                     // The pool has room: its limit for each sender is that of the sender's quota.
-                    let _ = pool.offer(who, (packet, reservation));
+                    pool.offer_all(wanted);
                 }
             }
-            Event::Heard(from, heard, _reservation) => self.member.hear(now, from, heard, effects),
+            Event::Heard(valid) => {
+                let heard = valid.into_iter().map(|(from, heard, _reservation)| (from, heard));
+                self.member.hear_all(now, heard, effects);
+            }
             Event::Opened(connection, client, replies) => {
                 self.clients.opened(connection, client, replies);
             }
@@ -281,6 +283,7 @@ impl<S: Service> Work<S> {
     }
 
     fn perform(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        let mut replies = Vec::new();
         for effect in effects.drain(..) {
             match effect {
                 Effect::Send(to, packet) => {
@@ -292,7 +295,7 @@ impl<S: Service> Work<S> {
                         self.links.send(to, &*packet, packet.is_bulk());
                     }
                 }
-                Effect::Reply(reply) => self.clients.reply(self.group, &reply),
+                Effect::Reply(reply) => replies.push(reply),
                 // If the disk's thread has ended, it has already reported its failure.
                 Effect::Disk(task) => drop(self.tasks.send(task)),
                 Effect::Accuse(accusation) => {
@@ -308,5 +311,6 @@ impl<S: Service> Work<S> {
                 }
             }
         }
+        self.clients.reply(self.group, &replies);
     }
 }

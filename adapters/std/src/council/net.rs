@@ -1,6 +1,6 @@
 //! The connections that other members and clients open. [`Connections`] decides which of them stay open.
 
-use super::{Event, StartError, handshake, send_queue, spawn};
+use super::{Event, StartError, handshake, requests, spawn};
 use crate::listening::{self, Closer, Listener};
 use crate::stream::Stream;
 use quorate::id::{ClientId, GroupId, Slot};
@@ -8,8 +8,7 @@ use quorate_host::connections::AcceptLog;
 use quorate_host::council::Packet;
 use quorate_host::council::config::Config;
 use quorate_host::council::runtime::{
-    Access, BACKPRESSURE, Connections, PATIENCE, PAUSE, Quota, Reservation, SendQueue, Waiting,
-    quota_for_replies,
+    Access, BACKPRESSURE, Connections, PATIENCE, PAUSE, Quota, Reservation, SendQueue,
 };
 use quorate_host::frame::{self, Kind};
 use quorate_host::protocol::Service;
@@ -18,13 +17,13 @@ use quorate_host::tls::Identity;
 use serde::de::DeserializeOwned;
 use std::io::{BufReader, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpStream};
-use std::sync::mpsc::{Receiver, Sender};
+use std::sync::mpsc::Sender;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
 /// How many bytes are read from a connection at once.
-const READ: usize = 4 << 10;
+pub(super) const READ: usize = 16 << 10;
 
 /// Takes what arrives. The functions return `false` once the member has ended.
 pub(super) trait Inbox: Clone + Send + 'static {
@@ -32,7 +31,7 @@ pub(super) trait Inbox: Clone + Send + 'static {
     type Packet: DeserializeOwned;
 
     fn packet(&self, from: Slot, packet: Self::Packet, reservation: Reservation) -> bool;
-    fn request(&self, from: ClientId, request: Request, reservation: Reservation) -> bool;
+    fn requests(&self, requests: Vec<(Request, Reservation)>) -> bool;
     /// A client has connected. The queue is for its replies.
     fn opened(&self, connection: u64, client: ClientId, replies: SendQueue) -> bool;
     fn closed(&self, connection: u64);
@@ -44,12 +43,14 @@ impl<S: Service> Inbox for Sender<Event<S>> {
     type Packet = Packet;
 
     fn packet(&self, from: Slot, packet: Packet, reservation: Reservation) -> bool {
-        self.send(Event::Packet(Speaker::Member(from), packet, reservation)).is_ok()
+        self.send(Event::Packets(vec![(Speaker::Member(from), packet, reservation)])).is_ok()
     }
 
-    fn request(&self, from: ClientId, request: Request, reservation: Reservation) -> bool {
-        let packet = Packet::Request(Box::new(request));
-        self.send(Event::Packet(Speaker::Client(from), packet, reservation)).is_ok()
+    fn requests(&self, requests: Vec<(Request, Reservation)>) -> bool {
+        let packet = |(request, reservation): (Request, _)| {
+            (Speaker::Client(request.client), Packet::Request(Box::new(request)), reservation)
+        };
+        self.send(Event::Packets(requests.into_iter().map(packet).collect())).is_ok()
     }
 
     fn opened(&self, connection: u64, client: ClientId, replies: SendQueue) -> bool {
@@ -178,7 +179,14 @@ fn accept(
             let identified = stream.as_ref().and_then(|it| identify(&access, it, report));
             if let (Some(stream), Some((who, quota))) = (stream, identified) {
                 all.lock().identify(number, who);
-                serve(&stream, number, who, access.group(), &quota, &events);
+                match who {
+                    Speaker::Member(from) => {
+                        read_member(&stream, from, access.group(), &quota, &events)
+                    }
+                    Speaker::Client(client) => {
+                        requests::serve(&stream, number, client, &access, &events)
+                    }
+                }
             }
             all.remove(number);
         });
@@ -197,62 +205,15 @@ fn secure(stream: Arc<TcpStream>, identity: Option<&Identity>, group: GroupId) -
     guest.role(group).map(|_| stream)
 }
 
-/// Serves a connection until it ends or sends an invalid frame.
-fn serve(
-    stream: &Arc<Stream>,
-    number: u64,
-    who: Speaker,
-    group: GroupId,
-    quota: &Quota,
-    events: &impl Inbox,
-) {
-    let client = match who {
-        Speaker::Member(from) => {
-            return read_packets(stream, Kind::Member, group, quota, |packet, reservation| {
-                events.packet(from, packet, reservation)
-            });
-        }
-        Speaker::Client(client) => client,
-    };
-    let (replies, waiting) = send_queue(quota_for_replies());
-    let writer = Arc::clone(stream);
-    let Ok(answering) = spawn("answer", move || write_replies(&writer, &waiting)) else { return };
-    if events.opened(number, client, replies) {
-        read_packets(stream, Kind::Request, group, quota, |request: Request, reservation| {
-            // A client may send only its own requests.
-            request.client == client && events.request(client, request, reservation)
-        });
-    }
-    events.closed(number);
-    let _ = answering.join();
-}
-
-/// Reads packets until the connection ends, a frame is invalid, or `forward` returns false.
-fn read_packets<T: DeserializeOwned>(
-    stream: &Stream,
-    kind: Kind,
-    group: GroupId,
-    quota: &Quota,
-    forward: impl Fn(T, Reservation) -> bool,
-) {
+/// Reads a member's packets until the connection ends, a frame is invalid, or this member has ended.
+fn read_member(stream: &Stream, from: Slot, group: GroupId, quota: &Quota, events: &impl Inbox) {
     let (mut stream, mut bytes) = (BufReader::with_capacity(READ, stream), Vec::new());
-    while let Ok(packet) = frame::read(&mut stream, &mut bytes, kind, group) {
-        match quota.take(bytes.len()).map(|reservation| forward(packet, reservation)) {
+    while let Ok(packet) = frame::read(&mut stream, &mut bytes, Kind::Member, group) {
+        match quota.take(bytes.len()).map(|reservation| events.packet(from, packet, reservation)) {
             Some(true) => {}
             Some(false) => return,
             // The packet is dropped. The protocol retransmits it.
             None => thread::sleep(BACKPRESSURE),
-        }
-    }
-}
-
-/// Writes the replies to a client until the connection is closed or the client stops reading.
-fn write_replies(mut stream: &Stream, waiting: &Receiver<Waiting>) {
-    for (frame, _reservation) in waiting {
-        if stream.write_all(&frame).is_err() {
-            // The client may have got a part of the reply, so the connection cannot be used any more.
-            let _ = stream.tcp().shutdown(Shutdown::Both);
-            return;
         }
     }
 }

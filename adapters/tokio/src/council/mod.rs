@@ -26,21 +26,23 @@
 
 pub(crate) mod sender;
 
-use quorate::client::broadcast::{Answer, Kind};
+use quorate::client::broadcast::Kind;
 use quorate::state_machine::Position;
 use quorate_host::asking::Failure;
 use quorate_host::council::config::Config;
+use quorate_host::council::runtime::SHARERS;
 use quorate_host::council::{Answered, Asked, Caller, identities};
 use quorate_host::protocol::Service;
 use quorate_host::signing::Keys;
 use quorate_host::tls::Identity;
-use sender::Sender;
+use sender::{Ended, Sender};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::runtime;
 use tokio::sync::{mpsc, oneshot};
+use tokio::{runtime, select};
 
 pub use quorate_host::council::NoAnswer;
 
@@ -53,7 +55,7 @@ pub use quorate_host::council::NoAnswer;
 /// A task of its own completes each request, so the caller may drop the future at any time. The request then takes effect at
 /// most once, and counts as under way until its outcome is known.
 pub struct Client<S: Service> {
-    /// The queue of each identity, with room for one request.
+    /// The queue of each identity. Identities that share connections share a queue, with room for one request of each.
     requests: Arc<[mpsc::Sender<Request>]>,
     /// The identities that have no request under way.
     free: Free,
@@ -64,10 +66,12 @@ pub struct Client<S: Service> {
 type Free = Arc<Mutex<Vec<usize>>>;
 
 struct Request {
+    /// The identity that sends the request.
+    place: usize,
     kind: Kind,
     /// The bytes that the client signs.
     asked: Vec<u8>,
-    outcome: oneshot::Sender<Result<Answer<Vec<u8>>, NoAnswer>>,
+    outcome: oneshot::Sender<Ended>,
 }
 
 impl<S: Service> Clone for Client<S> {
@@ -103,6 +107,32 @@ impl<S: Service> Client<S> {
         keys: Keys,
         within: Duration,
     ) -> Result<Self, Failure> {
+        Self::start(config, identity, keys, within, 1)
+    }
+
+    /// A client as [`secured`](Self::secured) makes it, of whose IDs up to 64 share one connection to each member. Their
+    /// requests and answers travel and are checked together, which costs the client and the members much less.
+    ///
+    /// Members of version 0.1 close such a connection, so use this only when all members are newer.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn multiplexed(
+        config: &Config,
+        identity: Option<&Identity>,
+        keys: Keys,
+        within: Duration,
+    ) -> Result<Self, Failure> {
+        Self::start(config, identity, keys, within, SHARERS)
+    }
+
+    fn start(
+        config: &Config,
+        identity: Option<&Identity>,
+        keys: Keys,
+        within: Duration,
+        sharers: usize,
+    ) -> Result<Self, Failure> {
         let refused = |error: &dyn fmt::Display| Failure::Refused(error.to_string());
         let clients = identities(config, &keys.public());
         let Some(first) = clients.first().copied() else {
@@ -115,11 +145,11 @@ impl<S: Service> Client<S> {
         let free = Free::new(Mutex::new((0..clients.len()).collect()));
         let caller = Caller::start(config, Arc::new(keys), first, within.into());
         let (caller, mut requests) = (caller.map_err(|error| refused(&error))?, Vec::new());
-        for (place, client) in clients.into_iter().enumerate() {
-            let sender = Sender::start(config, identity, caller.another(client), within);
-            let (queue, waiting) = mpsc::channel(1);
-            runtime.spawn(run::<S>(sender, waiting, (place, Arc::clone(&free))));
-            requests.push(queue);
+        for (first, others) in clients.chunks(sharers).filter_map(<[_]>::split_first) {
+            let sender = Sender::start(config, identity, caller.another(*first), others, within);
+            let (queue, waiting) = mpsc::channel(sharers);
+            runtime.spawn(run::<S>(sender, waiting, (requests.len(), Arc::clone(&free))));
+            requests.extend(std::iter::repeat_n(queue, 1 + others.len()));
         }
         Ok(Self { requests: requests.into(), free, within, service: PhantomData })
     }
@@ -166,12 +196,10 @@ impl<S: Service> Client<S> {
             Asked::StaleRead(_) => Kind::StaleRead,
         };
         let asked = asked.to_bytes().ok_or(NoAnswer::TooLong)?;
-        let free = lock(&self.free).pop();
-        let queue = free.and_then(|place| self.requests.get(place));
-        let queue = queue.ok_or(NoAnswer::Busy { limit: self.limit() })?;
+        let place = lock(&self.free).pop().ok_or(NoAnswer::Busy { limit: self.limit() })?;
         let (outcome, ended) = oneshot::channel();
         // Has room, because the identity is free. Fails only if the runtime has ended, which drops the task.
-        let _ = queue.try_send(Request { kind, asked, outcome });
+        let _ = self.requests[place].try_send(Request { place, kind, asked, outcome });
         let unknown = NoAnswer::Unknown { within: self.within };
         let answer = ended.await.unwrap_or(Err(unknown))?;
         let answered = Answered::from_bytes(&answer.answer).ok_or(NoAnswer::Unreadable)?;
@@ -179,17 +207,32 @@ impl<S: Service> Client<S> {
     }
 }
 
-/// Sends the requests of one identity, one after the other, until all clients are dropped.
+/// Sends the requests of the identities from `first` on, until all clients are dropped and all requests have ended.
 async fn run<S: Service>(
     mut sender: Sender,
     mut waiting: mpsc::Receiver<Request>,
-    (place, free): (usize, Free),
+    (first, free): (usize, Free),
 ) {
-    while let Some(Request { kind, asked, outcome }) = waiting.recv().await {
-        let ended = sender.ask::<S>(kind, &asked).await;
-        // First, so that the caller can send the next request as soon as it has the outcome.
-        lock(&free).push(place);
-        let _ = outcome.send(ended);
+    let (mut outcomes, mut is_open) = (BTreeMap::new(), true);
+    while is_open || !outcomes.is_empty() {
+        let (mut next, mut ended) = (None, Vec::new());
+        select! {
+            request = waiting.recv(), if is_open => (is_open, next) = (request.is_some(), request),
+            () = sender.wait::<S>() => {}
+        }
+        while let Some(request) = next.take().or_else(|| waiting.try_recv().ok()) {
+            let nth = request.place - first;
+            outcomes.insert(nth, request.outcome);
+            if let Err(why) = sender.begin(nth, request.kind, &request.asked) {
+                ended.push((nth, Err(why)));
+            }
+        }
+        for (nth, ended) in ended.into_iter().chain(sender.perform()) {
+            let Some(outcome) = outcomes.remove(&nth) else { continue };
+            // First, so that the caller can send the next request as soon as it has the outcome.
+            lock(&free).push(first + nth);
+            let _ = outcome.send(ended);
+        }
     }
 }
 

@@ -84,7 +84,7 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
         let _entered = runtime.enter();
         let caller = Caller::start(&config.council, Arc::new(keys), client, within.into());
         let caller = caller.map_err(|error| refused(&error))?;
-        let sender = Sender::start(&config.council, identity, caller, within);
+        let sender = Sender::start(&config.council, identity, caller, &[], within);
         let (commands, waiting) = mpsc::channel(WAITING);
         tokio::spawn(run::<S>(sender, waiting));
         Ok(Self { client, within, commands, service: PhantomData })

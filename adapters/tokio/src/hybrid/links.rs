@@ -5,14 +5,14 @@ use crate::secure::Stream;
 use crate::stream::{read, write_hello, write_steadily};
 use quorate::id::{GroupId, Members, Slot};
 use quorate_host::council::config::Config;
-use quorate_host::council::runtime::{LinkHealth, Links, PATIENCE, PAUSE, Waiting};
+use quorate_host::council::runtime::{LinkHealth, Links, PATIENCE, PAUSE, Waiting, join};
 use quorate_host::frame::{self, Kind};
 use quorate_host::inbox::Inbox;
 use quorate_host::server::break_when_cut;
 use quorate_host::signing::{Hello, Reply};
 use quorate_host::tls::{Identity, any_node};
-use std::io;
 use std::sync::Arc;
+use std::{io, iter};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::select;
 use tokio::sync::mpsc;
@@ -27,8 +27,9 @@ pub(crate) type Greet = Arc<dyn Fn(Slot, u64) -> Hello + Send + Sync>;
 pub(crate) enum Owner {
     /// A member. The others send nothing on these connections. The channel takes lines for the log.
     Member(mpsc::Sender<String>),
-    /// A client, which has no log. The channel takes the replies of the members.
-    Client(mpsc::Sender<Reply>),
+    /// A client, which has no log. The channel takes the replies of the members, at most so many together: a member
+    /// that floods the client must not get longer turns than the others.
+    Client(mpsc::Sender<Vec<Reply>>, usize),
 }
 
 /// Starts a task for each of these members. Returns their queues. The tasks end when either is dropped.
@@ -41,7 +42,7 @@ pub(crate) fn start(
 ) -> (Links, JoinSet<()>) {
     let kind = match owner {
         Owner::Member(_) => Kind::Member,
-        Owner::Client(_) => Kind::Request,
+        Owner::Client(..) => Kind::Request,
     };
     let (mut links, mut sending) = (Links::new(kind, config.group), JoinSet::new());
     for to in to.iter() {
@@ -77,7 +78,8 @@ impl Link {
     async fn run(mut self, mut waiting: mpsc::UnboundedReceiver<Waiting>) {
         loop {
             let is_reached = match self.next(&mut waiting).await {
-                Next::Frame((frame, _reservation)) => {
+                Next::Frame(first) => {
+                    let (frame, _reservations) = join(first, || waiting.try_recv().ok());
                     // If the member has restarted, the old connection is closed. Then the frame goes over a new one.
                     let was_open = self.stream.is_some();
                     self.write(&frame).await || (was_open && self.write(&frame).await)
@@ -104,12 +106,17 @@ impl Link {
                 reply = read::<Reply>(stream, &mut self.inbox, Kind::Reply, self.group) => reply,
             };
             match (&self.owner, reply) {
-                (Owner::Client(replies), Ok(reply)) => {
-                    if replies.send(reply).await.is_err() {
+                (Owner::Client(replies, most), Ok(reply)) => {
+                    // The next read reports an invalid frame.
+                    let more = || self.inbox.take(Kind::Reply, self.group).ok().flatten();
+                    let arrived = iter::once(reply).chain(iter::from_fn(more)).take(*most);
+                    // A member answers only in its own name.
+                    let arrived = arrived.filter(|it| it.from == self.to).collect();
+                    if replies.send(arrived).await.is_err() {
                         return Next::End;
                     }
                 }
-                (Owner::Client(_), Err(_)) => self.stream = None,
+                (Owner::Client(..), Err(_)) => self.stream = None,
                 (Owner::Member(log), _) => {
                     self.stream = None;
                     self.health.lasted();

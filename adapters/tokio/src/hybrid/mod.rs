@@ -191,13 +191,11 @@ impl<S: Service<Command: Codec>> Node<S> {
         let core = make(core, wake);
         let core = core.map_err(|error| StartError::Hybrid(hybrid::StartError::Node(error)))?;
         let checked = events.clone();
-        let checking = checking::<Rules<S>>(
-            &config.council,
-            council.verifier(),
-            move |from, heard, reservation| {
+        let checking = checking::<Rules<S>>(&config.council, council.verifier(), move |valid| {
+            for (from, heard, reservation) in valid {
                 let _ = checked.blocking_send(Event::Heard(from, heard, reservation));
-            },
-        );
+            }
+        });
         let checking = checking.map_err(StartError::Threads)?;
         let server = ServerContext {
             door: Arc::new(ConnectionTable::beside_council()),

@@ -50,12 +50,22 @@ fn acquire(scope: &str) -> Command {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_request_has_one_outcome_and_one_too_many_is_refused() {
+    three_under_way(false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_request_has_one_outcome_on_shared_connections() {
+    three_under_way(true).await;
+}
+
+async fn three_under_way(shares: bool) {
+    let connect = if shares { Client::<Table>::multiplexed } else { Client::secured };
     let folder = tempfile::tempdir().unwrap();
     let configs = configs(folder.path());
     let keys = |file: &str| Keys::open(&folder.path().join(file)).unwrap();
     // Two members decide nothing, so the requests stay under way.
     let mut members: Vec<_> = configs[..2].iter().map(start).collect();
-    let client = Client::<Table>::new(&configs[0], keys("client"), PATIENCE).unwrap();
+    let client = connect(&configs[0], None, keys("client"), PATIENCE).unwrap();
     assert_eq!(client.limit(), 3);
     let mut under_way = Vec::new();
     for scope in ["one", "two", "three"] {

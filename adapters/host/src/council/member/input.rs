@@ -25,6 +25,21 @@ pub(super) const ABOUT_EACH: usize = 128;
 pub(super) const QUOTA: usize = 8 * MOST_PAYLOAD;
 
 impl<S: Service> Member<S> {
+    /// Handles packets that have arrived together. A primary proposes their requests in one position.
+    pub fn hear_all(
+        &mut self,
+        now: Now,
+        packets: impl IntoIterator<Item = (Slot, Heard<S>)>,
+        effects: &mut Vec<Effect>,
+    ) {
+        self.hears_more = true;
+        packets.into_iter().for_each(|(from, heard)| self.hear(now, from, heard, effects));
+        self.hears_more = false;
+        if self.joining.is_none() {
+            self.go_on(now, effects);
+        }
+    }
+
     /// Handles a checked packet from a member, or from a client with a connection of its own.
     pub fn hear(&mut self, now: Now, from: Slot, heard: Heard<S>, effects: &mut Vec<Effect>) {
         if let Heard::Request(it) = &heard
@@ -347,7 +362,7 @@ impl<S: Service> Member<S> {
 
     /// Proposes the requests that wait, if this member is the primary and may. Returns whether it did.
     pub(super) fn propose(&mut self, now: Now, effects: &mut Vec<Effect>) -> bool {
-        if !self.is_worth_a_position() {
+        if self.hears_more || !self.is_worth_a_position() {
             return false;
         }
         let (mut signed, mut requests, mut length) = (Vec::new(), Vec::new(), 0_usize);

@@ -20,6 +20,9 @@ const REPLIES: usize = 1 << 20;
 /// How often a member whose proof fails is reported. Anybody can claim to be a member.
 const REPORTED: Duration = Duration::from_secs(60);
 
+/// The most client IDs that send their requests on one connection.
+pub const SHARERS: usize = 64;
+
 /// The quota for the replies that wait on one connection of a client.
 #[must_use]
 pub fn quota_for_replies() -> Quota {
@@ -73,6 +76,14 @@ impl Access {
             Ok(who) => self.quotas.get(&who).map(|quota| (who, quota.clone())).ok_or(None),
             Err(_) => Err(self.explain(hello, nonce)),
         }
+    }
+
+    /// The quota of `client`, if its requests may use a connection that `proved` has opened. They may if both IDs have the same
+    /// key, because the peer could then prove either.
+    #[must_use]
+    pub fn share(&self, proved: ClientId, client: ClientId) -> Option<&Quota> {
+        let quota = self.quotas.get(&Speaker::Client(client));
+        quota.filter(|_| self.verifier.have_same_key(proved, client))
     }
 
     /// Why the proof of a member fails.

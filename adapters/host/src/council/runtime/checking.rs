@@ -13,14 +13,17 @@ use std::sync::Arc;
 /// The pool of threads that check signatures. It takes packets of the senders in turn.
 pub type Checking = Pool<Speaker, (Packet, Reservation)>;
 
-/// Starts the threads that check signatures. They pass each valid packet to `checked`, which may block.
+/// A packet with a valid signature, with its sender and its part of the quota.
+pub type Valid<S> = (Slot, Heard<S>, Reservation);
+
+/// Starts the threads that check signatures. They pass the valid packets of each batch to `checked`, which may block.
 ///
 /// # Errors
 /// The operating system could not start a thread.
 pub fn checking<S: Service>(
     config: &Config,
     verifier: Arc<Verifier>,
-    checked: impl Fn(Slot, Heard<S>, Reservation) + Send + Sync + 'static,
+    checked: impl Fn(Vec<Valid<S>>) + Send + Sync + 'static,
 ) -> io::Result<Checking> {
     // A sender occupies one thread at most. So one thread is free even if all faulty members keep one
     // busy.
@@ -32,11 +35,20 @@ pub fn checking<S: Service>(
             senders.push((who, reservation));
             packets.push(packet);
         }
-        for ((who, reservation), heard) in senders.into_iter().zip(check::<S>(&verifier, packets)) {
-            match heard {
-                Ok(heard) => checked(who.slot(), heard, reservation),
-                Err(Rejected::Forged(_)) => forgers.push(who),
-                Err(_) => {}
+        // The small packets are passed on before a large one is checked, which may take long.
+        let small = packets.iter().take_while(|it| it.is_small()).count();
+        let mut results = senders.into_iter().zip(check::<S>(&verifier, packets));
+        for count in [small, usize::MAX] {
+            let mut valid = Vec::new();
+            for ((who, reservation), heard) in results.by_ref().take(count) {
+                match heard {
+                    Ok(heard) => valid.push((who.slot(), heard, reservation)),
+                    Err(Rejected::Forged(_)) => forgers.push(who),
+                    Err(_) => {}
+                }
+            }
+            if !valid.is_empty() {
+                checked(valid);
             }
         }
         forgers

@@ -10,7 +10,7 @@ const UNKNOWN: usize = 128;
 /// How many connections of clients may be open, if the process may open enough files.
 const CLIENTS: usize = 256;
 /// How many connections one client may have.
-const OF_ONE_CLIENT: usize = 8;
+pub(super) const OF_ONE_CLIENT: usize = 8;
 
 /// Closes a connection. It may be called again before the connection is [removed](Connections::remove).
 pub type End = Box<dyn Fn() + Send>;

@@ -22,13 +22,13 @@ mod links;
 mod monitor;
 mod quota;
 
-pub use access::{Access, quota_for_replies};
-pub use checking::{Checking, checking};
+pub use access::{Access, SHARERS, quota_for_replies};
+pub use checking::{Checking, Valid, checking};
 pub use clients::Clients;
 pub use connections::{Connections, End};
 pub use links::{LinkHealth, Links};
 pub use monitor::{Monitor, TakeStatus};
-pub use quota::{Quota, Reservation, SendQueue, Waiting};
+pub use quota::{Quota, Reservation, SendQueue, Waiting, join};
 
 use super::{Done, OpenError, Store, Task};
 use crate::console::{Level, Line};

@@ -55,6 +55,24 @@ impl Drop for Reservation {
 /// A frame that waits to be written.
 pub type Waiting = (Arc<Vec<u8>>, Reservation);
 
+/// Frames for one connection are written together, up to about so many bytes.
+pub(super) const TOGETHER: usize = 32 << 10;
+
+/// Joins a frame with those that wait behind it, so that one call writes them.
+pub fn join(
+    (mut frames, reservation): Waiting,
+    mut next: impl FnMut() -> Option<Waiting>,
+) -> (Arc<Vec<u8>>, Vec<Reservation>) {
+    let mut reservations = vec![reservation];
+    while frames.len() < TOGETHER
+        && let Some((next, reservation)) = next()
+    {
+        Arc::make_mut(&mut frames).extend_from_slice(&next);
+        reservations.push(reservation);
+    }
+    (frames, reservations)
+}
+
 /// The queue of frames for one socket.
 pub struct SendQueue {
     frames: Put<Waiting>,

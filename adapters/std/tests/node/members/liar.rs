@@ -11,7 +11,7 @@ use quorate_host::frame::{self, Kind};
 use quorate_host::hybrid::{Config, Packet, open};
 use quorate_host::lease::table;
 use quorate_host::lifecycle::Clock;
-use quorate_host::short::Received;
+use quorate_host::protocol::MemberMessage;
 use quorate_host::signing::{Keys, Signer, payload_digest};
 use quorate_std::hybrid::PacketRewriter;
 
@@ -43,8 +43,7 @@ pub(crate) fn rewriter(config: &Config) -> PacketRewriter<Command> {
 
 /// The same message of a leader, with no-op entries, which it calls committed.
 fn without_commands(frame: &[u8]) -> Option<Vec<u8>> {
-    let message = frame::read(&mut &*frame, &mut Vec::new(), Kind::Member, GROUP);
-    let Received::<Command>(mut message) = message.unwrap();
+    let mut message = MemberMessage::<Command>::of_frame(frame, GROUP).unwrap();
     let raft::Message::Append { prev, count, commit, .. } = &mut message.header.message else {
         return None;
     };
