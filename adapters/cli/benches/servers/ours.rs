@@ -187,7 +187,9 @@ async fn connect(
 }
 
 async fn receive(stream: &mut TcpStream, inbox: &mut Inbox) -> Result<(), Failed> {
-    match stream.read_buf(inbox.room()).await? {
+    let room = inbox.room();
+    room.reserve(16 << 10);
+    match stream.read_buf(room).await? {
         0 => Err("a node of Quorate closed the connection".into()),
         _ => Ok(()),
     }
