@@ -90,6 +90,7 @@ pub trait Outbox<O> {
 }
 
 /// Refuses an outbox that is not empty, or that has less room than a step may need.
+#[inline]
 pub(crate) fn check_outbox<O, X: Outbox<O> + ?Sized>(out: &X, needs: usize) -> Result<(), Refused> {
     if !out.is_empty() {
         Err(Refused::OutboxNotEmpty)

@@ -451,14 +451,16 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
             return Err(Refused::Stopped);
         }
         let is_steady = self.is_steady(now, &input);
-        self.steady = self.steady.filter(|_| is_steady);
+        if !is_steady {
+            self.steady = None;
+        }
         let mode = if is_steady { Mode::Open } else { self.mode() };
         let out = &mut GroupOutbox { out, is_silent: mode != Mode::Open };
-        match (input, mode) {
+        match (&input, mode) {
             (Input::Charter(charter), _) => self.learn(charter),
             (Input::Critical, _) => self.is_expected = true,
-            (Input::Fetch { from, request }, _) => self.send_segment(from, request, out),
-            (Input::Segment { from, segment, entries }, Mode::Behind) => {
+            (&Input::Fetch { from, request }, _) => self.send_segment(from, request, out),
+            (&Input::Segment { from, segment, entries }, Mode::Behind) => {
                 self.receive_segment(now, from, (segment, entries), out)?;
             }
             (Input::State(bytes), Mode::Behind) => self.receive_state(bytes, out),
@@ -500,6 +502,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Takes over what the charter says.
+    #[inline(never)]
     fn learn(&mut self, charter: &Charter<S::Command, H>) {
         let me = self.me();
         if charter.opening().epoch != self.opening.epoch {
@@ -516,29 +519,30 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     /// Passes an input to the replica. Only the disk is heard in all modes (C2).
+    #[inline(always)]
     fn step_replica<X: Outbox<replica::Output> + ?Sized>(
         &mut self,
         now: Now,
         mode: Mode,
-        input: replica::Input<'_, S::Command>,
+        input: &replica::Input<'_, S::Command>,
         out: &mut X,
     ) -> Result<(), Refused> {
         use replica::Input as In;
-        match input {
-            In::Persisted(_) | In::PersistFailed => self.replica.step(now, input, out),
+        match *input {
+            In::Persisted(_) | In::PersistFailed => self.replica.take_step(now, input, out),
             In::Stored(snapshot) => {
                 if let Some(taken) = self.taken.as_mut().filter(|it| it.snapshot == snapshot) {
                     taken.is_stored = true;
                 }
                 Ok(())
             }
-            In::Message { from, header, entries, .. } => {
-                if is_forged(&header, entries, self.opening.end.entry.index) {
+            In::Message { from, ref header, entries, .. } => {
+                if is_forged(header, entries, self.opening.end.entry.index) {
                     out.event(Event::Ignored { from, why: Ignored::Impossible });
                 } else if !entries.is_empty() && self.steady.is_none() && !self.has_room() {
                     out.event(Event::Ignored { from, why: Ignored::NoRoom });
                 } else if mode == Mode::Open {
-                    self.replica.step(now, input, out)?;
+                    self.replica.take_step(now, input, out)?;
                 }
                 Ok(())
             }
@@ -549,9 +553,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             _ if mode != Mode::Open => Err(Refused::NotLeader { leader: None }),
             In::Submit { requests } => {
                 self.check_room(requests.len())?;
-                self.replica.step(now, input, out)
+                self.replica.take_step(now, input, out)
             }
-            _ => self.replica.step(now, input, out),
+            _ => self.replica.take_step(now, input, out),
         }
     }
 
@@ -571,6 +575,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     /// Makes the replica follow the charter, and outputs every difference that the host must know.
+    #[inline(never)]
     fn settle<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,

@@ -61,6 +61,7 @@ pub struct Entry<C> {
 
 impl<C> Entry<C> {
     /// Roughly how many bytes the entry takes in a message. `command` gives the size of a command.
+    #[inline]
     pub(super) fn weight(&self, command: impl Fn(&C) -> u64) -> u64 {
         let own = size_of::<Entry<()>>() as u64;
         match &self.body {
@@ -168,6 +169,7 @@ impl<C> Window<C> {
         usize::try_from(index.number().checked_sub(self.start.next().number())?).ok()
     }
 
+    #[inline]
     pub(super) fn get(&self, index: Index) -> Option<&Entry<C>> {
         Some(&self.entries.get(self.position(index)?)?.entry)
     }
@@ -183,6 +185,7 @@ impl<C> Window<C> {
         end.saturating_sub(begin.unwrap_or(end))
     }
 
+    #[inline]
     pub(super) fn range(
         &self,
         first: Index,

@@ -614,7 +614,38 @@ impl<S: StateMachine> Machine for Replica<S> {
         if self.raft.stopped().is_some() {
             return Err(Refused::Stopped);
         }
-        match input {
+        self.take_step(now, &input, out)
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        match (self.raft.deadline(), self.due_at) {
+            (of_raft, Some(due_at)) if self.raft.stopped().is_none() => {
+                Some(of_raft.map_or(due_at, |at| at.min(due_at)))
+            }
+            (of_raft, _) => of_raft,
+        }
+    }
+
+    fn max_outputs(&self) -> usize {
+        // Raft steps for the input. It steps again if the leader proposes an entry of its own or changes the configuration: that
+        // makes two more messages to each follower, and up to four other outputs. Reads are not answered again. If the leader
+        // steps down after that, it reports its role. Then: requests submitted; and snapshot stored, entries applied and reads
+        // served, each for at most two reasons.
+        let followers = self.raft.config().limits.members.saturating_sub(1);
+        self.raft.max_outputs().saturating_add(followers.saturating_mul(2)).saturating_add(12)
+    }
+}
+
+impl<S: StateMachine> Replica<S> {
+    /// Takes a step of a replica that has not stopped, into an outbox that was checked.
+    #[inline]
+    pub(crate) fn take_step<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        input: &Input<'_, S::Command>,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        match *input {
             Input::Tick => self.tick(now, out)?,
             Input::Message { from, ref header, entries, chunk } => {
                 self.receive(now, from, header, (entries, chunk), out)?;
@@ -655,27 +686,8 @@ impl<S: StateMachine> Machine for Replica<S> {
         Ok(())
     }
 
-    fn deadline(&self) -> Option<Instant> {
-        match (self.raft.deadline(), self.due_at) {
-            (of_raft, Some(due_at)) if self.raft.stopped().is_none() => {
-                Some(of_raft.map_or(due_at, |at| at.min(due_at)))
-            }
-            (of_raft, _) => of_raft,
-        }
-    }
-
-    fn max_outputs(&self) -> usize {
-        // Raft steps for the input. It steps again if the leader proposes an entry of its own or changes the configuration: that
-        // makes two more messages to each follower, and up to four other outputs. Reads are not answered again. If the leader
-        // steps down after that, it reports its role. Then: requests submitted; and snapshot stored, entries applied and reads
-        // served, each for at most two reasons.
-        let followers = self.raft.config().limits.members.saturating_sub(1);
-        self.raft.max_outputs().saturating_add(followers.saturating_mul(2)).saturating_add(12)
-    }
-}
-
-impl<S: StateMachine> Replica<S> {
     /// Ends a step.
+    #[inline(always)]
     fn finish<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
         let now = self.monotonic(now);
         self.now = now.mono;
@@ -937,6 +949,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// Acts on Raft's latest outputs, and outputs every difference between the state and what the host was
     /// last told.
+    #[inline(always)]
     fn settle<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
         self.apply(out);
         if self.raft.stopped().is_some() {

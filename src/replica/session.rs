@@ -108,6 +108,7 @@ impl<R: Codec> Sessions<R> {
 
     /// The session, if it exists and has not seen this command yet. The caller must store the response. `next`
     /// is a guess at the position of the session, as a batch often has the commands of all clients in order.
+    #[inline]
     pub(super) fn for_next_command(
         &mut self,
         client: ClientId,

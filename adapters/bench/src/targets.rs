@@ -130,7 +130,7 @@ fn one_at_a_time(bench: &mut Bench) -> Rows {
         traffic(("T1", "n3 b1 d1 wire"), "ours wire 3 1 1", true)?,
     ];
     rows.extend(in_memory);
-    let tuned = theirs(TUNED, "omnipaxos-tuned 3 1 1", 32_768, 1.0);
+    let tuned = theirs(TUNED, "omnipaxos-tuned 3 1 1", 32_768, 6_639.0);
     for (shape, load) in [
         ("n3 b1 d1 wire, memory", "ours wire+durable 3 1 1"),
         ("n3 b1 d1 no sessions, memory", "ours log+durable 3 1 1"),
@@ -151,7 +151,7 @@ fn in_batches(bench: &mut Bench) -> Rows {
     let sailing = Some(recorded("sailing 95e417f, d64", 3_522.0));
     // While a batch is in progress, the requests of 64 clients wait. The host then submits them together.
     let waiting = bench.counter.cost(Cost::Instructions, "ours core 3 64 1", 4 * PERIOD)?;
-    let tuned = theirs(TUNED, "omnipaxos-tuned 3 64 16", 65_536, 2.0);
+    let tuned = theirs(TUNED, "omnipaxos-tuned 3 64 16", 65_536, 446.4);
     let same_work = ("ours log+durable 3 64 16", 2 * PERIOD);
     let beside_omni = bench.beside(shape, ours, &omni)?;
     let third = beside_omni.peer.as_ref().map_or(omni.recorded, |it| it.1) / 3.0;
