@@ -373,7 +373,7 @@ fn discovery(bench: &mut Bench) -> Rows {
 fn merges(bench: &mut Bench) -> Rows {
     let mut rows = Vec::new();
     for (changes, units, their_bytes, their_work) in
-        [(10, 8, 59_797.0, 46.19e6), (1_000, 4, 60_007.0, 45.48e6), (10_000, 2, 63_624.0, 41.12e6)]
+        [(10, 8, 59_797.0, 31.75e6), (1_000, 4, 60_007.0, 31.43e6), (10_000, 2, 63_624.0, 28.13e6)]
     {
         let is_measured =
             cfg!(feature = "crdts") && (bench.with_peers || cfg!(not(feature = "peers")));
