@@ -9,7 +9,7 @@
 )]
 #![allow(
     clippy::inline_always,
-    reason = "used on the usual steps, where the benchmarks show a gain"
+    reason = "speeds up the usual steps; not used on boards, whose flash is small"
 )]
 #![deny(
     clippy::unwrap_used,

@@ -519,7 +519,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     /// Passes an input to the replica. Only the disk is heard in all modes (C2).
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn step_replica<X: Outbox<replica::Output> + ?Sized>(
         &mut self,
         now: Now,

@@ -21,7 +21,7 @@ impl<X: Outbox<Output> + ?Sized> Outbox<replica::Output> for GroupOutbox<'_, X> 
         self.out.room()
     }
 
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn push(&mut self, output: replica::Output) {
         if !(self.is_silent && matches!(output, replica::Output::Send { .. })) {
             self.out.push(Output::Replica(output));

@@ -254,7 +254,7 @@ impl Raft {
     }
 
     /// Outputs the next write. Returns whether it is durable already.
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn output_write<X: Outbox<Output> + ?Sized>(
         &mut self,
         write: Write,

@@ -185,7 +185,7 @@ impl Raft {
 
     /// Records that the log agrees with the leader's up to `agreed`, and is committed up to `commit` there. The
     /// leader has sent the entries after `before` and up to `last`.
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn record_agreement(
         &mut self,
         (before, last): (Index, Index),

@@ -37,7 +37,7 @@ impl Raft {
         }
     }
 
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn on_matched<X: Outbox<Output> + ?Sized>(
         &mut self,
         from: Slot,
@@ -103,7 +103,7 @@ impl Raft {
     }
 
     /// Begins the round that reads wait for, and raises the commit index if it may rise.
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn advance_commit(&mut self) {
         let configuration = &self.log.configured().configuration;
         let quorums = Quorums { configuration, liars: self.liars };
@@ -136,7 +136,7 @@ impl Raft {
     /// Sends every follower the entries, rounds and commits that it lacks. Each receives at most two messages
     /// in one step. So an acknowledgement makes room for two messages, and the stream to a follower that lags
     /// doubles until the window is full.
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn send_entries<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let lacking = self.lacking(self.log_receivers(), out);
         if !lacking.is_empty() {
@@ -198,7 +198,7 @@ impl Raft {
     }
 
     /// Those of these followers that need a message now.
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn lacking<X: Outbox<Output> + ?Sized>(&self, followers: Members, out: &X) -> Members {
         let Role::Leader(leading) = &self.role else { return Members::NONE };
         let mut lacking = Members::NONE;
@@ -213,7 +213,7 @@ impl Raft {
     }
 
     /// Whether a follower needs a message now.
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn needs_message<X: Outbox<Output> + ?Sized>(
         &self,
         peer: &Progress,
@@ -329,7 +329,7 @@ impl Raft {
     }
 
     /// Records that a message was sent to these followers. Returns those that may need another.
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn record_sent(&mut self, to: Members, message: &Message) -> Members {
         let Role::Leader(leading) = &mut self.role else { return Members::NONE };
         let (mut behind, last) = (Members::NONE, self.log.last().index);

@@ -16,7 +16,7 @@ use crate::time::{Instant, Now};
 
 impl Raft {
     /// Takes a step into an outbox that was checked.
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(crate) fn take_step<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -176,13 +176,13 @@ impl Raft {
     }
 
     /// Writes the entries after `before`, which are of this term. Everything before them was written.
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn write_after<X: Outbox<Output> + ?Sized>(&mut self, before: Index, out: &mut X) {
         let (term, first, last) = (self.term, before.next(), self.log.last().index);
         self.output_write(Write::Append { term, first, last }, out);
     }
 
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn settle_leader<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         self.advance_commit();
         self.send_entries(out);
@@ -190,7 +190,7 @@ impl Raft {
         self.report_commit(out);
     }
 
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn settle_follower<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         self.send_ack(out);
         self.settle_follower_reads(out);

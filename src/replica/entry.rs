@@ -197,7 +197,7 @@ impl<C> Window<C> {
 
     /// Appends the entries that follow the last one, and returns the last timestamp. `size` gives the size of a
     /// command. The entries always fit, because Raft has the same limit; those that did not would be missing.
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn extend(
         &mut self,
         entries: impl Iterator<Item = Entry<C>>,

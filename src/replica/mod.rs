@@ -687,7 +687,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Ends a step.
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn finish<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
         let now = self.monotonic(now);
         self.now = now.mono;
@@ -726,7 +726,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Prepares a step of Raft. The caller must call `match_log` after the step.
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn raft_with_outbox<'a, X: ?Sized>(
         &'a mut self,
         now: Now,
@@ -839,7 +839,7 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn receive<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -949,7 +949,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// Acts on Raft's latest outputs, and outputs every difference between the state and what the host was
     /// last told.
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn settle<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
         self.apply(out);
         if self.raft.stopped().is_some() {

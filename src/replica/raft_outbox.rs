@@ -45,7 +45,7 @@ impl<S: StateMachine, X: Outbox<Output> + ?Sized> Outbox<raft::Output> for RaftO
         usize::MAX
     }
 
-    #[inline(always)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn push(&mut self, output: raft::Output) {
         match output {
             raft::Output::Persist { receipt, write } => {

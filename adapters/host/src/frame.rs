@@ -20,6 +20,12 @@ use serde::{Serialize, de::DeserializeOwned};
 use std::fmt;
 use std::io::{self, Read};
 
+// Both compute CRC-32C. The playground builds this file without the dependencies of a node.
+#[cfg(feature = "node")]
+use crc_fast::crc32_iscsi as checksum;
+#[cfg(not(feature = "node"))]
+use crc32c::crc32c as checksum;
+
 /// The version of the format that this program uses.
 pub const VERSION: u8 = 1;
 
@@ -202,7 +208,7 @@ pub(crate) fn finish(kind: Kind, group: GroupId, frame: &mut Vec<u8>) -> Result<
     if let Some(front) = frame.first_chunk_mut::<HEAD>() {
         *front = head;
     }
-    let sum = crc_fast::crc32_iscsi(frame);
+    let sum = checksum(frame);
     frame.extend_from_slice(&sum.to_le_bytes());
     Ok(())
 }
@@ -246,7 +252,7 @@ pub fn body_of(frame: &[u8], expected: Kind, group: GroupId) -> Result<&[u8], Er
         return Err(Error::Closed);
     }
     let Some((covered, sum)) = frame.split_last_chunk::<SUM>() else { return Err(Error::Closed) };
-    if crc_fast::crc32_iscsi(covered) != u32::from_le_bytes(*sum) {
+    if checksum(covered) != u32::from_le_bytes(*sum) {
         return Err(Error::Checksum);
     }
     Ok(covered.get(HEAD..).unwrap_or(&[]))
