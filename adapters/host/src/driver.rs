@@ -499,6 +499,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let stepped = match event {
             Event::Tick => self.step(now, Input::Tick),
             Event::Member(from, MemberMessage { header, entries, chunk }) => {
+                if let Some(question) = self.readers.heard(from, now.mono) {
+                    self.send_beside(from, &question, io);
+                }
                 let input = Input::Message { from, header, entries: &entries, chunk: &chunk };
                 let stepped = self.step(now, input);
                 let message = (&header.message, &entries[..]);

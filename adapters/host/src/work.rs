@@ -406,10 +406,6 @@ mod tests {
     fn a_link_for_which_there_was_no_thread_is_started_later() {
         let folder = tempfile::tempdir().unwrap();
         let config = Config::parse("test", CONFIG, folder.path()).unwrap();
-        let at = |millis: u64| {
-            let micros = millis * 1_000;
-            Now::both(Instant::from_micros(micros), Wall::from_micros(1_000_000 + micros))
-        };
         let (replica, store) = store::open(&config, crate::lease::table(), at(1)).unwrap();
         let book = store.book().clone();
         let calls = Arc::new(AtomicUsize::new(0));
@@ -430,12 +426,15 @@ mod tests {
         assert_eq!(made, [2, 2, 3, 3, 3, 3]);
     }
 
-    #[test]
-    fn a_node_that_starts_answers_whether_it_reads_the_short_form() {
-        let folder = tempfile::tempdir().unwrap();
-        let config = Config::parse("test", CONFIG, folder.path()).unwrap();
-        let now = Now::both(Instant::from_micros(1), Wall::from_micros(1_000_000));
-        let (replica, store) = store::open(&config, crate::lease::table(), now).unwrap();
+    fn at(millis: u64) -> Now {
+        let micros = millis * 1_000;
+        Now::both(Instant::from_micros(micros), Wall::from_micros(1_000_000 + micros))
+    }
+
+    /// A node that reads the short form and has taken its first turn, and how many questions and answers about that it has sent.
+    fn short_reader(folder: &std::path::Path) -> (Work<quorate::lease::Table>, Arc<AtomicUsize>) {
+        let config = Config::parse("test", CONFIG, folder).unwrap();
+        let (replica, store) = store::open(&config, crate::lease::table(), at(1)).unwrap();
         let book = store.book().clone();
         let sent = Arc::new(AtomicUsize::new(0));
         let counted = Arc::clone(&sent);
@@ -443,8 +442,9 @@ mod tests {
             tasks: Box::new(|_| true),
             link: Box::new(move |_| {
                 let counted = Arc::clone(&counted);
-                Some(Box::new(move |_| {
-                    counted.fetch_add(1, Ordering::Relaxed);
+                Some(Box::new(move |frame: Arc<[u8]>| {
+                    let is_meant = frame.windows(10).any(|it| it == b"short form");
+                    counted.fetch_add(is_meant.into(), Ordering::Relaxed);
                     true
                 }) as Link)
             }),
@@ -452,14 +452,37 @@ mod tests {
         };
         let driver = Driver::new(&config, replica, book).reading_short_form();
         let mut work = Work::new(driver, wires);
-        work.turn(now, std::iter::empty()).unwrap();
-        let message = Message::Stale { term: Term::ZERO };
-        let header = Header { message, early: false, bare: false };
-        let chunk = b"short form?12345678".to_vec();
-        let question = MemberMessage { header, entries: Vec::new(), chunk };
-        let question = Event::Driver(driver::Event::Member(Slot::new(1), question));
-        assert!(!work.may_listen(now), "the replica takes no messages yet");
-        work.turn(now, std::iter::once(question)).unwrap();
+        work.turn(at(1), std::iter::empty()).unwrap();
+        (work, sent)
+    }
+
+    fn message(chunk: &[u8]) -> Event<quorate::lease::Table> {
+        let header =
+            Header { message: Message::Stale { term: Term::ZERO }, early: false, bare: false };
+        let message = MemberMessage { header, entries: Vec::new(), chunk: chunk.to_vec() };
+        Event::Driver(driver::Event::Member(Slot::new(1), message))
+    }
+
+    #[test]
+    fn a_node_that_starts_answers_whether_it_reads_the_short_form() {
+        let folder = tempfile::tempdir().unwrap();
+        let (mut work, sent) = short_reader(folder.path());
+        assert!(!work.may_listen(at(1)), "the replica takes no messages yet");
+        work.turn(at(1), std::iter::once(message(b"short form?12345678"))).unwrap();
         assert_eq!(sent.load(Ordering::Relaxed), 1);
+    }
+
+    // When two nodes connect at the same time, both questions may be lost.
+    #[test]
+    fn a_node_asks_again_when_a_member_that_has_not_answered_sends_a_message() {
+        let folder = tempfile::tempdir().unwrap();
+        let (mut work, sent) = short_reader(folder.path());
+        let id = MemberId { node: NodeId::new(2), incarnation: Incarnation::new(7) };
+        let met = driver::Event::Introduced(Slot::new(1), id, Default::default());
+        let asked = [(2, Event::Driver(met)), (5_000, message(&[]))].map(|(millis, event)| {
+            work.turn(at(millis), std::iter::once(event)).unwrap();
+            sent.load(Ordering::Relaxed)
+        });
+        assert_eq!(asked, [1, 2]);
     }
 }
