@@ -360,7 +360,7 @@ impl Raft {
 
     /// Whether the log has room for another run, if the entry begins one, and for another configuration, if
     /// the entry is one.
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn has_room_for(
         &self,
         before: Index,

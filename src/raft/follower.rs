@@ -129,7 +129,7 @@ impl Raft {
     }
 
     /// Records that a message of the leader arrived. With it begins the promise to vote for no other candidate.
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn record_heard(&mut self, round: u64) {
         self.promised_until = self.now.after(self.config.election_timeout);
         self.reset_election_timer();
@@ -269,7 +269,7 @@ impl Raft {
 
     /// Acknowledges what matches the leader's log and is on disk. This waits for the ballot too: a member
     /// that forgot its term could let an older leader replace entries that it had acknowledged.
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn send_ack<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let (term, durable, on_disk) = (self.term, self.disk.durable(), self.disk.has_ballot());
         let Role::Follower(following) = &mut self.role else { return };

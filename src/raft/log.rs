@@ -179,7 +179,7 @@ impl Log {
     }
 
     /// The number of runs after the entry at `last` is followed by an entry of `term`.
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn runs_with(&self, last: Index, term: Term) -> usize {
         // Nearly every call is about the end of the log.
         if EntryId::new(term, last) == self.last {
@@ -192,7 +192,7 @@ impl Log {
     }
 
     /// Appends `count` entries of `term`. The caller has ensured that there is room.
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn append(&mut self, term: Term, count: u64) {
         let last = self.last.index.plus(count);
         match self.runs.last_mut().filter(|run| run.term == term) {

@@ -461,7 +461,7 @@ impl Raft {
         }
     }
 
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn check_proposal(&self, count: u32) -> Result<(), Refused> {
         let last = self.log.last().index;
         if self.is_transferring() {
@@ -483,7 +483,7 @@ impl Raft {
     /// room for another run also has room for its first entry. Otherwise a member with a full log could
     /// neither campaign nor compact after a restart, because it does not know then which entries are
     /// committed.
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn last_index_with_room(
         &self,
         term: Term,
@@ -525,7 +525,7 @@ impl Raft {
 
     /// Restarts the election timer. A random jitter makes it unlikely that two members campaign at the same
     /// time.
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn reset_election_timer(&mut self) {
         let timeout = self.config.election_timeout;
         let wait = if self.leads() {
@@ -657,7 +657,7 @@ impl Raft {
 
     /// Reports the commit index, as far as the entries are on disk. The host may store what it applies. So this
     /// waits for the ballot, because the member must not keep what it learned in a term and forget the term.
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn report_commit<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let committed = self.commit.min(self.disk.durable());
         if committed > self.reported.commit && self.disk.has_ballot() {

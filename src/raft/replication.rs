@@ -14,7 +14,7 @@ use crate::machine::Outbox;
 impl Raft {
     /// Records a message from a follower of this leader, and returns the follower's progress. None if the
     /// message is outdated.
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn record_reply<X: Outbox<Output> + ?Sized>(
         &mut self,
         from: Slot,

@@ -32,33 +32,9 @@ impl Raft {
         if is_taken { Ok(()) } else { self.step_in_full(now, *input, out) }
     }
 
-    /// The same for a message, which the caller need not copy into an input.
-    #[inline]
-    pub(crate) fn take_message<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        from: Slot,
-        message: &Message,
-        out: &mut X,
-    ) -> Result<(), Refused> {
-        if self.usual_message(now.mono, from, message, out) {
-            return Ok(());
-        }
-        self.unusual_message(now, from, message, out)
-    }
-
-    #[inline(never)]
-    fn unusual_message<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        from: Slot,
-        message: &Message,
-        out: &mut X,
-    ) -> Result<(), Refused> {
-        self.step_in_full(now, Input::Message { from, message: *message }, out)
-    }
-
-    fn usual_message<X: Outbox<Output> + ?Sized>(
+    /// Takes a message by the short way, if that is possible. Such a step removes no entries and changes no snapshot.
+    #[cfg_attr(feature = "alloc", inline(always))]
+    pub(crate) fn usual_message<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Instant,
         from: Slot,
@@ -96,6 +72,7 @@ impl Raft {
         true
     }
 
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn usual_proposal<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Instant,
@@ -113,6 +90,7 @@ impl Raft {
         true
     }
 
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn usual_receipt<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Instant,
@@ -133,7 +111,7 @@ impl Raft {
     }
 
     /// Whether the member runs, time passes as usual, and everything was written, the ballot durably.
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn is_undisturbed(&self, now: Instant) -> bool {
         self.stopped.is_none()
             && now >= self.now
@@ -159,7 +137,7 @@ impl Raft {
 
     /// Whether a message of the leader continues this log, which ends with an entry of the same term, and the log
     /// has room for all its entries.
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn is_next(
         &self,
         from: Slot,

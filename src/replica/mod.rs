@@ -12,7 +12,7 @@
 //! **Rules,** each in one place:
 //!
 //! - A follower accepts no entry whose timestamp is too far ahead of its clock, unless the entry is
-//!   committed: `Replica::acceptable_entries`.
+//!   committed: `receive`.
 //! - Timestamps do not outrun monotonic time while the state measures time: `pace`.
 //! - Entries are applied in order, once, when Raft reports them as committed: `Replica::apply`.
 //! - A command takes effect once for its session and number: `session`.
@@ -34,6 +34,7 @@ mod pace;
 #[cfg(feature = "alloc")]
 mod packet;
 mod raft_outbox;
+mod receive;
 mod session;
 mod snapshot;
 pub mod witness;
@@ -47,7 +48,7 @@ pub use session::{Outcome, session_of};
 pub use witness::Witness;
 
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
-use crate::event::{Event, Ignored, Stopped};
+use crate::event::{Event, Stopped};
 use crate::hlc::{self, Clock, Stamp};
 use crate::id::{ClientId, EntryId, Incarnation, Index, Members, Slot, Term};
 use crate::limits::Limit;
@@ -604,6 +605,7 @@ impl<S: StateMachine> Machine for Replica<S> {
     type Input<'a> = Input<'a, S::Command>;
     type Output = Output;
 
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn step<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -637,8 +639,9 @@ impl<S: StateMachine> Machine for Replica<S> {
 }
 
 impl<S: StateMachine> Replica<S> {
-    /// Takes a step of a replica that has not stopped, into an outbox that was checked.
-    #[inline]
+    /// Takes a step of a replica that has not stopped, into an outbox that was checked. The commonest inputs have functions of
+    /// their own, so a host that knows its input calls these directly and copies nothing.
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(crate) fn take_step<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -646,15 +649,42 @@ impl<S: StateMachine> Replica<S> {
         out: &mut X,
     ) -> Result<(), Refused> {
         match *input {
-            Input::Tick => self.tick(now, out)?,
             Input::Message { from, ref header, entries, chunk } => {
-                self.receive(now, from, header, (entries, chunk), out)?;
+                self.take_message(now, from, header, (entries, chunk), out)
             }
-            Input::Submit { requests } => self.submit(now, requests, out)?,
+            Input::Persisted(ref receipt) => self.take_receipt(now, receipt, out),
+            Input::Submit { requests } => self.take_requests(now, requests, out),
+            _ => self.take_other(now, input, out),
+        }
+    }
+
+    /// Takes the step for a durable write.
+    #[inline(never)]
+    fn take_receipt<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        receipt: &Receipt,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        let (raft, mut raft_out) = self.raft_with_outbox(now, Source::Nothing, out);
+        raft.take_step(raft_out.now, &raft::Input::Persisted(*receipt), &mut raft_out)?;
+        self.match_log();
+        self.finish(now, out);
+        Ok(())
+    }
+
+    #[inline(never)]
+    fn take_other<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        input: &Input<'_, S::Command>,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        match *input {
+            // `take_step` passes these to their own functions.
+            Input::Message { .. } | Input::Persisted(_) | Input::Submit { .. } => {}
+            Input::Tick => self.tick(now, out)?,
             Input::Read => self.step_raft(now, raft::Input::Read, Source::Nothing, out)?,
-            Input::Persisted(receipt) => {
-                self.step_raft(now, raft::Input::Persisted(receipt), Source::Nothing, out)?;
-            }
             Input::PersistFailed => {
                 self.step_raft(now, raft::Input::PersistFailed, Source::Nothing, out)?;
             }
@@ -725,7 +755,7 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
-    /// Prepares a step of Raft. The caller must call `match_log` after the step.
+    /// Prepares a step of Raft. The caller must call `match_log` after any step that may remove entries.
     #[cfg_attr(feature = "alloc", inline(always))]
     fn raft_with_outbox<'a, X: ?Sized>(
         &'a mut self,
@@ -794,8 +824,9 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
+    /// Takes the step for requests of clients.
     #[inline(never)]
-    fn submit<X: Outbox<Output> + ?Sized>(
+    fn take_requests<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
         requests: &[Request<S::Command>],
@@ -814,6 +845,7 @@ impl<S: StateMachine> Replica<S> {
         self.match_log();
         let first = EntryId::new(self.raft.term(), index);
         out.push(Output::Submitted { first, count });
+        self.finish(now, out);
         Ok(())
     }
 
@@ -837,114 +869,6 @@ impl<S: StateMachine> Replica<S> {
             return Err(Refused::Full(Limit::UncommittedBytes));
         }
         Ok(())
-    }
-
-    #[cfg_attr(feature = "alloc", inline(always))]
-    fn receive<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        from: Slot,
-        header: &Header,
-        (entries, chunk): (&[Entry<S::Command>], &[u8]),
-        out: &mut X,
-    ) -> Result<(), Refused> {
-        let (mut source, mut message) = (Source::Nothing, &header.message);
-        // The message without the entries that this member refuses.
-        let shortened;
-        match header.message {
-            // Raft itself replies to messages of former leaders.
-            raft::Message::Append { term, prev, entries: of, count, commit, round }
-                if (count > 0 || !entries.is_empty()) && term >= self.raft.term() =>
-            {
-                if count as usize != entries.len() {
-                    out.event(Event::Ignored { from, why: Ignored::Malformed });
-                    return Ok(());
-                }
-                source = Source::Entries(prev.index.next(), entries, commit);
-                let taken =
-                    self.acceptable_entries(self.monotonic(now), term, prev, commit, entries, out);
-                if taken < count {
-                    shortened = raft::Message::Append {
-                        term,
-                        prev,
-                        entries: of,
-                        count: taken,
-                        commit,
-                        round,
-                    };
-                    message = &shortened;
-                }
-            }
-            raft::Message::Configure { term, prev, committed, .. } if term >= self.raft.term() => {
-                if entries.len() != 1 {
-                    out.event(Event::Ignored { from, why: Ignored::Malformed });
-                    return Ok(());
-                }
-                let commit = if committed { prev.index.next() } else { Index::ZERO };
-                source = Source::Entries(prev.index.next(), entries, commit);
-                if self.acceptable_entries(self.monotonic(now), term, prev, commit, entries, out)
-                    == 0
-                {
-                    let (entries, count, commit, round) = (prev.term, 0, Index::ZERO, 0);
-                    shortened = raft::Message::Append { term, prev, entries, count, commit, round };
-                    message = &shortened;
-                }
-            }
-            raft::Message::Chunk { length, .. } if length as usize != chunk.len() => {
-                out.event(Event::Ignored { from, why: Ignored::Malformed });
-                return Ok(());
-            }
-            raft::Message::Matched { term, .. } | raft::Message::Conflict { term, .. }
-                if term == self.raft.term() =>
-            {
-                let others = self.refused_by.without(from);
-                self.refused_by = if header.early { others.with(from) } else { others };
-            }
-            _ => {}
-        }
-        let before = self.raft.incoming();
-        let (raft, mut raft_out) = self.raft_with_outbox(now, source, out);
-        raft.take_message(raft_out.now, from, message, &mut raft_out)?;
-        self.match_log();
-        if before.is_none() && self.raft.incoming().is_none() {
-            return Ok(());
-        }
-        self.receive_chunk(now, before, chunk, out)
-    }
-
-    /// How many of a leader's entries this member accepts: those that fit, and whose timestamps are not too
-    /// far ahead of its clock. Committed entries are accepted whatever their timestamp, unless the leader may lie
-    /// about what is committed: one false timestamp would stop this clock for good.
-    fn acceptable_entries<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        term: Term,
-        prev: EntryId,
-        commit: Index,
-        entries: &[Entry<S::Command>],
-        out: &mut X,
-    ) -> u32 {
-        let most = self.raft.config().limits.entries as u64;
-        let end = self.raft.log().start().index.plus(most);
-        let mut last_stamp = self.window.get(prev.index).map_or(Stamp::ZERO, |entry| entry.stamp);
-        let mut index = prev.index;
-        let mut admitted = 0_u32;
-        let commit = if self.raft.has_liars() { Index::ZERO } else { commit };
-        self.from_raft.refusing = None;
-        for entry in entries {
-            index = index.next();
-            if index > end || entry.stamp <= last_stamp {
-                break;
-            }
-            if index > commit && self.clock.check(now, entry.stamp).is_err() {
-                out.event(Event::StampTooEarly { index });
-                self.from_raft.refusing = Some(term);
-                break;
-            }
-            last_stamp = entry.stamp;
-            admitted = admitted.saturating_add(1);
-        }
-        admitted
     }
 
     /// Acts on Raft's latest outputs, and outputs every difference between the state and what the host was
@@ -982,6 +906,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Applies committed entries in order, each once.
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn apply<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let before = self.applied.entry.index;
         if before >= self.from_raft.committed || self.raft.stopped().is_some() {
@@ -1036,6 +961,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// Steps down if so many followers refuse this leader's timestamps that the others are no quorum. Then
     /// this member's clock is wrong.
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn step_down_if_clock_is_wrong<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
         if !self.raft.leads() {
             (self.refused_by, self.last_own_entry) = (Members::NONE, Index::ZERO);
@@ -1052,6 +978,7 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn report_reads<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let from_raft = &mut self.from_raft;
         if from_raft.serving.is_none() && from_raft.confirmed.is_none() {
@@ -1070,6 +997,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// When the state machine next has a command due. None unless this member is the leader and its own last
     /// proposal is applied.
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn next_due(&self, now: Now) -> Option<Instant> {
         if !self.raft.leads() || self.applied.entry.index < self.last_own_entry {
             return None;

@@ -21,6 +21,15 @@ pub(super) enum Source<'a, C> {
     Own(Stamp, &'a Body<C>),
 }
 
+// Not derived, because that would require it of the commands too.
+impl<C> Copy for Source<'_, C> {}
+
+impl<C> Clone for Source<'_, C> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
 /// The outbox that Raft writes to during one step of the replica.
 pub(super) struct RaftOutbox<'a, S: StateMachine, X: ?Sized> {
     pub(super) window: &'a mut Window<S::Command>,

@@ -264,10 +264,9 @@ pub fn body_of(frame: &[u8], expected: Kind, group: GroupId) -> Result<&[u8], Er
 /// [`Error`]; read no more from its source.
 #[inline]
 pub fn read_head(head: &[u8; HEAD], expected: Kind, group: GroupId) -> Result<usize, Error> {
-    let [a, b, c, d, e, f, g, h, theirs @ ..] = *head;
-    let length = u32::from_le_bytes([a, b, c, d]) as usize;
-    let theirs = GroupId::new(u64::from_le_bytes(theirs));
-    let form = [e, f, g, h];
+    let head = u128::from_le_bytes(*head);
+    let (length, form) = (head as u32 as usize, ((head >> 32) as u32).to_le_bytes());
+    let theirs = GroupId::new((head >> 64) as u64);
     if length <= expected.most() && form == [VERSION, expected as u8, 0, 0] && theirs == group {
         return Ok(length.saturating_add(HEAD + SUM));
     }
