@@ -119,10 +119,12 @@ fn one_at_a_time(bench: &mut Bench) -> Rows {
         in_memory("n3 b1 d1 sessions, memory", "ours replica+durable 3 1 1", 0.5)?,
         in_memory("n3 b1 d1 no sessions, memory", "ours log+durable 3 1 1", 0.5)?,
     ];
+    let below_omni = bench.beside(shape, ours, &omni)?;
+    let omni_measured = below_omni.peer.as_ref().map_or(omni.recorded, |it| it.1);
     let mut rows = vec![
         bench.beside(shape, ours, &raft)?.required(4_370.0).goal(2_730.0),
         bench.beside(shape, ours, &best)?,
-        bench.beside(shape, ours, &omni)?,
+        below_omni.required(omni_measured),
         bench.beside(shape, ours, &open)?,
         core_row(bench)?.required(2_500.0).goal(1_500.0),
         core_row(bench)?.beside(sailing).required(15_954.0 / 5.0),

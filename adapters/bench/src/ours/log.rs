@@ -3,7 +3,7 @@
 
 use super::command::{Command, SIZE};
 use super::network::{Parcel, Parcels};
-use super::{Memory, Options, raft_config};
+use super::{Memory, Options, TIMER, raft_config};
 use crate::load::{Measured, Shape};
 use quorate::Machine;
 use quorate::id::{EntryId, Index};
@@ -103,11 +103,11 @@ impl Host {
                     }
                     done = (!self.outbox.durable).then_some(receipt);
                 }
-                Output::Send { to, message } => {
+                Output::Send { to, ref message } => {
                     let content = self.sent.add(node.raft.config().me, to);
-                    content.message = message;
+                    content.message = *message;
                     content.commands.clear();
-                    if let Message::Append { prev, count, .. } = message
+                    if let Message::Append { prev, count, .. } = *message
                         && count > 0
                     {
                         let first = node.position(prev.index.next());
@@ -148,7 +148,8 @@ impl Group {
             .iter_mut()
             .for_each(|node| group.host.step(node, Input::Tick, Index::ZERO, &[]));
         while group.leader().is_none() {
-            group.host.micros += 1_000;
+            group.host.micros += TIMER;
+            group.tick();
             group.turn();
         }
         (0..8).for_each(|_| group.turn());
@@ -159,7 +160,7 @@ impl Group {
         self.nodes.iter().position(|node| node.raft.leads())
     }
 
-    /// Delivers the messages in transit, then ticks every member whose deadline has passed.
+    /// Delivers the messages in transit. A turn takes a microsecond.
     fn turn(&mut self) {
         let Self { nodes, host, arrived } = self;
         for &Parcel { from, to, ref content } in arrived.take(&mut host.sent) {
@@ -174,6 +175,15 @@ impl Group {
             }
         }
         host.micros += 1;
+        if host.micros.is_multiple_of(TIMER) {
+            self.tick();
+        }
+    }
+
+    /// Ticks every member whose deadline has passed.
+    #[inline(never)]
+    fn tick(&mut self) {
+        let Self { nodes, host, .. } = self;
         for node in nodes {
             if node.raft.deadline().is_some_and(|at| at.as_micros() <= host.micros) {
                 host.step(node, Input::Tick, Index::ZERO, &[]);

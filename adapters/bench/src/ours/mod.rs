@@ -124,6 +124,9 @@ impl<O> quorate::Outbox<O> for Memory<O> {
     }
 }
 
+/// The microseconds between two looks at the deadlines while commands are committed. The loads of the peers never look.
+const TIMER: u64 = 1_024;
+
 /// The interval at which a host calls `tick`. raft-rs, which counts in ticks, sends a heartbeat every two of
 /// them, and so does this configuration.
 const TICK: Span = Span::millis(15);

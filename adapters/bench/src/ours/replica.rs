@@ -6,11 +6,12 @@
 use super::command::{Command, SIZE, Tally};
 use super::core::{heartbeat, slot};
 use super::network::{Parcel, Parcels};
-use super::{ELECTION_TIMEOUT, Memory, Options, clock, raft_config};
+use super::{ELECTION_TIMEOUT, Memory, Options, TIMER, clock, raft_config};
 use crate::load::{Measured, Shape};
 use quorate::group::Charter;
 use quorate::id::{ClientId, GroupId, Members};
 use quorate::limits::Limits;
+use quorate::raft::{Receipt, Snapshot};
 use quorate::replica::{Config, Header, Input, Output, Replica, Request};
 use quorate::time::Now;
 use quorate::{Machine, Outbox, Refused, hlc};
@@ -64,6 +65,7 @@ impl Member for Replica<Tally> {
         self
     }
 
+    #[inline(always)]
     fn take(
         &mut self,
         now: Now,
@@ -129,6 +131,9 @@ struct Host {
     wire: bool,
     sent: Parcels<Content>,
     outbox: Memory<Output>,
+    /// What the next step confirms.
+    written: Option<Receipt>,
+    stored: Option<Snapshot>,
     micros: u64,
     messages: u64,
     bytes: u64,
@@ -147,17 +152,30 @@ impl Default for Content {
 }
 
 impl Host {
-    /// Takes one step and performs its outputs. Writes are durable at once.
+    /// Takes one step and performs its outputs. A write is durable at once, and another step confirms it.
+    #[inline(always)]
     fn step(&mut self, member: &mut impl Member, input: Input<'_, Command>) {
-        member
-            .take(clock::at(self.micros), input, &mut self.outbox)
-            .expect("the input is accepted");
-        let replica = member.replica();
-        let mut done = None;
+        let now = clock::at(self.micros);
+        member.take(now, input, &mut self.outbox).expect("the input is accepted");
+        while !self.outbox.outputs.is_empty() || self.stored.is_some() {
+            self.perform(member.replica());
+            let confirmed = if let Some(receipt) = self.written.take() {
+                member.take(now, Input::Persisted(receipt), &mut self.outbox)
+            } else if let Some(snapshot) = self.stored.take() {
+                member.take(now, Input::Stored(snapshot), &mut self.outbox)
+            } else {
+                return;
+            };
+            confirmed.expect("the confirmation is accepted");
+        }
+    }
+
+    #[inline(always)]
+    fn perform(&mut self, replica: &Replica<Tally>) {
         for output in &self.outbox.outputs {
             match *output {
                 Output::Persist { receipt, .. } if !self.outbox.durable => {
-                    done = Some(Input::Persisted(receipt));
+                    self.written = Some(receipt);
                 }
                 Output::Send { to, ref header } => {
                     let Content { frame, message } = self.sent.add(replica.raft().config().me, to);
@@ -169,14 +187,11 @@ impl Host {
                         message.entries.extend(replica.entries_of(header).cloned());
                     }
                 }
-                Output::Store { snapshot } => done = Some(Input::Stored(snapshot)),
+                Output::Store { snapshot } => self.stored = Some(snapshot),
                 _ => {}
             }
         }
         self.outbox.outputs.clear();
-        if let Some(done) = done {
-            self.step(member, done);
-        }
     }
 }
 
@@ -189,6 +204,8 @@ impl<M: Member> Group<M> {
                 wire,
                 sent: Parcels::default(),
                 outbox: Memory::new(options),
+                written: None,
+                stored: None,
                 micros: 0,
                 messages: 0,
                 bytes: 0,
@@ -201,7 +218,8 @@ impl<M: Member> Group<M> {
         };
         group.members.iter_mut().for_each(|replica| group.host.step(replica, Input::Tick));
         while group.leader().is_none() {
-            group.host.micros += 1_000;
+            group.host.micros += TIMER;
+            group.tick();
             group.turn();
         }
         let clients: Vec<u64> = (1..=clients).collect();
@@ -209,7 +227,7 @@ impl<M: Member> Group<M> {
             group.requests.clear();
             let open = |n: &u64| Request::Open { client: ClientId::new(*n) };
             group.requests.extend(clients.iter().map(open));
-            group.submit();
+            group.submit(group.leader().expect("a leader was elected"));
             (0..8).for_each(|_| group.turn());
         }
         group
@@ -219,12 +237,11 @@ impl<M: Member> Group<M> {
         self.members.iter().position(|member| member.replica().raft().leads())
     }
 
-    fn submit(&mut self) {
-        let leader = self.leader().expect("has a leader");
+    fn submit(&mut self, leader: usize) {
         self.host.step(&mut self.members[leader], Input::Submit { requests: &self.requests });
     }
 
-    /// Delivers the messages in transit, then ticks every member whose deadline has passed.
+    /// Delivers the messages in transit. A turn takes a microsecond.
     fn turn(&mut self) {
         let Self { members, host, arrived, decoded, .. } = self;
         for &Parcel { from, to, ref content } in arrived.take(&mut host.sent) {
@@ -244,6 +261,15 @@ impl<M: Member> Group<M> {
             }
         }
         host.micros += 1;
+        if host.micros.is_multiple_of(TIMER) {
+            self.tick();
+        }
+    }
+
+    /// Ticks every member whose deadline has passed.
+    #[inline(never)]
+    fn tick(&mut self) {
+        let Self { members, host, .. } = self;
         for replica in members {
             if replica.deadline().is_some_and(|at| at.as_micros() <= host.micros) {
                 host.step(replica, Input::Tick);
@@ -267,7 +293,7 @@ impl<M: Member> Group<M> {
                     self.requests.push(Request::Command { client, sequence, command });
                 }
                 self.sent += more;
-                self.submit();
+                self.submit(leader);
                 proposed += more;
             }
             self.turn();
