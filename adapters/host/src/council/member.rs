@@ -515,7 +515,8 @@ impl<S: Service> Member<S> {
         let requests = payload.and_then(|(_, bytes)| Request::read_all(bytes)).unwrap_or_default();
         for it in &requests {
             if let Some(last) = self.council.answer(it.client).filter(|it| it.at.stamp > before) {
-                let name = self.verifier.name_of(it);
+                let waited = self.requests.get(&it.client).filter(|(_, waited)| waited == it);
+                let name = waited.map_or_else(|| self.verifier.name_of(it), |(name, _)| *name);
                 self.executed.push(it.client, it.sequence, name, last.sequence);
             }
         }

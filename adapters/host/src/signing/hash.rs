@@ -1,20 +1,45 @@
 //! Digests: BLAKE3 with a separate context for each kind of content.
 
+use blake3::Hasher;
+use blake3::hazmat::{ContextKey, HasherExt as _, hash_derive_key_context};
 use quorate::codec::{NoRoom, Sink};
 use quorate::group::HashFunction;
 use quorate::id::{Digest, Slot};
 use quorate::pbft::{Scope, Statement};
+use std::sync::OnceLock;
+
+/// The name of a kind of content. Its key is derived once, because that costs as much as the digest of a short message.
+pub(super) struct Context {
+    name: &'static str,
+    key: OnceLock<ContextKey>,
+}
+
+impl Context {
+    const fn new(name: &'static str) -> Self {
+        Self { name, key: OnceLock::new() }
+    }
+
+    /// The same as `Hasher::new_derive_key(self.name)`.
+    fn hasher(&self) -> Hasher {
+        Hasher::new_from_context_key(self.key.get_or_init(|| hash_derive_key_context(self.name)))
+    }
+}
 
 /// The contexts. Equal bytes have different digests in different contexts.
 pub(super) mod context {
-    pub(in super::super) const COMMAND: &str = "quorate 2026-11-24 pbft command";
-    pub(in super::super) const RESULT: &str = "quorate 2026-11-24 pbft result";
-    pub(in super::super) const PAYLOAD: &str = "quorate 2026-11-24 pbft payload";
-    pub(in super::super) const STATE: &str = "quorate 2026-11-24 pbft state";
-    pub(in super::super) const STATEMENT: &str = "quorate 2026-11-24 pbft signed statement";
-    pub(in super::super) const CONFIGURATION: &str = "quorate 2026-11-24 pbft configuration";
-    pub(in super::super) const LOG: &str = "quorate 2026-12-20 group log";
-    pub(in super::super) const SIGNATURE: &str = "quorate 2026-11-24 pbft checked signature";
+    use super::Context;
+
+    pub(in super::super) static COMMAND: Context = Context::new("quorate 2026-11-24 pbft command");
+    pub(in super::super) static RESULT: Context = Context::new("quorate 2026-11-24 pbft result");
+    pub(in super::super) static PAYLOAD: Context = Context::new("quorate 2026-11-24 pbft payload");
+    pub(in super::super) static STATE: Context = Context::new("quorate 2026-11-24 pbft state");
+    pub(in super::super) static STATEMENT: Context =
+        Context::new("quorate 2026-11-24 pbft signed statement");
+    pub(in super::super) static CONFIGURATION: Context =
+        Context::new("quorate 2026-11-24 pbft configuration");
+    pub(in super::super) static LOG: Context = Context::new("quorate 2026-12-20 group log");
+    pub(in super::super) static SIGNATURE: Context =
+        Context::new("quorate 2026-11-24 pbft checked signature");
 }
 
 /// The hash function for the log and the state of a [group whose members may lie](quorate::group).
@@ -23,11 +48,11 @@ pub struct LogHash;
 
 /// Takes the bytes for [`LogHash`].
 #[derive(Clone, Debug)]
-pub struct LogHasher(blake3::Hasher);
+pub struct LogHasher(Hasher);
 
 impl Default for LogHasher {
     fn default() -> Self {
-        Self(blake3::Hasher::new_derive_key(context::LOG))
+        Self(context::LOG.hasher())
     }
 }
 
@@ -49,35 +74,35 @@ impl HashFunction for LogHash {
 /// The digest of a client's command.
 #[must_use]
 pub fn command_digest(command: &[u8]) -> Digest {
-    digest(context::COMMAND, &[command])
+    digest(&context::COMMAND, &[command])
 }
 
 /// The digest of an answer to a client.
 #[must_use]
 pub fn result_digest(result: &[u8]) -> Digest {
-    digest(context::RESULT, &[result])
+    digest(&context::RESULT, &[result])
 }
 
 /// The digest of a payload, which is the encoded list of requests that are ordered together.
 #[must_use]
 pub fn payload_digest(payload: &[u8]) -> Digest {
-    digest(context::PAYLOAD, &[payload])
+    digest(&context::PAYLOAD, &[payload])
 }
 
 /// The digest of a state.
 #[must_use]
 pub fn state_digest(state: &[u8]) -> Digest {
-    digest(context::STATE, &[state])
+    digest(&context::STATE, &[state])
 }
 
 /// The digest of a signed message. It does not depend on the signature.
 #[must_use]
 pub fn statement_digest(statement: &Statement<'_>, scope: &Scope, from: Slot) -> Digest {
-    digest(context::STATEMENT, &[&signed_bytes(statement, scope, from)])
+    digest(&context::STATEMENT, &[&signed_bytes(statement, scope, from)])
 }
 
-pub(super) fn digest(context: &str, parts: &[&[u8]]) -> Digest {
-    let mut hasher = blake3::Hasher::new_derive_key(context);
+pub(super) fn digest(context: &Context, parts: &[&[u8]]) -> Digest {
+    let mut hasher = context.hasher();
     for part in parts {
         hasher.update(part);
     }
@@ -98,5 +123,17 @@ impl Sink for Bytes {
     fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
         self.0.extend_from_slice(bytes);
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // Stored payloads and signatures depend on this.
+    #[test]
+    fn a_digest_is_the_derived_key_of_its_context() {
+        let expected = blake3::derive_key("quorate 2026-11-24 pbft payload", b"bytes");
+        assert_eq!([(); 2].map(|()| payload_digest(b"bytes")), [Digest::new(expected); 2]);
     }
 }

@@ -31,7 +31,7 @@ struct Share {
 /// scope.
 pub(super) fn name_of(bytes: &[u8], signature: &Signature) -> Digest {
     let (r, s) = signature.halves();
-    digest(context::SIGNATURE, &[r, s, bytes])
+    digest(&context::SIGNATURE, &[r, s, bytes])
 }
 
 impl Known {
@@ -61,7 +61,7 @@ mod tests {
     use quorate::id::{ClientId, Slot};
 
     fn name(of: u64) -> Digest {
-        digest(context::SIGNATURE, &[&of.to_le_bytes()])
+        digest(&context::SIGNATURE, &[&of.to_le_bytes()])
     }
 
     #[test]

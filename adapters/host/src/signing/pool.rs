@@ -20,6 +20,9 @@ use std::thread::{self, JoinHandle};
 /// The most jobs in a batch.
 const BATCH: usize = 64;
 
+/// The most jobs that a caller does itself: one signature of each other member in a group of four.
+const FEW: usize = 3;
+
 /// How many senders the pool remembers for having spoiled a batch.
 const SPOILERS: usize = 64;
 
@@ -34,7 +37,12 @@ struct Queues<K, T> {
     threads: usize,
     state: Mutex<State<K, T>>,
     changed: Condvar,
+    is_small: Box<dyn Fn(&T) -> bool + Send + Sync>,
+    work: Work<K, T>,
 }
+
+/// Does the jobs of a batch, and returns the senders that have spoiled it.
+type Work<K, T> = Box<dyn Fn(Vec<(K, T)>) -> Vec<K> + Send + Sync>;
 
 struct State<K, T> {
     /// The queue of each sender that is in line or being served.
@@ -71,13 +79,13 @@ impl<K: Ord + Clone + Send + 'static, T: Send + 'static> Pool<K, T> {
     ) -> io::Result<Self> {
         let threads = threads.max(1);
         let (state, changed) = (Mutex::new(State::default()), Condvar::new());
-        let queues = Arc::new(Queues { threads, state, changed });
+        let (is_small, work) = (Box::new(is_small), Box::new(work));
+        let queues = Arc::new(Queues { threads, state, changed, is_small, work });
         let mut pool = Self { queues, threads: Vec::new(), depth };
-        let work = Arc::new((is_small, work));
         for _ in 0..threads {
-            let (queues, work) = (Arc::clone(&pool.queues), Arc::clone(&work));
+            let queues = Arc::clone(&pool.queues);
             let thread = thread::Builder::new().name("checks".to_owned());
-            pool.threads.push(thread.spawn(move || queues.work(&work.0, &work.1))?);
+            pool.threads.push(thread.spawn(move || queues.run())?);
         }
         Ok(pool)
     }
@@ -100,6 +108,21 @@ impl<K: Ord + Clone + Send + 'static, T: Send + 'static> Pool<K, T> {
         self.queues.changed.notify_one();
     }
 
+    /// As [`offer_all`](Self::offer_all), but the calling thread does the jobs itself if all that wait are few and small, and none
+    /// is of a sender that has spoiled a batch. Waking a thread would cost about as much as these jobs. So `work` must not
+    /// wait for the calling thread.
+    pub fn offer_or_do(&self, jobs: impl IntoIterator<Item = (K, T)>) {
+        let mut state = self.queues.lock();
+        jobs.into_iter().for_each(|(sender, job)| drop(self.add(&mut state, sender, job)));
+        if state.are_few(&self.queues.is_small) {
+            let senders = state.next(1);
+            drop(self.queues.serve(state, senders));
+        } else {
+            drop(state);
+            self.queues.changed.notify_one();
+        }
+    }
+
     fn add(&self, state: &mut State<K, T>, sender: K, job: T) -> Result<(), T> {
         match state.waiting.get_mut(&sender) {
             Some(queue) if queue.len() >= self.depth => return Err(job),
@@ -119,33 +142,44 @@ impl<K: Ord + Clone, T> Queues<K, T> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn work(&self, is_small: &impl Fn(&T) -> bool, work: &impl Fn(Vec<(K, T)>) -> Vec<K>) {
+    /// The work of one of the pool's threads.
+    fn run(&self) {
         let mut state = self.lock();
         while !state.is_closed {
             // Small jobs cost least in one batch. Beside a large one the threads share the line, so that it delays few senders.
-            let threads = if state.are_small(is_small) { 1 } else { self.threads };
-            let mut senders = state.next(threads);
-            if senders.is_empty() {
-                state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
-                continue;
-            }
-            let jobs = state.jobs_of(&mut senders, is_small);
-            if !state.line.is_empty() {
+            let threads = if state.are_small(&self.is_small) { 1 } else { self.threads };
+            let senders = state.next(threads);
+            state = if senders.is_empty() {
+                self.changed.wait(state).unwrap_or_else(PoisonError::into_inner)
+            } else {
+                self.serve(state, senders)
+            };
+        }
+    }
+
+    /// Does one batch of jobs of these senders, which were taken out of the line.
+    fn serve<'a>(
+        &'a self,
+        mut state: MutexGuard<'a, State<K, T>>,
+        mut senders: Vec<K>,
+    ) -> MutexGuard<'a, State<K, T>> {
+        let jobs = state.jobs_of(&mut senders, &self.is_small);
+        if !state.line.is_empty() {
+            self.changed.notify_one();
+        }
+        drop(state);
+        let spoilers = (self.work)(jobs);
+        let mut state = self.lock();
+        spoilers.into_iter().for_each(|it| state.serve_alone(it));
+        for sender in senders {
+            if state.waiting.get(&sender).is_some_and(|queue| !queue.is_empty()) {
+                state.line.push_back(sender);
                 self.changed.notify_one();
-            }
-            drop(state);
-            let spoilers = work(jobs);
-            state = self.lock();
-            spoilers.into_iter().for_each(|it| state.serve_alone(it));
-            for sender in senders {
-                if state.waiting.get(&sender).is_some_and(|queue| !queue.is_empty()) {
-                    state.line.push_back(sender);
-                    self.changed.notify_one();
-                } else {
-                    state.waiting.remove(&sender);
-                }
+            } else {
+                state.waiting.remove(&sender);
             }
         }
+        state
     }
 }
 
@@ -161,6 +195,14 @@ impl<K: Ord + Clone, T> State<K, T> {
     fn are_small(&self, is_small: &impl Fn(&T) -> bool) -> bool {
         let mut queues = self.line.iter().take(BATCH).filter_map(|it| self.waiting.get(it));
         queues.all(|queue| queue.iter().take(BATCH).all(is_small))
+    }
+
+    /// Whether the line has at least one job and at most [`FEW`], all of them small and of senders that share batches.
+    fn are_few(&self, is_small: &impl Fn(&T) -> bool) -> bool {
+        let jobs = self.line.iter().filter_map(|it| self.waiting.get(it)).flatten();
+        (1..=FEW).contains(&jobs.take(FEW.saturating_add(1)).count())
+            && self.are_small(is_small)
+            && !self.line.iter().any(|it| self.spoilers.contains(it))
     }
 
     /// The senders to serve next: this thread's part of the line, or one sender that is served alone.
@@ -269,6 +311,38 @@ mod tests {
             next[usize::from(sender)] += 1;
         }
         assert_eq!(next, [200; 5]);
+    }
+
+    #[test]
+    fn a_caller_does_only_few_small_jobs_of_senders_that_spoil_nothing() {
+        const LARGE: u32 = 1;
+        const FORGED: u32 = 2;
+        // For each call, whether the caller has done its jobs. A new pool's thread takes whatever it finds, so it is kept busy.
+        let by_caller = |calls: &[&[(u8, u32)]]| -> Vec<bool> {
+            let (caller, (done, results)) = (thread::current().id(), channel());
+            let gate = Arc::new(Mutex::new(()));
+            let passed = Arc::clone(&gate);
+            let work = move |jobs: Vec<(u8, u32)>| {
+                let is_caller = thread::current().id() == caller;
+                done.send(is_caller).unwrap();
+                drop((!is_caller).then(|| passed.lock().unwrap()));
+                jobs.into_iter().filter(|it| it.1 == FORGED).map(|it| it.0).collect()
+            };
+            let pool = Pool::new(1, 9, |job| *job != LARGE, work).unwrap();
+            let _closed = gate.lock().unwrap();
+            pool.offer(9, 0).unwrap();
+            assert_eq!(results.recv(), Ok(false));
+            let call = |jobs: &&[(u8, u32)]| {
+                pool.offer_or_do(jobs.to_vec());
+                results.try_recv().is_ok()
+            };
+            calls.iter().map(call).collect()
+        };
+        assert_eq!(by_caller(&[&[(1, 0), (2, 0), (1, 0)], &[(1, 0)]]), [true, true]);
+        assert_eq!(by_caller(&[&[(1, 0); FEW + 1], &[(2, 0)]]), [false, false], "too many wait");
+        assert_eq!(by_caller(&[&[(1, 0), (2, LARGE)]]), [false]);
+        assert_eq!(by_caller(&[&[(1, FORGED)], &[(2, 0)], &[(1, 0)]]), [true, true, false]);
+        assert_eq!(by_caller(&[&[(9, 0)]]), [false], "its earlier job is not done yet");
     }
 
     #[test]

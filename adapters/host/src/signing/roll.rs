@@ -98,7 +98,7 @@ impl Roll {
             bytes.push(slot.number());
             bytes.extend_from_slice(key.as_ref());
         }
-        digest(context::CONFIGURATION, &[&bytes])
+        digest(&context::CONFIGURATION, &[&bytes])
     }
 
     /// What all signatures of these members are bound to.

@@ -2,7 +2,8 @@
 //! `quorate_host::council`.
 //!
 //! One thread steps the member, one writes to the disk, some check signatures, one for each other member
-//! sends to it, one accepts connections, and one reads each connection. [`client`] is for programs that send
+//! sends to it, one accepts connections, and one reads each connection. The thread that steps checks a few signatures itself
+//! while no others wait. [`client`] is for programs that send
 //! requests.
 
 pub mod client;
@@ -17,7 +18,7 @@ use links::Links;
 use net::Server;
 use quorate::id::{ClientId, GroupId, Members};
 use quorate::pbft::Output;
-use quorate::time::Instant;
+use quorate::time::{Instant, Now};
 use quorate_host::council::config::Config;
 use quorate_host::council::runtime::{
     self, Checking, Clients, LOST_DISK, Monitor, Reservation, SendQueue, TakeStatus, Valid,
@@ -33,18 +34,21 @@ use quorate_host::signing::evidence::EvidenceFolder;
 use quorate_host::store::DiskFailed;
 use quorate_host::tls::Identity;
 use quorate_host::writing::Take;
-use std::fmt;
 use std::net::SocketAddr;
+use std::ops::ControlFlow;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, channel, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
+use std::{fmt, iter};
 
 pub use quorate_host::council::runtime::{Logger, StartError};
 
 /// How many tasks may wait for the disk. When the queue is full, the member waits too. Otherwise the queue
 /// would grow without bound while the other members are faster than this disk.
 const TASKS: usize = 256;
+/// The most events that are handled before their effects are performed.
+const AT_ONCE: usize = 64;
 
 /// An event for the thread that steps the member. The quotas of the senders bound how many packets wait.
 enum Event<S: Service> {
@@ -239,9 +243,14 @@ impl<S: Service> Work<S> {
             let wait = self.member.deadline().map(|at| at.since(clock.now().mono));
             let wait = wait.map_or(Duration::from_secs(60), Duration::from);
             match inbox.recv_timeout(wait) {
-                Ok(Event::Stop) | Err(RecvTimeoutError::Disconnected) => return Ok(()),
-                Ok(event) => self.take(clock, event, pool, &mut effects),
+                Ok(first) => {
+                    let events = iter::once(first).chain(inbox.try_iter()).take(AT_ONCE);
+                    if self.take(clock.now(), events, pool, &mut effects).is_break() {
+                        return Ok(());
+                    }
+                }
                 Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return Ok(()),
             }
             let now = clock.now();
             if self.member.deadline().is_some_and(|at| at <= now.mono) {
@@ -250,36 +259,48 @@ impl<S: Service> Work<S> {
         }
     }
 
-    fn take(&mut self, clock: Clock, event: Event<S>, pool: &Checking, effects: &mut Vec<Effect>) {
-        let now = clock.now();
-        match event {
-            Event::Packets(packets) => {
-                let wanted = |(who, packet, reservation): (Speaker, _, _)| {
-                    Some((who, (self.member.sift(who.slot(), packet)?, reservation)))
-                };
-                let wanted: Vec<_> = packets.into_iter().filter_map(wanted).collect();
-                if !wanted.is_empty() {
-                    // The pool has room: its limit for each sender is that of the sender's quota.
-                    pool.offer_all(wanted);
+    /// Handles the events that have waited together. Breaks if the member must stop.
+    fn take(
+        &mut self,
+        now: Now,
+        events: impl Iterator<Item = Event<S>>,
+        pool: &Checking,
+        effects: &mut Vec<Effect>,
+    ) -> ControlFlow<()> {
+        let (mut arrived, mut checked) = (Vec::new(), Vec::new());
+        for event in events {
+            match event {
+                Event::Packets(packets) => arrived.extend(packets),
+                Event::Heard(valid) => checked.extend(valid),
+                Event::Opened(connection, client, replies) => {
+                    self.clients.opened(connection, client, replies);
                 }
+                Event::Closed(connection) => self.clients.closed(connection),
+                Event::Note(line) => (self.logger)(&line),
+                Event::Disk(Ok(done)) => self.member.done(now, done, effects),
+                Event::Disk(Err(failed)) => {
+                    (self.logger)(&format!("the disk has failed: {failed}"));
+                    self.member.disk_failed(now, effects);
+                }
+                Event::Status(take) => take(self.member.status()),
+                Event::Stop => return ControlFlow::Break(()),
             }
-            Event::Heard(valid) => {
-                let heard = valid.into_iter().map(|(from, heard, _reservation)| (from, heard));
-                self.member.hear_all(now, heard, effects);
-            }
-            Event::Opened(connection, client, replies) => {
-                self.clients.opened(connection, client, replies);
-            }
-            Event::Closed(connection) => self.clients.closed(connection),
-            Event::Note(line) => (self.logger)(&line),
-            Event::Disk(Ok(done)) => self.member.done(now, done, effects),
-            Event::Disk(Err(failed)) => {
-                (self.logger)(&format!("the disk has failed: {failed}"));
-                self.member.disk_failed(now, effects);
-            }
-            Event::Status(take) => take(self.member.status()),
-            Event::Stop => {}
         }
+        if !checked.is_empty() {
+            let heard = checked.into_iter().map(|(from, heard, _reservation)| (from, heard));
+            self.member.hear_all(now, heard, effects);
+        }
+        self.perform(now.mono, effects);
+        // Last, because a vote needs no check if the others have completed a quorum.
+        let wanted = |(who, packet, reservation): (Speaker, _, _)| {
+            Some((who, (self.member.sift(who.slot(), packet)?, reservation)))
+        };
+        let wanted: Vec<_> = arrived.into_iter().filter_map(wanted).collect();
+        if !wanted.is_empty() {
+            // The pool has room: its limit for each sender is that of the sender's quota.
+            pool.offer_or_do(wanted);
+        }
+        ControlFlow::Continue(())
     }
 
     fn perform(&mut self, now: Instant, effects: &mut Vec<Effect>) {

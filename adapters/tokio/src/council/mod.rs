@@ -227,11 +227,17 @@ async fn run<S: Service>(
                 ended.push((nth, Err(why)));
             }
         }
-        for (nth, ended) in ended.into_iter().chain(sender.perform()) {
+        ended.extend(sender.perform());
+        let are_several = ended.len() > 1;
+        for (nth, ended) in ended {
             let Some(outcome) = outcomes.remove(&nth) else { continue };
             // First, so that the caller can send the next request as soon as it has the outcome.
             lock(&free).push(first + nth);
             let _ = outcome.send(ended);
+        }
+        if are_several {
+            // The callers run first, so that their next requests are sent together and share a position.
+            tokio::task::yield_now().await;
         }
     }
 }

@@ -78,15 +78,16 @@ impl Sender {
 
     /// Sends the requests that are due, and returns those that have ended.
     pub(crate) fn perform(&mut self) -> Vec<(usize, Ended)> {
-        let mut ended = Vec::new();
+        let (mut requests, mut ended) = (Vec::new(), Vec::new());
         for (place, call) in self.calls.drain(..) {
             match call {
-                Call::Send(to, request) => self.links.send(to, &*request, false),
+                Call::Send(to, request) => requests.push((to, request)),
                 Call::Done(Outcome::Done(answer)) => ended.push((place, Ok(answer))),
                 // The request has ended without an answer.
                 _ => ended.push((place, Err(NoAnswer::Unknown { within: self.within }))),
             }
         }
+        self.links.send_all(&requests);
         ended
     }
 

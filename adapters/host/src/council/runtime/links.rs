@@ -1,5 +1,6 @@
 //! The queues of the connections that a process opens, one to each member, and what the log says about these connections.
 
+use super::quota::TOGETHER;
 use super::{PACKETS, Quota, SendQueue, Waiting};
 use crate::frame::{self, Kind};
 use crate::work::Put;
@@ -60,6 +61,24 @@ impl Links {
         let Ok(frame) = frame::encode(self.kind, self.group, what).map(Arc::new) else { return };
         for (queue, bulk) in links() {
             if is_bulk { queue.send_within(bulk, &frame) } else { queue.send(&frame) }
+        }
+    }
+
+    /// Sends each packet to its members. Consecutive packets for the same members are written together, so that the receivers
+    /// check their signatures in one batch.
+    pub fn send_all<T: Serialize>(&self, packets: &[(Members, Arc<T>)]) {
+        for run in packets.chunk_by(|one, next| one.0 == next.0) {
+            let encode = |it: &(_, Arc<T>)| frame::encode(self.kind, self.group, &*it.1).ok();
+            let mut frames = run.iter().filter_map(encode);
+            while let Some(mut joined) = frames.next() {
+                while joined.len() < TOGETHER
+                    && let Some(next) = frames.next()
+                {
+                    joined.extend_from_slice(&next);
+                }
+                let (joined, to) = (Arc::new(joined), run[0].0.iter());
+                to.filter_map(|to| self.links.get(&to)).for_each(|(queue, _)| queue.send(&joined));
+            }
         }
     }
 }
@@ -148,5 +167,48 @@ impl LinkHealth {
             self.reported_at = Some(Instant::now());
         }
         is_new.then_some(line)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn packets_for_the_same_members_are_written_together_and_in_order() {
+        let (group, (tell, told)) = (GroupId::new(1), std::sync::mpsc::channel());
+        let mut links = Links::new(Kind::Request, group);
+        for to in [0, 1] {
+            let tell = tell.clone();
+            links.add(Slot::new(to), Box::new(move |waiting| tell.send((to, waiting.0)).is_ok()));
+        }
+        let (both, second) = (Members::first(2), Members::only(Slot::new(1)));
+        let long = TOGETHER / 3 + 1;
+        let packets = [
+            (both, 1),
+            (both, 2),
+            (second, long),
+            (second, long + 1),
+            (second, long + 2),
+            (second, 3),
+            (both, 4),
+        ];
+        links.send_all(&packets.map(|(to, length)| (to, Arc::new(vec![0_u8; length]))));
+        let lengths = |(to, bytes): (u8, Arc<Vec<u8>>)| {
+            let mut inbox = crate::inbox::Inbox::default();
+            inbox.room().extend_from_slice(&bytes);
+            let packets =
+                std::iter::from_fn(|| inbox.take::<Vec<u8>>(Kind::Request, group).unwrap());
+            (to, packets.map(|it| it.len()).collect::<Vec<_>>())
+        };
+        let expected = [
+            (0, vec![1, 2]),
+            (1, vec![1, 2]),
+            (1, vec![long, long + 1, long + 2]),
+            (1, vec![3]),
+            (0, vec![4]),
+            (1, vec![4]),
+        ];
+        assert_eq!(told.try_iter().map(lengths).collect::<Vec<_>>(), expected);
     }
 }
