@@ -4,27 +4,32 @@
 use super::byzantine::{Cast, Members};
 use super::conclude;
 use quorate::id::ClientId;
-use quorate::lease::{Command, Name, Response, Table};
+use quorate::lease::{Command, Name, Response, Table, Token};
 use quorate::time::Span;
 use quorate_host::council::config::Config;
 use quorate_host::signing::{Keys, Request, Verifier};
 use quorate_tokio::council::Client;
 use std::fs;
 use std::num::NonZero;
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
+use tokio::runtime::Builder;
+use tokio::task::JoinSet;
 
-/// How long clients send requests before the measurement begins, and how long it takes.
-const WARM_UP: Duration = Duration::from_secs(2);
-const MEASURED: Duration = Duration::from_secs(8);
+/// The load and the bare signatures take short turns, because the speed of a shared machine changes.
+const TURNS: u32 = 16;
+/// How long clients send requests in each turn before the measurement begins, and how long it takes.
+const WARM_UP: Duration = Duration::from_millis(100);
+const MEASURED: Duration = Duration::from_millis(500);
 /// How long a client waits for an answer.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// How many requests a member checks together, when enough are waiting.
 const BATCH: usize = 64;
-/// How many signatures each processor makes and checks, to measure that.
-const SIGNATURES: usize = 20_480;
+/// How many signatures each processor makes and checks in a turn, to measure that.
+const SIGNATURES: usize = 4_096;
 
 /// Signatures of one request, when a position has so many requests that its votes hardly count: the client signs it, and each of
 /// the four members signs an answer.
@@ -37,76 +42,130 @@ pub(crate) fn run(clients: u32) -> ExitCode {
     conclude(measure(clients))
 }
 
+/// How the clients run.
+struct Way {
+    /// Whether they share their connections.
+    shares: bool,
+    /// Whether their runtime has a thread for each processor, or only one. On one thread more requests are sent together.
+    has_pool: bool,
+}
+
+const WAYS: [Way; 3] = [
+    Way { shares: true, has_pool: false },
+    Way { shares: true, has_pool: true },
+    Way { shares: false, has_pool: true },
+];
+
+/// What was measured in one way.
+#[derive(Default)]
+struct Figures {
+    /// How long each answer took, the shortest first.
+    times: Vec<Duration>,
+    /// Requests a second, if signatures were all the work.
+    allowed: f64,
+}
+
+impl Figures {
+    fn rate(&self) -> f64 {
+        self.times.len() as f64 / (TURNS * MEASURED).as_secs_f64()
+    }
+
+    fn percentile(&self, part: usize) -> String {
+        let time = self.times.get(self.times.len() * part / 100).copied().unwrap_or_default();
+        format!("{:.1} ms", time.as_secs_f64() * 1_000.0)
+    }
+}
+
 fn measure(clients: u32) -> Result<(), String> {
     let folder = std::env::temp_dir().join(format!("quorate-requests-{}", std::process::id()));
     fs::create_dir_all(&folder).map_err(|error| error.to_string())?;
     let members = Members::start(&folder, &Cast { clients: clients.into(), keys: 1, lies: false })?;
     let (config, key) = (members.config()?, folder.join("client0"));
-    let keys = || Keys::open(&key).map_err(|error| error.to_string());
-    let run = |shares| -> Result<_, String> {
-        let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-        runtime.map_err(|error| error.to_string())?.block_on(load(&config, keys()?, shares))
-    };
-    // Measured before and after each load, because the speed of a shared machine changes.
-    let limit = || allowed_by_signatures(&config, keys()?);
-    let (first, shared, second, separate, third) =
-        (limit()?, run(true)?, limit()?, run(false)?, limit()?);
-    let (times, allowed) = ([shared, separate], (first + second + third) / 3.0);
+    let all = WAYS.iter().map(|way| load(&config, &key, way)).collect::<Result<Vec<_>, _>>()?;
     drop(members);
-    let row = |name: &str, value: &dyn Fn(&[Duration]) -> String| {
-        println!("{name:<45} {:>10} {:>10}", value(&times[0]), value(&times[1]));
+    let line = |name: &str, values: Vec<String>| {
+        let values: String = values.iter().map(|value| format!(" {value:>10}")).collect();
+        println!("{name:<45}{values}");
     };
-    let at = |times: &[Duration], part: usize| {
-        let time = times.get(times.len() * part / 100).copied().unwrap_or_default();
-        format!("{:.1} ms", time.as_secs_f64() * 1_000.0)
-    };
-    let rate = |times: &[Duration]| times.len() as f64 / MEASURED.as_secs_f64();
-    println!("{:<45} {:>10} {:>10}", "connections of the clients", "shared", "separate");
+    let of_ways = |value: fn(&Way) -> &str| WAYS.iter().map(|it| value(it).to_owned()).collect();
+    let row =
+        |name, value: &dyn Fn(&Figures) -> String| line(name, all.iter().map(value).collect());
+    line("connections of the clients", of_ways(|it| if it.shares { "shared" } else { "separate" }));
+    line("threads of the clients", of_ways(|it| if it.has_pool { "a pool" } else { "one" }));
     row("clients, each with one request under way", &|_| clients.to_string());
-    row("requests answered a second", &|times| format!("{:.0}", rate(times)));
-    row("median time for an answer", &|times| at(times, 50));
-    row("99th percentile", &|times| at(times, 99));
-    row("a second, if signatures were all the work", &|_| format!("{allowed:.0}"));
-    row("reached of these", &|times| format!("{:.0} %", 100.0 * rate(times) / allowed));
-    if times.iter().any(Vec::is_empty) { Err("no request was answered".to_owned()) } else { Ok(()) }
+    row("requests answered a second", &|it| format!("{:.0}", it.rate()));
+    row("median time for an answer", &|it| it.percentile(50));
+    row("99th percentile", &|it| it.percentile(99));
+    row("a second, if signatures were all the work", &|it| format!("{:.0}", it.allowed));
+    row("reached of these", &|it| format!("{:.0} %", 100.0 * it.rate() / it.allowed));
+    let is_empty = all.iter().any(|it| it.times.is_empty());
+    if is_empty { Err("no request was answered".to_owned()) } else { Ok(()) }
 }
 
-/// Every client renews a lease of its own again and again. Returns how long each answer took that came in the measured time,
-/// the shortest first. `shares` says whether the clients share connections.
-async fn load(config: &Config, keys: Keys, shares: bool) -> Result<Vec<Duration>, String> {
-    let connect = if shares { Client::<Table>::multiplexed } else { Client::secured };
-    let client = connect(config, None, keys, PATIENCE).map_err(|error| error.to_string())?;
-    let first = usize::from(shares) * client.limit();
-    let begin = Instant::now() + WARM_UP;
-    let clients: Vec<_> = (0..client.limit())
-        .map(|number| tokio::spawn(renew(client.clone(), first + number, begin)))
-        .collect();
-    let mut all = Vec::new();
-    for client in clients {
-        all.extend(client.await.map_err(|error| error.to_string())??);
+/// Every client renews a lease of its own again and again.
+fn load(config: &Config, key: &Path, way: &Way) -> Result<Figures, String> {
+    let keys = || Keys::open(key).map_err(|error| error.to_string());
+    let mut runtime =
+        if way.has_pool { Builder::new_multi_thread() } else { Builder::new_current_thread() };
+    let runtime = runtime.enable_all().build().map_err(|error| error.to_string())?;
+    let _inside = runtime.enter();
+    let connect = if way.shares { Client::<Table>::multiplexed } else { Client::secured };
+    let client = connect(config, None, keys()?, PATIENCE).map_err(|error| error.to_string())?;
+    let acquiring = (0..client.limit()).map(|number| acquire(client.clone(), number));
+    let leases = runtime.block_on(all_of(acquiring))?;
+    let (mut figures, keys) = (Figures::default(), keys()?);
+    for _ in 0..TURNS {
+        figures.allowed += allowed_by_signatures(config, &keys)? / f64::from(TURNS);
+        let begin = Instant::now() + WARM_UP;
+        let renewing = leases.iter().map(|lease| renew(client.clone(), *lease, begin));
+        figures.times.extend(runtime.block_on(all_of(renewing))?.into_iter().flatten());
     }
-    all.sort_unstable();
-    Ok(all)
+    let releasing = leases.iter().map(|lease| release(client.clone(), *lease));
+    runtime.block_on(all_of(releasing))?;
+    figures.times.sort_unstable();
+    Ok(figures)
 }
 
-async fn renew(
-    client: Client<Table>,
-    number: usize,
-    begin: Instant,
-) -> Result<Vec<Duration>, String> {
+/// Runs each future in a task of its own.
+async fn all_of<T: Send + 'static>(
+    futures: impl Iterator<Item: Future<Output = Result<T, String>> + Send + 'static>,
+) -> Result<Vec<T>, String> {
+    futures.collect::<JoinSet<_>>().join_all().await.into_iter().collect()
+}
+
+type Lease = (Name, Token);
+
+async fn acquire(client: Client<Table>, number: usize) -> Result<Lease, String> {
     let name = |text: String| Name::new(&text).map_err(|error| error.to_string());
     let (scope, holder) = (name(format!("lease-{number}"))?, name(format!("client-{number}"))?);
     let acquire = Command::Acquire { scope, holder, duration: Span::secs(3_600) };
-    let answer = client.propose(acquire).await.map_err(|error| error.to_string())?;
-    let Response::Granted { token, .. } = answer else {
-        return Err(format!("the group refuses a free lease: {answer:?}"));
-    };
-    let (mut times, end) = (Vec::new(), begin + MEASURED);
-    while Instant::now() < end {
+    match client.propose(acquire).await.map_err(|error| error.to_string())? {
+        Response::Granted { token, .. } => Ok((scope, token)),
+        answer => Err(format!("the group refuses a free lease: {answer:?}")),
+    }
+}
+
+async fn release(client: Client<Table>, (scope, token): Lease) -> Result<Response, String> {
+    client.propose(Command::Release { scope, token }).await.map_err(|error| error.to_string())
+}
+
+/// Renews a lease for one turn. Returns how long each answer took that came in the measured time.
+async fn renew(
+    client: Client<Table>,
+    (scope, token): Lease,
+    begin: Instant,
+) -> Result<Vec<Duration>, String> {
+    let (mut times, measured) = (Vec::new(), begin..begin + MEASURED);
+    while Instant::now() < measured.end {
         let asked = Instant::now();
-        let answer = client.propose(Command::Renew { scope, token }).await;
-        match answer.map_err(|error| error.to_string())? {
-            Response::Granted { .. } if asked >= begin => times.push(asked.elapsed()),
+        match client
+            .propose(Command::Renew { scope, token })
+            .await
+            .map_err(|error| error.to_string())?
+        {
+            Response::Granted { .. } if measured.contains(&Instant::now()) => {
+                times.push(asked.elapsed());
+            }
             Response::Granted { .. } => {}
             answer => return Err(format!("a lease cannot be renewed: {answer:?}")),
         }
@@ -115,7 +174,7 @@ async fn renew(
 }
 
 /// How many requests a second all processors could sign and check, in batches.
-fn allowed_by_signatures(config: &Config, keys: Keys) -> Result<f64, String> {
+fn allowed_by_signatures(config: &Config, keys: &Keys) -> Result<f64, String> {
     let roll = config.roll().map_err(|error| error.to_string())?;
     let scope = config.scope(&roll);
     let verifier = Verifier::new(roll, scope, &config.machine(0));
@@ -123,7 +182,7 @@ fn allowed_by_signatures(config: &Config, keys: Keys) -> Result<f64, String> {
     // Signatures that differ from each other, because a member does not check the same one twice.
     let sign = |thread: usize| -> Vec<_> {
         let numbers = (0..SIGNATURES).map(|number| (thread * SIGNATURES + number + 1) as u64);
-        let one = |number| Request::sign(&keys, &scope, ClientId::new(0), number, &[0; 64]);
+        let one = |number| Request::sign(keys, &scope, ClientId::new(0), number, &[0; 64]);
         numbers.filter_map(one).collect()
     };
     let check = |mut requests: Vec<Request>| {
