@@ -1,8 +1,10 @@
 //! Measures groups of real processes with their disks and connections: leases and linearizable reads, under 1 to 1,024
-//! clients. If the program `etcd` is installed, the same load runs on three members of it, in turns with ours.
+//! clients. The same load runs in turns on Quorate, on three members of etcd if the program `etcd` is installed, and on a
+//! [bare] group that does only the IO.
 //!
-//! `cargo bench -p quorate-cli --bench servers -- [--ours] [--seconds N] [--row NAME] [--program FILE]`
+//! `cargo bench -p quorate-cli --bench servers -- [--ours] [--seconds N] [--row NAME] [--program FILE]...`
 
+mod bare;
 mod etcd;
 mod figures;
 mod ours;
@@ -10,7 +12,7 @@ mod processes;
 
 use figures::Figures;
 use std::error::Error;
-use std::fs::File;
+use std::fs;
 use std::io::{self, Write as _};
 use std::path::Path;
 use std::process::ExitCode;
@@ -55,25 +57,26 @@ const LOADS: [(usize, usize); 5] = [(1, 1), (16, 8), (256, 8), (1_024, 8), (256,
 /// How long new servers are left alone, because they prepare the files of their logs.
 const START: Duration = Duration::from_secs(5);
 /// How long a load runs before it is measured.
-const WARM_UP: Duration = Duration::from_millis(500);
-/// A load runs for so long, then the same load runs on the other group, and so on.
-const SLICE: Duration = Duration::from_secs(1);
-const HEADING: &str = "work   clients  connections |  Quorate/s   median      p99 |     etcd/s   median      p99 | ratio  of p99";
+const WARM_UP: Duration = Duration::from_millis(250);
+/// A load is measured for this time, then the next group has its turn. Short turns, because the speed of a shared machine changes.
+const SLICE: Duration = Duration::from_millis(500);
+const SLICES_A_SECOND: u32 = 2;
+const HEADING: &str = "work   clients  connections  group   |   a second   median      p99 | beside etcd  of p99 | of bare";
 
 fn main() -> ExitCode {
     let mut words = std::env::args().skip(1).filter(|word| word != "--bench");
-    let (mut with_etcd, mut slices, mut row) = (true, 3, None);
-    let mut program = env!("CARGO_BIN_EXE_quorate").to_owned();
+    let (mut with_etcd, mut seconds, mut row) = (true, 3, None);
+    let mut programs = Vec::new();
     while let Some(word) = words.next() {
-        let seconds = |word: Option<String>| word?.parse().ok().filter(|count| *count > 0);
+        let count = |word: Option<String>| word?.parse().ok().filter(|count| *count > 0);
         match word.as_str() {
             "--ours" => with_etcd = false,
-            "--seconds" => match seconds(words.next()) {
-                Some(count) => slices = count,
+            "--seconds" => match count(words.next()) {
+                Some(count) => seconds = count,
                 None => return usage(),
             },
             "--program" => match words.next() {
-                Some(file) => program = file,
+                Some(file) => programs.push(file),
                 None => return usage(),
             },
             "--row" => match words.next().and_then(|name| Load::all().find(|it| it.name() == name))
@@ -84,10 +87,13 @@ fn main() -> ExitCode {
             _ => return usage(),
         }
     }
+    if programs.is_empty() {
+        programs.push(env!("CARGO_BIN_EXE_quorate").to_owned());
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     match runtime
         .map_err(Failed::from)
-        .and_then(|runtime| runtime.block_on(run(&program, with_etcd, slices, row)))
+        .and_then(|runtime| runtime.block_on(run(&programs, with_etcd, seconds, row)))
     {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -99,89 +105,93 @@ fn main() -> ExitCode {
 
 fn usage() -> ExitCode {
     eprintln!(
-        "usage: [--ours] [--seconds N] [--row NAME] [--program FILE]\n\
+        "usage: [--ours] [--seconds N] [--row NAME] [--program FILE]...\n\
          --ours     without etcd\n\
          --seconds  how long each row is measured, at least 1\n\
          --row      only this row, by its work, clients and connections: lease,256,8\n\
-         --program  another `quorate` than the one of this build"
+         --program  another `quorate` than the one of this build; several take turns, each with a line of its own"
     );
     ExitCode::from(2)
 }
 
-async fn run(program: &str, with_etcd: bool, slices: u32, row: Option<Load>) -> Result<(), Failed> {
+async fn run(
+    programs: &[String],
+    with_etcd: bool,
+    seconds: u32,
+    row: Option<Load>,
+) -> Result<(), Failed> {
     // Not in the folder for temporary files, which may be in memory.
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-    let ours = ours::Group::start(program, folder.path()).await?;
+    let mut ours = Vec::new();
+    for (number, program) in programs.iter().enumerate() {
+        let folder = folder.path().join(number.to_string());
+        fs::create_dir(&folder)?;
+        ours.push(ours::Group::start(program, &folder).await?);
+    }
     let etcd = if with_etcd { etcd::Group::start(folder.path()).await? } else { None };
     if with_etcd && etcd.is_none() {
-        println!(
-            "The program `etcd` is not installed (Debian: etcd-server), so the figures are ours alone."
-        );
+        println!("The program `etcd` is not installed (Debian: etcd-server), so it is left out.");
     }
     tokio::time::sleep(START).await;
     println!("{HEADING}");
     for load in Load::all().filter(|load| row.is_none_or(|row| row == *load)) {
-        let (mut own, mut other) = (Figures::default(), Figures::default());
-        for _ in 0..slices {
-            own.add(ours.run(load).await?, SLICE);
+        let mut own: Vec<_> = ours.iter().map(|_| Figures::default()).collect();
+        let (mut other, mut bare) = (Figures::default(), Figures::default());
+        for _ in 0..seconds.saturating_mul(SLICES_A_SECOND) {
+            for (group, own) in ours.iter().zip(&mut own) {
+                own.add(group.run(load).await?, SLICE);
+            }
             if let Some(etcd) = &etcd {
                 other.add(etcd.run(load).await?, SLICE);
             }
+            bare.add(bare::run(folder.path(), load).await?, SLICE);
         }
-        print(load, &mut own, etcd.as_ref().map(|_| &mut other));
-        if (load.clients, load.work) == (1, Work::Lease) {
-            let (one, three) = (sync_of(&folder.path().join("sync"))?, three_syncs(folder.path())?);
-            // A lease and its release are two writes.
-            for (syncs, what) in [(one, "alone"), (three, "three at a time, as the nodes do")] {
-                let share = 200.0 * own.rate() / syncs.rate();
-                println!(
-                    "bare syncs{:>17} | {syncs} | {what}; one client reaches {share:.0} %",
-                    ""
-                );
-            }
+        let other = etcd.as_ref().map(|_| &other);
+        let own = own.iter().map(|figures| ("Quorate", figures));
+        for (name, figures) in own.chain(other.map(|it| ("etcd", it))).chain([("bare", &bare)]) {
+            print(load, name, figures, other, &bare);
+        }
+    }
+    if row.is_none_or(|row| row.work == Work::Lease) {
+        for writers in [1, 3] {
+            let name = format!("syncs of each of {writers} writers");
+            println!("{name:<36} | {}", syncs(folder.path(), writers)?);
         }
     }
     Ok(())
 }
 
-fn print(load: Load, ours: &mut Figures, etcd: Option<&mut Figures>) {
-    let work = load.work();
-    let (clients, connections) = (load.clients, load.connections);
-    print!("{work:<6} {clients:>7}  {connections:>11} | {ours}");
-    if let Some(etcd) = etcd {
-        let rate = ours.rate() / etcd.rate();
-        let p99 = etcd.quantile(0.99).as_secs_f64() / ours.quantile(0.99).as_secs_f64();
-        print!(" | {etcd} | {rate:>5.1} {p99:>7.1}");
-    }
-    println!();
+/// Prints the figures of one group. Ratios above 1 mean that it is better than etcd.
+fn print(load: Load, name: &str, figures: &Figures, etcd: Option<&Figures>, bare: &Figures) {
+    let (work, clients, connections) = (load.work(), load.clients, load.connections);
+    let ratios = etcd.map_or_else(String::new, |etcd| {
+        let p99 = etcd.quantile(0.99).as_secs_f64() / figures.quantile(0.99).as_secs_f64();
+        format!("{:.1} {p99:>7.1}", figures.rate() / etcd.rate())
+    });
+    let share = 100.0 * figures.rate() / bare.rate();
+    println!(
+        "{work:<6} {clients:>7}  {connections:>11}  {name:<7} | {figures} | {ratios:>19} | {share:>5.0} %"
+    );
     let _ = io::stdout().flush();
 }
 
-/// Overwrites of 4 KiB with their syncs: no durable write can be faster.
-fn sync_of(file: &Path) -> io::Result<Figures> {
-    use std::os::unix::fs::FileExt as _;
-    let file = File::create(file)?;
-    file.write_all_at(&[1; 64 << 10], 0)?;
-    file.sync_all()?;
-    let mut times = Vec::new();
-    let start = Instant::now();
-    for at in (0..).take_while(|_| start.elapsed() < 2 * SLICE) {
-        let begun = Instant::now();
-        file.write_all_at(&[2; 4 << 10], at % 16 * (4 << 10))?;
-        file.sync_data()?;
-        times.push(begun.elapsed());
-    }
-    let mut figures = Figures::default();
-    figures.add(times, start.elapsed());
-    Ok(figures)
-}
-
-/// The same while three threads write, each to a file of its own.
-fn three_syncs(folder: &Path) -> io::Result<Figures> {
+/// The durable writes of one thread, while so many write at the same time, each to a file of its own.
+fn syncs(folder: &Path, writers: usize) -> io::Result<Figures> {
+    let write = |number: usize| {
+        let mut log = bare::Log::create(&folder.join(format!("sync{number}")), Work::Lease)?;
+        let (mut times, start) = (Vec::new(), Instant::now());
+        while start.elapsed() < 4 * SLICE {
+            let begun = Instant::now();
+            log.write_and_sync()?;
+            times.push(begun.elapsed());
+        }
+        let mut figures = Figures::default();
+        figures.add(times, start.elapsed());
+        Ok(figures)
+    };
     std::thread::scope(|scope| {
-        let others =
-            ["second", "third"].map(|name| scope.spawn(move || sync_of(&folder.join(name))));
-        let time = sync_of(&folder.join("first"));
-        others.into_iter().try_for_each(|it| it.join().expect("no panic").map(drop)).and(time)
+        let others: Vec<_> = (1..writers).map(|it| scope.spawn(move || write(it))).collect();
+        let first = write(0);
+        others.into_iter().try_for_each(|it| it.join().expect("no panic").map(drop)).and(first)
     })
 }
