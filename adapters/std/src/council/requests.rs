@@ -2,11 +2,11 @@
 
 use super::net::{Inbox, READ};
 use super::spawn;
-use crate::outlet::{Backlog, outlet};
+use crate::outlet::{Backlog, Outlet, outlet};
 use crate::stream::Stream;
 use quorate::id::ClientId;
 use quorate_host::council::runtime::{
-    Access, BACKPRESSURE, SHARERS, SendQueue, Waiting, quota_for_replies,
+    Access, BACKPRESSURE, Quota, Reservation, SHARERS, SendQueue, Waiting, quota_for_replies,
 };
 use quorate_host::frame::{self, Kind};
 use quorate_host::signing::Request;
@@ -19,6 +19,22 @@ use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 use std::{mem, thread};
 
+/// A reply that waits, within the quota of its client ID and within that of the connection.
+type Reply = (Waiting, Reservation);
+
+/// Makes the queue of each client ID on one connection. All replies that wait there are together no longer than the longest
+/// reply, so a shared connection holds no more memory than any other may.
+fn queues_into(replies: Outlet<Reply>) -> impl Fn() -> SendQueue {
+    let (replies, all) = (Arc::new(replies), Quota::new(frame::MOST, FRAMES));
+    move || {
+        let (replies, all) = (Arc::clone(&replies), all.clone());
+        let put = move |reply: Waiting| {
+            all.take(reply.0.len()).is_some_and(|part| replies.send((reply, part)))
+        };
+        SendQueue::new(quota_for_replies(), Box::new(put))
+    }
+}
+
 /// Serves a connection until it ends, or the client sends something that it may not.
 pub(super) fn serve(
     stream: &Arc<Stream>,
@@ -27,17 +43,15 @@ pub(super) fn serve(
     access: &Access,
     events: &impl Inbox,
 ) {
-    let (replies, waiting) = outlet::<Waiting>(FRAMES, |reply| &reply.0);
+    let (replies, waiting) = outlet::<Reply>(FRAMES, |((bytes, _), _)| bytes);
     let writer = Arc::clone(stream);
     let Ok(answering) = spawn("answer", move || write_replies(&writer, &waiting)) else { return };
-    let (replies, mut sharers) = (Arc::new(replies), BTreeSet::new());
+    let (queue, mut sharers) = (queues_into(replies), BTreeSet::new());
     read_requests(stream, proved, access, events, move |client| {
         if !sharers.insert(client) {
             return true;
         }
-        let replies = Arc::clone(&replies);
-        let queue = SendQueue::new(quota_for_replies(), Box::new(move |reply| replies.send(reply)));
-        sharers.len() <= SHARERS && events.opened(number, client, queue)
+        sharers.len() <= SHARERS && events.opened(number, client, queue())
     });
     events.closed(number);
     let _ = answering.join();
@@ -80,13 +94,29 @@ fn read_requests(
 }
 
 /// Writes the replies to a client until the connection is closed or the client stops reading.
-fn write_replies(stream: &Arc<Stream>, waiting: &Backlog<Waiting>) {
+fn write_replies(stream: &Arc<Stream>, waiting: &Backlog<Reply>) {
     loop {
         match waiting.write_next(stream, Duration::MAX) {
             Ok(Ok(())) | Err(RecvTimeoutError::Timeout) => {}
             // The client may have got a part of the reply, so the connection cannot be used any more.
             Ok(Err(_)) => return drop(stream.tcp().shutdown(Shutdown::Both)),
             Err(RecvTimeoutError::Disconnected) => return,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_replies_to_all_clients_of_a_connection_have_a_common_limit() {
+        let (replies, waiting) = outlet::<Reply>(FRAMES, |((bytes, _), _)| bytes);
+        let (queue, reply) = (queues_into(replies), Arc::new(vec![0; 1 << 20]));
+        for _ in 0..2 {
+            (0..SHARERS).for_each(|_| queue().send(&reply));
+            let held: Vec<_> = std::iter::from_fn(|| waiting.behind()).collect();
+            assert_eq!(held.len(), 16);
         }
     }
 }

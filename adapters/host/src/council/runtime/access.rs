@@ -23,7 +23,7 @@ const REPORTED: Duration = Duration::from_secs(60);
 /// The most client IDs that send their requests on one connection.
 pub const SHARERS: usize = 64;
 
-/// The quota for the replies that wait on one connection of a client.
+/// The quota for the replies that wait for one client ID on one connection.
 #[must_use]
 pub fn quota_for_replies() -> Quota {
     Quota::new(REPLIES, PACKETS)

@@ -23,7 +23,7 @@ impl Clients {
         self.0.retain(|(_, number), _| *number != connection);
     }
 
-    /// Sends each reply to the newest connections of its client. Shared connections do not raise their number.
+    /// Sends each reply on the newest connections of its client: at most as many as one client may have open.
     pub fn reply(&self, group: GroupId, replies: &[Arc<Reply>]) {
         let mut joined = BTreeMap::<u64, (&SendQueue, Arc<Vec<u8>>)>::new();
         for reply in replies {
