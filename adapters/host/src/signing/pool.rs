@@ -67,7 +67,8 @@ impl<K: Ord + Clone + Send + 'static, T: Send + 'static> Pool<K, T> {
     /// - `is_small` says whether a job may be followed by others in the same batch.
     /// - `work` does the jobs of a batch, and returns the senders that have spoiled it. It may block, for
     ///   example while the queue for its results is full. Then the senders' queues fill up and
-    ///   [`offer`](Self::offer) refuses jobs (backpressure).
+    ///   [`offer`](Self::offer) refuses jobs (backpressure). It must not wait for a thread that calls
+    ///   [`offer_or_do`](Self::offer_or_do).
     ///
     /// # Errors
     /// The operating system could not start a thread.
@@ -109,8 +110,7 @@ impl<K: Ord + Clone + Send + 'static, T: Send + 'static> Pool<K, T> {
     }
 
     /// As [`offer_all`](Self::offer_all), but the calling thread does the jobs itself if all that wait are few and small, and none
-    /// is of a sender that has spoiled a batch. Waking a thread would cost about as much as these jobs. So `work` must not
-    /// wait for the calling thread.
+    /// is of a sender that has spoiled a batch. Waking a thread would cost about as much as these jobs.
     pub fn offer_or_do(&self, jobs: impl IntoIterator<Item = (K, T)>) {
         let mut state = self.queues.lock();
         jobs.into_iter().for_each(|(sender, job)| drop(self.add(&mut state, sender, job)));

@@ -230,7 +230,7 @@ struct Work<S: Service> {
 impl<S: Service> Work<S> {
     fn run(mut self, inbox: &Receiver<Event<S>>, pool: &Checking) -> Result<(), Stopped> {
         let clock = Clock::default();
-        let mut effects = Vec::new();
+        let (mut effects, mut must_stop) = (Vec::new(), false);
         self.member.wake(clock.now(), &mut effects);
         loop {
             self.perform(clock.now().mono, &mut effects);
@@ -240,14 +240,15 @@ impl<S: Service> Work<S> {
             if let Some(why) = self.member.council().pbft().stopped() {
                 return Err(Stopped(format!("the member has stopped: {why:?}")));
             }
+            if must_stop {
+                return Ok(());
+            }
             let wait = self.member.deadline().map(|at| at.since(clock.now().mono));
             let wait = wait.map_or(Duration::from_secs(60), Duration::from);
             match inbox.recv_timeout(wait) {
                 Ok(first) => {
-                    let events = iter::once(first).chain(inbox.try_iter()).take(AT_ONCE);
-                    if self.take(clock.now(), events, pool, &mut effects).is_break() {
-                        return Ok(());
-                    }
+                    let events = iter::once(first).chain(inbox.try_iter()).take(AT_ONCE).collect();
+                    must_stop = self.take(clock.now(), events, pool, &mut effects).is_break();
                 }
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
@@ -259,14 +260,15 @@ impl<S: Service> Work<S> {
         }
     }
 
-    /// Handles the events that have waited together. Breaks if the member must stop.
+    /// Handles the events that have waited together. Breaks if the member must stop; the caller then performs the effects so far.
     fn take(
         &mut self,
         now: Now,
-        events: impl Iterator<Item = Event<S>>,
+        events: Vec<Event<S>>,
         pool: &Checking,
         effects: &mut Vec<Effect>,
     ) -> ControlFlow<()> {
+        let is_busy = events.len() >= AT_ONCE;
         let (mut arrived, mut checked) = (Vec::new(), Vec::new());
         for event in events {
             match event {
@@ -281,6 +283,7 @@ impl<S: Service> Work<S> {
                 Event::Disk(Err(failed)) => {
                     (self.logger)(&format!("the disk has failed: {failed}"));
                     self.member.disk_failed(now, effects);
+                    return ControlFlow::Break(());
                 }
                 Event::Status(take) => take(self.member.status()),
                 Event::Stop => return ControlFlow::Break(()),
@@ -296,9 +299,12 @@ impl<S: Service> Work<S> {
             Some((who, (self.member.sift(who.slot(), packet)?, reservation)))
         };
         let wanted: Vec<_> = arrived.into_iter().filter_map(wanted).collect();
-        if !wanted.is_empty() {
-            // The pool has room: its limit for each sender is that of the sender's quota.
-            pool.offer_or_do(wanted);
+        // The pool has room: its limit for each sender is that of the sender's quota.
+        match wanted.is_empty() {
+            true => {}
+            // This thread checks nothing while more events wait, or one sender could delay those of all others.
+            false if is_busy => pool.offer_all(wanted),
+            false => pool.offer_or_do(wanted),
         }
         ControlFlow::Continue(())
     }
