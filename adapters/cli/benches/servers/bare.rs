@@ -1,5 +1,5 @@
 //! Three threads that do only the IO of a group of three: the same connections and syncs, and no protocol or state. Their rate
-//! shows what the kernel and the disk of this machine leave for a group that writes each command on all nodes.
+//! shows what the kernel and the disk of this machine cost. It is no strict limit: another order of the same IO may be faster.
 //!
 //! The leader reads the requests that have arrived, and sends one message to each follower. All three then write and sync, unless the
 //! requests are reads. The leader replies when the first follower has answered.
@@ -117,7 +117,11 @@ fn lead(followers: &[TcpStream], clients: &[TcpStream], mut log: Log) -> io::Res
             let place = event.token().0;
             match ({ streams[place] }.read(&mut bytes), answered.get_mut(place)) {
                 (Ok(0), Some(_)) => return Err(ErrorKind::UnexpectedEof.into()),
-                (Ok(0), None) => open -= 1,
+                (Ok(0), None) => {
+                    // Otherwise the end could be reported again.
+                    poll.registry().deregister(&mut SourceFd(&streams[place].as_raw_fd()))?;
+                    open -= 1;
+                }
                 (Ok(count), Some(answered)) => *answered += count,
                 (Ok(count), None) => batch.push((place, count)),
                 (Err(error), _) if error.kind() == ErrorKind::WouldBlock => {}

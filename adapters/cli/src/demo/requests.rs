@@ -116,11 +116,18 @@ fn load(config: &Config, key: &Path, way: &Way) -> Result<Figures, String> {
     let (mut figures, keys) = (Figures::default(), keys()?);
     for _ in 0..TURNS {
         figures.allowed += allowed_by_signatures(config, &keys)? / f64::from(TURNS);
+        // After a pause a client first asks for its last number. That is not measured.
+        let first = leases
+            .iter()
+            .map(|&(scope, token)| send(client.clone(), Command::Renew { scope, token }));
+        runtime.block_on(all_of(first))?;
         let begin = Instant::now() + WARM_UP;
         let renewing = leases.iter().map(|lease| renew(client.clone(), *lease, begin));
         figures.times.extend(runtime.block_on(all_of(renewing))?.into_iter().flatten());
     }
-    let releasing = leases.iter().map(|lease| release(client.clone(), *lease));
+    let releasing = leases
+        .iter()
+        .map(|&(scope, token)| send(client.clone(), Command::Release { scope, token }));
     runtime.block_on(all_of(releasing))?;
     figures.times.sort_unstable();
     Ok(figures)
@@ -139,14 +146,14 @@ async fn acquire(client: Client<Table>, number: usize) -> Result<Lease, String> 
     let name = |text: String| Name::new(&text).map_err(|error| error.to_string());
     let (scope, holder) = (name(format!("lease-{number}"))?, name(format!("client-{number}"))?);
     let acquire = Command::Acquire { scope, holder, duration: Span::secs(3_600) };
-    match client.propose(acquire).await.map_err(|error| error.to_string())? {
+    match send(client, acquire).await? {
         Response::Granted { token, .. } => Ok((scope, token)),
         answer => Err(format!("the group refuses a free lease: {answer:?}")),
     }
 }
 
-async fn release(client: Client<Table>, (scope, token): Lease) -> Result<Response, String> {
-    client.propose(Command::Release { scope, token }).await.map_err(|error| error.to_string())
+async fn send(client: Client<Table>, command: Command) -> Result<Response, String> {
+    client.propose(command).await.map_err(|error| error.to_string())
 }
 
 /// Renews a lease for one turn. Returns how long each answer took that came in the measured time.
