@@ -397,7 +397,7 @@ impl Machine for Raft {
 
 impl Raft {
     /// Takes any step. [`step`](Machine::step) does the same, but takes the usual steps by a [short
-    /// way](short_way). Only tests call this, to compare the two.
+    /// way](short_way). Outside of this crate only tests call this, to compare the two.
     ///
     /// # Errors
     /// As [`step`](Machine::step), except that the outbox is not checked.

@@ -640,7 +640,7 @@ impl<S: StateMachine> Machine for Replica<S> {
 
 impl<S: StateMachine> Replica<S> {
     /// Takes a step of a replica that has not stopped, into an outbox that was checked. The commonest inputs have functions of
-    /// their own, so a host that knows its input calls these directly and copies nothing.
+    /// their own. Where the host's input is known, the compiler removes this choice and the copy of the input.
     #[cfg_attr(feature = "alloc", inline(always))]
     pub(crate) fn take_step<X: Outbox<Output> + ?Sized>(
         &mut self,
@@ -755,7 +755,7 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
-    /// Prepares a step of Raft. The caller must call `match_log` after any step that may remove entries.
+    /// Prepares a step of Raft. The caller must call `match_log` after any step that may remove entries or move the log start.
     #[cfg_attr(feature = "alloc", inline(always))]
     fn raft_with_outbox<'a, X: ?Sized>(
         &'a mut self,
