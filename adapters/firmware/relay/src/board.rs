@@ -1,25 +1,21 @@
 //! A board: an emulator with a serial line and a folder that stands for its flash.
 
-use crate::line::{self, Message, Receiver};
+use crate::cable::Cable;
+use crate::line::{Message, Receiver};
 use crate::relay::Event;
 use quorate::codec::Codec;
 use std::io::{self, BufRead as _, BufReader, Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{Sender, SyncSender, sync_channel};
+use std::sync::mpsc::Sender;
 use std::thread;
-
-/// How many frames may wait for a board. Further ones are lost, as on a line that is too slow.
-const WAITING: usize = 256;
 
 /// An emulated board that runs. It is switched off when this is dropped.
 pub struct Board {
     emulator: Child,
-    line: SyncSender<Vec<u8>>,
+    pub cable: Cable,
     /// Whether its line is cut.
     pub is_cut: bool,
-    /// How many of the frames that it was sent were damaged on the way.
-    pub damaged: u32,
 }
 
 impl Board {
@@ -56,7 +52,7 @@ impl Board {
         let mut to = emulator.stdin.take().ok_or_else(none)?;
         let mut from = emulator.stdout.take().ok_or_else(none)?;
         let text = emulator.stderr.take().ok_or_else(none)?;
-        let (line, frames) = sync_channel::<Vec<u8>>(WAITING);
+        let (cable, frames) = Cable::new();
         thread::spawn(move || {
             frames.iter().all(|it| to.write_all(&it).and_then(|()| to.flush()).is_ok())
         });
@@ -77,24 +73,7 @@ impl Board {
                 let _ = lines.send((slot, run, Event::Said(line)));
             }
         });
-        Ok(Self { emulator, line, is_cut: false, damaged: 0 })
-    }
-
-    /// Sends a message over the line, with the bytes that follow it. `damage` chooses a bit that changes on the way.
-    pub fn send(&mut self, message: &Message, rest: &[u8], damage: Option<usize>) {
-        let (mut bytes, mut frame) = (Vec::new(), Vec::new());
-        // A vector has room.
-        let _ = message.encode(&mut bytes);
-        bytes.extend_from_slice(rest);
-        line::send(&bytes, |byte| frame.push(byte));
-        if let Some(bit) = damage {
-            let at = bit / 8 % (frame.len() - 1);
-            let changed = frame[at] ^ 1 << (bit % 8);
-            // A zero would end the frame there, and make two damaged ones of it.
-            frame[at] = if changed == 0 { 0xff } else { changed };
-            self.damaged += 1;
-        }
-        let _ = self.line.try_send(frame);
+        Ok(Self { emulator, cable, is_cut: false })
     }
 }
 

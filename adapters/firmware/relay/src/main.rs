@@ -3,6 +3,7 @@
 //! motor at once.
 
 mod board;
+mod cable;
 mod gateway;
 #[path = "../../src/line.rs"]
 mod line;
@@ -154,16 +155,19 @@ fn replace_flash(relay: &mut Relay, board: usize, flash: Option<&[u8]>) -> Resul
 /// Prints what the boards measured.
 fn measure(relay: &mut Relay) -> Result<(), String> {
     for board in relay.boards.iter_mut().flatten() {
-        board.send(&Message::Measure {}, &[], None);
+        // The group goes on until all boards have answered, so a damaged frame may precede or follow the question. Here both do.
+        board.cable.send(&Message::Measure {}, &[], Some(8));
+        board.cable.ask();
+        board.cable.send(&Message::Measure {}, &[], Some(8));
     }
     relay.until("the figures of the boards", 10, |it| it.figures.iter().all(Option::is_some))?;
     for (number, (board, figures)) in relay.boards.iter().zip(&relay.figures).enumerate() {
         let (Some(board), Some(figures)) = (board, figures) else { continue };
-        if figures.damaged != board.damaged || figures.overrun > 0 {
-            let (damaged, overrun) = (figures.damaged, figures.overrun);
+        let (expected, damaged, overrun) =
+            (board.cable.expected(), figures.damaged, figures.overrun);
+        if damaged != expected || overrun > 0 {
             return Err(format!(
-                "board {number} got {} damaged frames, noticed {damaged} and lost {overrun} bytes",
-                board.damaged
+                "board {number} got {expected} damaged frames, noticed {damaged} and lost {overrun} bytes"
             ));
         }
     }

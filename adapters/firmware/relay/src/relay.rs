@@ -289,7 +289,7 @@ impl Relay {
         let is_lost = self.rng.below(LOST) == 0 || self.started[to].is_none();
         let damage = (self.rng.below(DAMAGED) == 0).then(|| self.rng.draw() as usize / 2);
         if let Some(board) = self.boards[to].as_mut().filter(|board| !board.is_cut && !is_lost) {
-            board.send(message, rest, damage);
+            board.cable.send(message, rest, damage);
         }
     }
 
@@ -354,7 +354,11 @@ impl Relay {
     fn tell_time(&mut self, board: usize, incarnation: Incarnation) {
         let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         if let Some(board) = &mut self.boards[board] {
-            board.send(&Message::Time { micros: since.as_micros() as u64, incarnation }, &[], None);
+            board.cable.send(
+                &Message::Time { micros: since.as_micros() as u64, incarnation },
+                &[],
+                None,
+            );
         }
     }
 
