@@ -210,7 +210,7 @@ fn main() -> ExitCode {
     let (Some(board), Some(node), Some(folder)) =
         (arguments.next(), arguments.next(), arguments.next())
     else {
-        eprintln!("usage: quorate-relay PROGRAM-OF-THE-BOARDS QUORATE EMPTY-FOLDER");
+        eprintln!("usage: relay PROGRAM-OF-THE-BOARDS QUORATE EMPTY-FOLDER");
         return ExitCode::from(2);
     };
     let played = Relay::new([board, node], folder).and_then(|mut relay| {
