@@ -9,9 +9,7 @@ set -euo pipefail
 page=$(realpath "$1") root=$(realpath "$(dirname "$0")/..")
 home=$(mktemp -d)
 trap 'rm -rf "$home"' EXIT
-# cargo fetches the last commit of this checkout instead of the published repository.
-export CARGO_NET_GIT_FETCH_WITH_CLI=true GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0="url.file://$root.insteadOf" \
-    GIT_CONFIG_VALUE_0=https://github.com/quorate/quorate
+ln -s "$root" "$home/quorate" # The reader's clone.
 awk -v home="$home" '
     /^<!-- .* -->$/ { file = $2; next }
     /^```/ && !inside { inside = 1; kind = $0; if (file != "") print "cat >" file " <<\"END OF FILE\""; next }

@@ -1,0 +1,165 @@
+#!/usr/bin/env bash
+# Installs Quorate in each way that the README offers, and from the packed crates. The commands and the dependencies are taken out
+# of the README. Ends with `install: ok`.
+#
+#   tests/install.sh [PART...]        without an argument all parts, in this order
+#
+#   program   The README's `cargo install`. It is the release build of this checkout, so it also leaves target/release/quorate.
+#   demo      The README's `quorate demo`, with what `program` has installed.
+#   more      The commands under "More to try", also with that program.
+#   git       The README's `cargo install --git` with a local URL, and the same without the name of the package.
+#   crates    `cargo install` of what `cargo package` packs.
+#   library   The README's dependencies and its example in a new crate.
+#
+# The last three parts build without optimisation, in one folder, so that they share the third-party crates. No part installs into
+# the user's own folder of programs. The README's `cargo test --workspace` is a step of `.ci/run`.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+root=$PWD target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+export CARGO_TARGET_DIR=$target
+home=$(mktemp -d)
+# Cargo names its copies of a repository after the last part of the URL.
+repository=quorate-install-$$
+trap 'rm -rf "$home" "${CARGO_HOME:-$HOME/.cargo}"/git/{db,checkouts}/"$repository"-*' EXIT
+
+fail() { echo "install: $*" >&2 && exit 1; }
+
+block() { # block HEADING LANGUAGE: prints the README's blocks of code in this language under this heading
+    awk -v heading="## $1" -v fence='```'"$2" '
+        /^```/ { inside = ($0 == fence); next }
+        /^## / { here = ($0 == heading) }
+        here && inside' "$root/README.md" | grep '' || fail "the README has no block of $2 under \"$1\""
+}
+
+first_screen() { # first_screen START: prints the README's first command that begins like this
+    block "Install, run, test" console | grep -m 1 "^$1" || fail "the README's first commands lack \`$1\`"
+}
+
+run() { # run LINE: runs a line of the README. A demo must end with its verdict.
+    echo "\$ $1"
+    bash -ec "$1" </dev/null | tee "$home/printed"
+    [[ $1 != "quorate demo"* || $(tail -n 1 "$home/printed") == "demo: ok" ]] || fail "the last line is not \`demo: ok\`"
+}
+
+install_into() { # install_into FOLDER: cargo installs there, and the shell finds the program there first
+    export CARGO_INSTALL_ROOT=$1 PATH=$1/bin:$PATH
+}
+
+installed() { # Fails unless the program is in that folder, and is of this version.
+    [ -x "$CARGO_INSTALL_ROOT/bin/quorate" ] || fail "$CARGO_INSTALL_ROOT has no program; the part \`program\` precedes \`demo\` and \`more\`"
+    [ "$(quorate --version)" = "quorate $(sed -n 's/^version = "\(.*\)"$/\1/p' "$root/Cargo.toml")" ] ||
+        fail "the installed program is of another version"
+}
+
+works() { # A simulated group has no timeouts that an unoptimised program on a busy machine could miss.
+    installed
+    run "quorate sim run --seeds 0..2 --events 1000"
+    [[ $(tail -n 1 "$home/printed") == "sim: ok seeds=2 "* ]] || fail "the installed program does not simulate"
+}
+
+unoptimised() {
+    export CARGO_TARGET_DIR=$target/unoptimised CARGO_INCREMENTAL=0
+    export CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_DEBUG=0
+}
+
+copy() { # copy FOLDER: the tracked files as they are now, which a clone has after the next commit
+    mkdir "$1"
+    git ls-files -z | tar -c --null --ignore-failed-read -T - | tar -x -C "$1"
+}
+
+part_program() {
+    local line
+    line=$(first_screen "cargo test --workspace")
+    line=$(first_screen "cargo install")
+    rm -rf "$target/installed"
+    install_into "$target/installed"
+    run "$line"
+    installed
+}
+
+part_demo() {
+    local line
+    line=$(first_screen "quorate demo")
+    install_into "$target/installed"
+    installed
+    run "$line"
+}
+
+part_more() {
+    local line lines
+    lines=$(block "More to try" console)
+    install_into "$target/installed"
+    installed
+    export BROWSER=true # `cargo doc --open` starts this program.
+    while read -r line; do run "$line"; done <<<"$lines"
+}
+
+part_git() {
+    local line
+    line=$(grep -o 'cargo install[^`]* --git URL[^`]*' README.md) || fail "the README has no \`cargo install --git URL\`"
+    line=${line/URL/file://$home/$repository}
+    copy "$home/$repository"
+    cd "$home/$repository"
+    git init --quiet
+    git add --all --force
+    git -c user.name=test -c user.email=test@example.invalid -c commit.gpgsign=false commit --quiet --message "All files"
+    cd "$home"
+    unoptimised
+    install_into "$home/named"
+    run "$line"
+    works
+    # Cargo finds the package by itself only while no other package of the repository has a binary.
+    install_into "$home/unnamed"
+    run "${line% quorate-cli}"
+    installed
+}
+
+part_crates() {
+    local file crate
+    # The installation below builds the packed files, so `cargo package` need not.
+    CARGO_TARGET_DIR=$home/packed cargo package --workspace --locked --no-verify --allow-dirty
+    mkdir -p "$home/crates/.cargo"
+    cd "$home/crates"
+    echo "[patch.crates-io]" >.cargo/config.toml
+    for file in "$home"/packed/package/*.crate; do
+        crate=$(basename "${file%-[0-9]*}")
+        mkdir "$crate"
+        tar -xzf "$file" -C "$crate" --strip-components 1
+        # Only the libraries that the program's packed lock file names are needed.
+        if tar -xzOf "$home"/packed/package/quorate-cli-*.crate --wildcards '*/Cargo.lock' | grep -x " \"$crate\"," >/dev/null; then
+            echo "$crate = { path = \"$crate\" }" >>.cargo/config.toml
+        fi
+    done
+    unoptimised
+    # The lock file learns the paths, and keeps the versions of all other crates.
+    cargo update --workspace --manifest-path quorate-cli/Cargo.toml
+    install_into "$home/from-crates"
+    run "cargo install --locked --path quorate-cli"
+    works
+}
+
+part_library() {
+    copy "$home/quorate"
+    cd "$home"
+    cargo new --vcs none service
+    cd service
+    sed -i.new '/^\[dependencies\]$/d' Cargo.toml
+    block "Install, run, test" toml >>Cargo.toml
+    { block Example rust && echo "use quorate_tokio as _;"; } >src/main.rs
+    cp "$root/Cargo.lock" . # With these versions, the third-party crates are those that the other parts build.
+    unoptimised
+    run "cargo run --release"
+    [ "$(tail -n 1 "$home/printed")" = "group: ok" ] || fail "the README's example does not end with \`group: ok\`"
+}
+
+[ $# -gt 0 ] || set -- program demo more git crates library
+for part; do
+    declare -F "part_$part" >/dev/null || fail "there is no part \`$part\`; the first lines of this script list them"
+done
+for part; do
+    echo "== $part"
+    start=$SECONDS
+    ("part_$part")
+    echo "== $part took $((SECONDS - start)) s"
+done
+echo "install: ok"
