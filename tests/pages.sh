@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs the shell blocks of manual pages, in order, as a reader would who pastes them into one shell.
-# A command that fails, or an answer that takes too long, fails the page. Ends with `pages: ok`.
+# A command that fails, or an answer that takes too long, fails the page. So does a node whose log says that it ended with an error.
+# Ends with `pages: ok`.
 #
 #   tests/pages.sh PROGRAM PAGE...        such as target/release/quorate docs/operating.md
 set -euo pipefail
@@ -31,6 +32,11 @@ for page in "$@"; do
         exit 1
     fi
     end "$group"
+    # A node runs in the background, so its end fails no command of the page.
+    if grep -rE --include '*.log' '^quorate: |^[^ ]+ ERROR ' "$home/work"; then
+        echo "pages: a node of $page has ended with an error; see its line above"
+        exit 1
+    fi
     rm -rf "$home"
 done
 echo "pages: ok"
