@@ -12,11 +12,13 @@ use quorate::lease::{Change, Table};
 use quorate::replica::Replica;
 use quorate::time::{Instant, Now, Wall};
 use quorate_host::backup::{self, Backup, Survivor};
+use quorate_host::book::Page;
 use quorate_host::config::Config;
 use quorate_host::council::{self, Effect, Member, check};
 use quorate_host::data::{self, Beside};
 use quorate_host::degraded::Aside;
 use quorate_host::extended::Extended;
+use quorate_host::folder::{Folder, Identity};
 use quorate_host::groups::{self, state::State};
 use quorate_host::protocol::Service;
 use quorate_host::{hybrid, lease, store};
@@ -160,14 +162,18 @@ fn nodes_of_a_raft_group_replay_to_the_same_state() {
 }
 
 #[test]
-fn a_node_remembers_its_group_and_the_other_members() {
+fn nodes_remember_their_group_and_the_other_members() {
     let stored = Stored::unpack("raft");
-    let config = Config::load(&stored.file(1)).unwrap();
-    let node = Survivor::open(&config, empty(), stored.after(0)).unwrap();
-    assert_eq!(format!("{:016x}", node.identity().unwrap()), stored.content["identity"]);
-    let mut others: Vec<_> = node.others().map(|(node, _)| node.number()).collect();
-    others.dedup();
-    assert_eq!(others, [2, 3]);
+    for node in [1, 3] {
+        let config = Config::load(&stored.file(node)).unwrap();
+        let identity = Survivor::open(&config, empty(), stored.after(0)).unwrap().identity();
+        assert_eq!(format!("{:016x}", identity.unwrap()), stored.content["identity"]);
+        // A node that cannot read the file of the members takes them from its log and its configuration, and says nothing.
+        let folder = Folder::open(&config.node.data, Identity { group: 1, node: node.into() });
+        let page: Page = postcard::from_bytes(&folder.unwrap().members().unwrap()).unwrap();
+        let members = page.members.values().map(|it| (it.node.number(), it.incarnation.is_some()));
+        assert_eq!(members.collect::<Vec<_>>(), [(1, true), (2, true), (3, true)]);
+    }
 }
 
 #[test]
@@ -202,6 +208,8 @@ fn a_node_with_many_groups_has_each_of_them() {
     let config = groups::config::Config::load(&stored.file(1)).unwrap().unwrap();
     let opened = groups::opening::open(&config, stored.after(0), empty).unwrap();
     let node = opened.driver.node();
+    assert!(opened.known.takes_part);
+    assert_eq!(opened.known.nodes.keys().map(|it| it.number()).collect::<Vec<_>>(), [2, 3]);
     assert_eq!(node.groups().map(GroupId::number).collect::<Vec<_>>(), [0, 1, 2, 4]);
     for group in node.groups() {
         let mut replica = node.group(group).unwrap().clone();

@@ -29,13 +29,19 @@ fn lines() -> impl Iterator<Item = [&'static str; 4]> {
 #[test]
 fn every_frame_is_read_to_the_same_value_and_written_the_same() {
     let forms = Forms::all();
+    let mut faults = Vec::new();
     for (number, [_, form, bytes, value]) in (1..).zip(lines()) {
-        let place = format!("frames.txt:{number}, {form}");
-        let read = forms.read(form, &unhex(bytes));
-        let (read, again) = read.unwrap_or_else(|why| panic!("{place} is not read: {why}"));
-        assert_eq!(read, serde_json::from_str::<Value>(value).unwrap(), "{place} is read wrong");
-        assert_eq!(hex(&again), bytes, "{place} is written differently");
+        let fault = match forms.read(form, &unhex(bytes)) {
+            Err(why) => format!("is not read: {why}"),
+            Ok((read, _)) if read != serde_json::from_str::<Value>(value).unwrap() => {
+                format!("is read as {read}")
+            }
+            Ok((_, again)) if hex(&again) != bytes => format!("is written as {}", hex(&again)),
+            Ok(_) => continue,
+        };
+        faults.push(format!("frames.txt:{number}: {form} {fault}"));
     }
+    assert!(faults.is_empty(), "{}", faults.join("\n"));
     for form in forms.names() {
         assert!(lines().any(|line| line[1] == form), "frames.txt has no {form}");
     }
