@@ -144,6 +144,11 @@ pub enum Event {
         /// The first of them.
         from: Index,
     },
+    /// The state applies commands by newer [rules](crate::rules) from now on. Hosts report this.
+    RulesRaised {
+        /// The rules number.
+        to: u8,
+    },
 }
 
 impl Event {
@@ -174,6 +179,7 @@ impl Event {
             Self::EpochLeft { .. } => 21,
             Self::EpochOpened { .. } => 22,
             Self::Misled { .. } => 23,
+            Self::RulesRaised { .. } => 24,
         }
     }
 }
@@ -291,7 +297,8 @@ mod tests {
             Event::EpochLeft { epoch: 1 },
             Event::EpochOpened { epoch: 1 },
             Event::Misled { from },
+            Event::RulesRaised { to: 2 },
         ];
-        assert!(events.iter().map(|event| event.code()).eq(1..=23));
+        assert!(events.iter().map(|event| event.code()).eq(1..=24));
     }
 }

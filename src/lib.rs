@@ -51,6 +51,7 @@ pub mod raft;
 pub mod reconcile;
 pub mod replica;
 pub mod rng;
+pub mod rules;
 pub mod state_machine;
 pub mod time;
 

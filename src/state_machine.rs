@@ -3,6 +3,7 @@
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, EntryId, Index, Members, Term};
+use crate::rules::RulesNumber;
 use core::fmt::Debug;
 use core::hash::Hash;
 
@@ -102,6 +103,27 @@ pub trait StateMachine {
     /// The members of the council that replicates this state, if the state itself decides them. A council executes
     /// nothing more once they are not its own members. Others ignore this.
     fn council(&self) -> Option<Members> {
+        None
+    }
+
+    /// The [rules](crate::rules) by which the state applies commands. `None` if it has no rules number. A state machine that
+    /// contains one with a number passes this call and the next three on to it.
+    fn rules_number(&self) -> Option<RulesNumber> {
+        None
+    }
+
+    /// Replaces the rules number. Call this only before the first command, or within [`apply`](Self::apply).
+    fn set_rules_number(&mut self, _: RulesNumber) {}
+
+    /// The command that raises the rules number to this one. It changes nothing if the number is as high already.
+    #[must_use]
+    fn raise_rules(_: RulesNumber) -> Option<Self::Command> {
+        None
+    }
+
+    /// The rules number to which this command raises the state, if it is such a command.
+    #[must_use]
+    fn rules_raised_by(_: &Self::Command) -> Option<RulesNumber> {
         None
     }
 

@@ -4,6 +4,7 @@ use super::{Place, Text};
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::crdt::{Delta, Error};
 use crate::lease::Name;
+use crate::rules::RulesNumber;
 
 /// A change of the data.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -51,6 +52,11 @@ pub enum Command {
     Resize {
         /// The new limit.
         room: u32,
+    },
+    /// Raises the [rules number](crate::rules). Only hosts submit it.
+    RaiseRules {
+        /// The new number.
+        to: RulesNumber,
     },
 }
 
@@ -102,6 +108,10 @@ impl Codec for Command {
                 6_u8.encode(sink)?;
                 room.encode(sink)
             }
+            Self::RaiseRules { to } => {
+                7_u8.encode(sink)?;
+                to.encode(sink)
+            }
         }
     }
 
@@ -114,6 +124,7 @@ impl Codec for Command {
             4 => Self::Delete { name: Codec::decode(bytes)? },
             5 => Self::Merge(Codec::decode(bytes)?),
             6 => Self::Resize { room: Codec::decode(bytes)? },
+            7 => Self::RaiseRules { to: Codec::decode(bytes)? },
             _ => return Err(Malformed),
         })
     }

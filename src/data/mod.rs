@@ -11,10 +11,11 @@ mod text;
 pub use command::{Command, Response};
 pub use text::{Text, TooLong};
 
-use crate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
+use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::crdt::{Delta, Document, Error};
 use crate::group::Mergeable;
 use crate::lease::Name;
+use crate::rules::RulesNumber;
 use crate::state_machine::{Position, StateMachine};
 
 /// Where a value stands.
@@ -50,13 +51,25 @@ impl Place {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Data {
     document: Document<Place, Text>,
+    rules: RulesNumber,
 }
 
 impl Data {
-    /// Nothing under any name.
+    /// Nothing under any name. A new log begins with [`RulesNumber::NEWEST`], and is always replayed with the number that it
+    /// began with.
+    #[must_use]
+    pub const fn with_rules(rules: RulesNumber) -> Self {
+        Self { document: Document::new(), rules }
+    }
+
+    /// Nothing under any name, with rules 1.
+    #[deprecated(
+        note = "begins with rules 1, so that old logs replay as they did; use `with_rules`"
+    )]
+    #[doc(hidden)]
     #[must_use]
     pub const fn new() -> Self {
-        Self { document: Document::new() }
+        Self::with_rules(RulesNumber::FIRST)
     }
 
     /// The counter of a name. Zero if there is none.
@@ -123,6 +136,10 @@ impl StateMachine for Data {
             }
             Command::Merge(delta) => Ok(delta.clone()),
             Command::Resize { .. } => return Response::Refused(Error::Full),
+            Command::RaiseRules { to } => {
+                self.rules = self.rules.max(*to);
+                return Response::Done;
+            }
         };
         match (delta.and_then(|delta| self.document.join(&delta)), command) {
             (Err(error), _) => Response::Refused(error),
@@ -135,12 +152,30 @@ impl StateMachine for Data {
         crate::codec::Count::of(command) as u64
     }
 
-    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.document.encode(sink)
+    fn rules_number(&self) -> Option<RulesNumber> {
+        Some(self.rules)
     }
 
-    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
-        self.document = decode_all(bytes)?;
+    fn set_rules_number(&mut self, rules: RulesNumber) {
+        self.rules = rules;
+    }
+
+    fn raise_rules(to: RulesNumber) -> Option<Self::Command> {
+        Some(Command::RaiseRules { to })
+    }
+
+    fn rules_raised_by(command: &Self::Command) -> Option<RulesNumber> {
+        if let Command::RaiseRules { to } = command { Some(*to) } else { None }
+    }
+
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        self.document.encode(sink)?;
+        self.rules.encode_at_end(sink)
+    }
+
+    fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
+        let document = Document::decode(&mut bytes)?;
+        *self = Self { document, rules: RulesNumber::decode_at_end(bytes)? };
         Ok(())
     }
 }
@@ -164,7 +199,7 @@ impl Mergeable for Data {
             | Command::Insert { .. }
             | Command::Remove { .. }
             | Command::Delete { .. } => true,
-            Command::Merge(_) | Command::Resize { .. } => false,
+            Command::Merge(_) | Command::Resize { .. } | Command::RaiseRules { .. } => false,
         }
     }
 

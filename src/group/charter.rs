@@ -11,6 +11,7 @@ use crate::hlc::Stamp;
 use crate::id::{ClientId, Digest, Members, Slot};
 use crate::limits::{Limits, MOST, REQUESTS};
 use crate::quorum;
+use crate::rules::{RAISER, RulesNumber};
 use crate::state_machine::{Position, StateMachine};
 use core::fmt::Debug;
 use core::hash::Hash;
@@ -47,6 +48,13 @@ pub enum Decree<C> {
     Change {
         /// The members.
         members: Members,
+    },
+    /// From [`RAISER`], for whom `f + 1` members have signed: raise the [rules number](crate::rules).
+    RaiseRules {
+        /// The new number. It counts for the charter at once.
+        to: RulesNumber,
+        /// The command that raises the number of the replicas, if they have one. It becomes a critical command.
+        command: Option<C>,
     },
 }
 
@@ -178,14 +186,18 @@ pub struct Charter<C, H> {
     wishes: Members,
     /// What the members have reported for this epoch. Only a member's first report counts.
     reports: Map<Slot, Report, { MOST.members }>,
+    rules: RulesNumber,
+    /// The command that raises the rules number of the replicas, while the queue has no room for it.
+    raise: Option<C>,
     hash: PhantomData<fn() -> H>,
 }
 
 impl<C: Command, H: HashFunction> Charter<C, H> {
     /// The charter of a new group. `limits` must be those of the replicas, and the same for all members: an opening has
-    /// at most as many entries and bytes as one message.
+    /// at most as many entries and bytes as one message. A new group begins with [`RulesNumber::NEWEST`], and each member
+    /// always restarts with the number that the group began with.
     #[must_use]
-    pub fn new(members: Members, limits: &Limits) -> Self {
+    pub fn with_rules(members: Members, limits: &Limits, rules: RulesNumber) -> Self {
         let limits = limits.within();
         Self {
             members,
@@ -200,8 +212,20 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             due: 0,
             wishes: Members::NONE,
             reports: Map::new(),
+            rules,
+            raise: None,
             hash: PhantomData,
         }
+    }
+
+    /// The charter of a new group, with rules 1.
+    #[deprecated(
+        note = "begins with rules 1, so that old logs replay as they did; use `with_rules`"
+    )]
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(members: Members, limits: &Limits) -> Self {
+        Self::with_rules(members, limits, RulesNumber::FIRST)
     }
 
     /// The members of the present epoch.
@@ -308,7 +332,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
     }
 
     /// Begins the next epoch.
-    fn open(&mut self) {
+    fn open(&mut self, at: Position) {
         let states = || self.reports.iter().filter_map(|(_, it)| it.state);
         let is_supported =
             |state: &Digest| states().filter(|it| it == state).count() >= self.weak();
@@ -331,6 +355,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         let epoch = self.opening.epoch.saturating_add(1);
         self.opening = Opening::new::<H>(epoch, base, time, commands, is_checkpoint);
         (self.wishes, self.reports) = (Members::NONE, Map::new());
+        self.queue_raise(at);
         self.due = self.queue.len();
         self.former = self.members;
         if let Some(members) = self.change.take() {
@@ -361,6 +386,16 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         let sequence = at.entry.index.number();
         let critical = Critical { client, sequence, command: command.clone() };
         if self.queue.push(critical).is_ok() { Answer::Accepted } else { Answer::Full }
+    }
+
+    /// Queues the command that raises the rules number of the replicas. The members decree a number only once, so the command
+    /// waits if the queue is full. It uses the session of client zero, which identifies no client.
+    fn queue_raise(&mut self, at: Position) {
+        if let Some(command) = self.raise.take()
+            && self.queue_critical(ClientId::ZERO, at, &command) == Answer::Full
+        {
+            self.raise = Some(command);
+        }
     }
 }
 
@@ -396,19 +431,43 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
                 Answer::Noted
             }
             (Decree::Change { members }, None) if client == OPERATOR => self.plan_change(*members),
+            (Decree::RaiseRules { to, command }, None) if client == RAISER => {
+                if *to > self.rules {
+                    (self.rules, self.raise) = (*to, command.clone());
+                    self.queue_raise(at);
+                }
+                Answer::Noted
+            }
             _ => Answer::NotAllowed,
         };
         if was_open {
             self.due = self.queue.len();
         }
         if self.is_closing() && self.reports.len() >= quorum::correct(self.members.len()) {
-            self.open();
+            self.open(at);
         }
         answer
     }
 
     fn council(&self) -> Option<Members> {
         Some(self.members)
+    }
+
+    fn rules_number(&self) -> Option<RulesNumber> {
+        Some(self.rules)
+    }
+
+    fn set_rules_number(&mut self, rules: RulesNumber) {
+        self.rules = rules;
+    }
+
+    /// Raises the number of the charter alone. To raise that of the replicas too, put their command into the decree.
+    fn raise_rules(to: RulesNumber) -> Option<Decree<C>> {
+        Some(Decree::RaiseRules { to, command: None })
+    }
+
+    fn rules_raised_by(decree: &Decree<C>) -> Option<RulesNumber> {
+        if let Decree::RaiseRules { to, .. } = decree { Some(*to) } else { None }
     }
 
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
@@ -422,7 +481,11 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         u32::try_from(self.due).map_err(|_| NoRoom)?.encode(sink)?;
         self.wishes.encode(sink)?;
         self.reported().encode(sink)?;
-        self.reports.iter().try_for_each(|(_, report)| report.encode(sink))
+        self.reports.iter().try_for_each(|(_, report)| report.encode(sink))?;
+        if self.rules > RulesNumber::FIRST {
+            self.raise.encode(sink)?;
+        }
+        self.rules.encode_at_end(sink)
     }
 
     fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
@@ -439,9 +502,13 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         for slot in Members::decode(bytes)?.iter() {
             reports.insert(slot, Report::decode(bytes)?).map_err(|_| Malformed)?;
         }
-        if !bytes.is_empty() || due > queue.len() {
+        let is_numbered = !bytes.is_empty();
+        let raise = if is_numbered { Option::decode(bytes)? } else { None };
+        let rules = RulesNumber::decode_at_end(bytes)?;
+        if is_numbered != (rules > RulesNumber::FIRST) || due > queue.len() {
             return Err(Malformed);
         }
+        (self.rules, self.raise) = (rules, raise);
         (self.members, self.generation, self.change) = (members, generation, change);
         self.former = former;
         (self.opening, self.checkpoints) = (opening, checkpoints);

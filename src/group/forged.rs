@@ -1,27 +1,38 @@
 //! Messages that only a lying member sends.
 //!
 //! Raft believes its leader. So before a message reaches the replica, the group drops what no correct leader can
-//! send: entries under the names of critical sessions (C8), entries that claim to be ordered by PBFT (C9), changes
-//! of the members, and snapshots.
+//! send: entries under the names of critical sessions (C8), entries that claim to be ordered by PBFT or that raise
+//! the rules number (C9), changes of the members, and snapshots.
 
 use crate::id::Index;
 use crate::raft::Message;
 use crate::replica::{Body, Entry, Header, Request, client_behind};
+use crate::state_machine::StateMachine;
+
+/// Whether only an opening may contain this request.
+pub(super) fn is_reserved_request<S: StateMachine>(request: &Request<S::Command>) -> bool {
+    has_critical_session(request)
+        || matches!(request, Request::Command { command, .. } if S::rules_raised_by(command).is_some())
+}
 
 /// Whether a request belongs to a session for critical commands.
-pub(super) fn is_reserved_request<C>(request: &Request<C>) -> bool {
+fn has_critical_session<C>(request: &Request<C>) -> bool {
     let (Request::Open { client } | Request::Command { client, .. }) = request;
     client_behind(*client).is_some()
 }
 
 /// Whether no correct member can have sent this. `end` is the last certified entry.
-pub(super) fn is_forged<C>(header: &Header, entries: &[Entry<C>], end: Index) -> bool {
+pub(super) fn is_forged<S: StateMachine>(
+    header: &Header,
+    entries: &[Entry<S::Command>],
+    end: Index,
+) -> bool {
     match header.message {
         Message::Append { term, prev, entries: of, count, .. } => {
             let is_above = count > 0 && prev.index.plus(u64::from(count)) > end;
             // Copies of certified entries do no harm: this member holds the real ones, and keeps them.
             term.is_certified()
-                || (is_above && (of.is_certified() || entries.iter().any(is_forbidden)))
+                || (is_above && (of.is_certified() || entries.iter().any(is_forbidden::<S>)))
         }
         Message::Configure { .. } | Message::Chunk { .. } => true,
         Message::Rest { term, .. } | Message::Campaign { term, .. } => term.is_certified(),
@@ -30,10 +41,11 @@ pub(super) fn is_forged<C>(header: &Header, entries: &[Entry<C>], end: Index) ->
 }
 
 /// Whether a leader may not append this entry.
-fn is_forbidden<C>(entry: &Entry<C>) -> bool {
+fn is_forbidden<S: StateMachine>(entry: &Entry<S::Command>) -> bool {
     match &entry.body {
-        Body::Barrier | Body::Due(_) => false,
+        Body::Barrier => false,
+        Body::Due(command) => S::rules_raised_by(command).is_some(),
         Body::Change | Body::Roster(_) => true,
-        Body::Request(request) => is_reserved_request(request),
+        Body::Request(request) => is_reserved_request::<S>(request),
     }
 }

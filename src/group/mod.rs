@@ -33,7 +33,7 @@
 //!   shows all of them: `Group::check_room`.
 //! - **C7** What an opening certified stays committed, also after a restart: `Group::certify`.
 //! - **C8** Critical commands have sessions of their own: [`session_of`].
-//! - **C9** No leader can send entries of an epoch's first term, which PBFT orders: `forged`.
+//! - **C9** No leader can send entries of an epoch's first term, which PBFT orders, or raise the rules number: `forged`.
 //! - **C10** The log is compacted only at certified states: `Group::compact`.
 //! - **C11** A quorum has `n - f` members, and there are at least four: `raft::liars`, [`Group::new`].
 //! - **C12** A member that was misled goes back, and keeps its certified log: `Group::go_back`.
@@ -537,7 +537,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                 Ok(())
             }
             In::Message { from, ref header, entries, .. } => {
-                if is_forged(header, entries, self.opening.end.entry.index) {
+                if is_forged::<S>(header, entries, self.opening.end.entry.index) {
                     out.event(Event::Ignored { from, why: Ignored::Impossible });
                 } else if !entries.is_empty() && self.steady.is_none() && !self.has_room() {
                     out.event(Event::Ignored { from, why: Ignored::NoRoom });
@@ -547,7 +547,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                 Ok(())
             }
             In::Admit { .. } | In::Dismiss(_) | In::Reconfigure(_) => Err(Refused::Meaningless),
-            In::Submit { requests } if requests.iter().any(is_reserved_request) => {
+            In::Submit { requests } if requests.iter().any(is_reserved_request::<S>) => {
                 Err(Refused::Meaningless)
             }
             _ if mode != Mode::Open => Err(Refused::NotLeader { leader: None }),

@@ -50,13 +50,14 @@
 //! use quorate::lease::custody::{Command, Config, Response};
 //! use quorate::lease::{self, Custody, Name};
 //! use quorate::limits::BOARD;
+//! use quorate::rules::RulesNumber;
 //! use quorate::time::Span;
 //! use quorate::{Position, StateMachine};
 //!
 //! let (scope, ann, bob) = (Name::new("door")?, Name::new("ann")?, Name::new("bob")?);
 //! let (anns_client, duration) = (ClientId::new(7), Span::secs(10));
 //! let config = Config::new(lease::Config::default()).with_holder(anns_client, ann)?;
-//! let mut custody = Custody::new(config, BOARD);
+//! let mut custody = Custody::with_rules(config, BOARD, RulesNumber::NEWEST);
 //! let at = |term, index| Position {
 //!     entry: EntryId::new(term, Index::new(index)),
 //!     stamp: Stamp::at_millis(1_000 * index),
@@ -87,11 +88,12 @@ mod wire;
 
 use super::{Change, Lease, Name, Table, Token};
 use crate::bounded::Map;
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::codec::{Codec, Malformed, NoRoom, Sink, take};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Index};
 use crate::lease;
 use crate::limits::{Limits, MOST};
+use crate::rules::RulesNumber;
 use crate::state_machine::{Position, StateMachine};
 use crate::time::Span;
 use core::fmt;
@@ -156,6 +158,11 @@ pub enum Command {
         /// The duration of the new lease, from the migration, from the claim and from each renewal.
         duration: Span,
     },
+    /// Raises the [rules number](crate::rules). Only hosts submit it.
+    RaiseRules {
+        /// The new number.
+        to: RulesNumber,
+    },
 }
 
 impl Codec for Command {
@@ -171,6 +178,10 @@ impl Codec for Command {
                 to.encode(sink)?;
                 duration.as_micros().encode(sink)
             }
+            Self::RaiseRules { to } => {
+                2_u8.encode(sink)?;
+                to.encode(sink)
+            }
         }
     }
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
@@ -181,6 +192,7 @@ impl Codec for Command {
                 to: Name::decode(bytes)?,
                 duration: u64::decode(bytes).map(Span::micros)?,
             },
+            2 => Self::RaiseRules { to: Codec::decode(bytes)? },
             _ => return Err(Malformed),
         })
     }
@@ -224,6 +236,8 @@ pub enum Response {
     /// The client speaks for no holder, so it cannot migrate leases. Add it to [`Config::holders`] at all
     /// members, or use another client.
     NotListed,
+    /// The rules number is at least the one in the [`Command::RaiseRules`].
+    RulesRaised,
 }
 
 impl Codec for Response {
@@ -250,6 +264,7 @@ impl Codec for Response {
             }
             Self::NotCertified => 4_u8.encode(sink),
             Self::NotListed => 5_u8.encode(sink),
+            Self::RulesRaised => 6_u8.encode(sink),
         }
     }
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
@@ -264,6 +279,7 @@ impl Codec for Response {
             3 => Self::Reserved { to: Name::decode(bytes)?, free_at: Stamp::decode(bytes)? },
             4 => Self::NotCertified,
             5 => Self::NotListed,
+            6 => Self::RulesRaised,
             _ => return Err(Malformed),
         })
     }
@@ -301,16 +317,32 @@ pub struct Custody {
     table: Table,
     // By scope. There are never more than leases, so there is always room.
     migrations: Map<Name, Progress, { MOST.leases }>,
+    rules: RulesNumber,
 }
+
+/// Begins a snapshot that has a rules number, which follows. With rules 1 the count of the migrations stands there. The number
+/// cannot end the snapshot, because the table reads to its end.
+const NUMBERED: [u8; 4] = [0xff; 4];
 
 impl Custody {
     /// Creates an empty table. It uses the same limits as [`Table::new`], but holds no more leases than
-    /// [`MOST`], because each can migrate.
+    /// [`MOST`], because each can migrate. A new log begins with [`RulesNumber::NEWEST`], and is always replayed with the
+    /// number that it began with.
     #[must_use]
-    pub fn new(config: Config, limits: Limits) -> Self {
+    pub fn with_rules(config: Config, limits: Limits, rules: RulesNumber) -> Self {
         let Config { table, holders } = config;
         let limits = Limits { leases: limits.leases.min(MOST.leases), ..limits };
-        Self { holders, table: Table::new(table, limits), migrations: Map::new() }
+        Self { holders, table: Table::new(table, limits), migrations: Map::new(), rules }
+    }
+
+    /// Creates an empty table with rules 1.
+    #[deprecated(
+        note = "begins with rules 1, so that old logs replay as they did; use `with_rules`"
+    )]
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(config: Config, limits: Limits) -> Self {
+        Self::with_rules(config, limits, RulesNumber::FIRST)
     }
 
     /// The lease table.
@@ -339,6 +371,10 @@ impl Custody {
         self.table.advance(at.stamp);
         match *command {
             Command::Lease(command) => Response::Lease(self.execute_lease(at, command)),
+            Command::RaiseRules { to } => {
+                self.rules = self.rules.max(to);
+                Response::RulesRaised
+            }
             Command::Migrate { .. } if !at.is_certified() => Response::NotCertified,
             Command::Migrate { scope, to, duration } => {
                 let speaks_for = client.and_then(|client| self.holders.get(&client)).copied();
@@ -513,7 +549,27 @@ impl StateMachine for Custody {
         self.table.due().map(|(at, command)| (at, Command::Lease(command)))
     }
 
+    fn rules_number(&self) -> Option<RulesNumber> {
+        Some(self.rules)
+    }
+
+    fn set_rules_number(&mut self, rules: RulesNumber) {
+        self.rules = rules;
+    }
+
+    fn raise_rules(to: RulesNumber) -> Option<Self::Command> {
+        Some(Command::RaiseRules { to })
+    }
+
+    fn rules_raised_by(command: &Self::Command) -> Option<RulesNumber> {
+        if let Command::RaiseRules { to } = command { Some(*to) } else { None }
+    }
+
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        if self.rules > RulesNumber::FIRST {
+            sink.put(&NUMBERED)?;
+            self.rules.encode(sink)?;
+        }
         u32::try_from(self.migrations.len()).map_err(|_| NoRoom)?.encode(sink)?;
         for (scope, progress) in self.migrations.iter() {
             scope.encode(sink)?;
@@ -523,6 +579,11 @@ impl StateMachine for Custody {
     }
 
     fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
+        let mut rules = RulesNumber::FIRST;
+        if let Some(rest) = bytes.strip_prefix(&NUMBERED) {
+            bytes = rest;
+            rules = RulesNumber::decode_at_end(take(&mut bytes, 1)?)?;
+        }
         let migrations = Self::read_migrations(&mut bytes)?;
         let mut possible = 0_usize;
         self.table.check(bytes, |scope, lease| {
@@ -533,7 +594,7 @@ impl StateMachine for Custody {
             return Err(Malformed);
         }
         self.table.restore(bytes)?;
-        self.migrations = migrations;
+        (self.migrations, self.rules) = (migrations, rules);
         Ok(())
     }
 }

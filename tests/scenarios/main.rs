@@ -36,5 +36,6 @@ mod replica_snapshots;
 mod replica_weights;
 mod roster;
 mod roster_review;
+mod rules;
 mod sum;
 mod witness;

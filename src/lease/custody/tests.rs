@@ -67,7 +67,7 @@ struct Log {
 
 impl Log {
     fn new() -> Self {
-        Self { custody: Custody::new(config(), BOARD), index: 0 }
+        Self { custody: Custody::with_rules(config(), BOARD, RulesNumber::FIRST), index: 0 }
     }
 
     /// A table in which Ann acquired the door in the first entry, at 1 s.
@@ -341,7 +341,7 @@ fn an_entry_grants_at_most_one_lease() {
 #[test]
 fn the_table_limits_migrations_too() {
     let mut log = Log::new();
-    log.custody = Custody::new(config(), Limits { leases: 1, ..BOARD });
+    log.custody = Custody::with_rules(config(), Limits { leases: 1, ..BOARD }, RulesNumber::FIRST);
     log.acquire(1_000, "door", "ann");
     let full = Response::Lease(Answer::Full);
     assert_eq!(log.certified(2_000, ANNS, migrate("gate", "bob")), full);
@@ -440,7 +440,8 @@ fn an_impossible_snapshot_is_refused() {
     for duration in [Span::ZERO, Span::micros(1_500)] {
         assert_eq!(restore(&[("door", waiting(duration))]), Err(Malformed), "{duration:?}");
     }
-    let mut small = Custody::new(config(), Limits { leases: 1, ..BOARD });
+    let mut small =
+        Custody::with_rules(config(), Limits { leases: 1, ..BOARD }, RulesNumber::FIRST);
     assert_eq!(small.restore(&snapshot(&log.custody)), Err(Malformed), "beyond the limit");
 }
 
@@ -649,7 +650,7 @@ fn random_commands_never_take_away_a_lease_in_use_and_tokens_rise() {
             }
             if rng.below(10) == 0 {
                 let bytes = snapshot(&log.custody);
-                log.custody = Custody::new(config(), BOARD);
+                log.custody = Custody::with_rules(config(), BOARD, RulesNumber::FIRST);
                 log.custody.restore(&bytes).unwrap();
             }
         }

@@ -4,6 +4,7 @@
 use super::{Command, Response};
 use crate::hlc::Stamp;
 use crate::lease::{self, Name, Token};
+use crate::rules::RulesNumber;
 use crate::time::Span;
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +17,7 @@ pub(super) enum FlatCommand {
     Release { scope: Name, token: Token },
     Expire,
     Migrate { scope: Name, to: Name, duration: Span },
+    RaiseRules { to: RulesNumber },
 }
 
 impl From<Command> for FlatCommand {
@@ -29,6 +31,7 @@ impl From<Command> for FlatCommand {
             Command::Lease(Of::Release { scope, token }) => Self::Release { scope, token },
             Command::Lease(Of::Expire) => Self::Expire,
             Command::Migrate { scope, to, duration } => Self::Migrate { scope, to, duration },
+            Command::RaiseRules { to } => Self::RaiseRules { to },
         }
     }
 }
@@ -46,6 +49,7 @@ impl From<FlatCommand> for Command {
             FlatCommand::Migrate { scope, to, duration } => {
                 return Self::Migrate { scope, to, duration };
             }
+            FlatCommand::RaiseRules { to } => return Self::RaiseRules { to },
         })
     }
 }
@@ -67,6 +71,7 @@ pub(super) enum FlatResponse {
     Reserved { to: Name, free_at: Stamp },
     NotCertified,
     NotListed,
+    RulesRaised,
 }
 
 impl From<Response> for FlatResponse {
@@ -92,6 +97,7 @@ impl From<Response> for FlatResponse {
             Response::Reserved { to, free_at } => Self::Reserved { to, free_at },
             Response::NotCertified => Self::NotCertified,
             Response::NotListed => Self::NotListed,
+            Response::RulesRaised => Self::RulesRaised,
         }
     }
 }
@@ -119,6 +125,7 @@ impl From<FlatResponse> for Response {
             FlatResponse::Reserved { to, free_at } => return Self::Reserved { to, free_at },
             FlatResponse::NotCertified => return Self::NotCertified,
             FlatResponse::NotListed => return Self::NotListed,
+            FlatResponse::RulesRaised => return Self::RulesRaised,
         })
     }
 }

@@ -13,6 +13,7 @@ use quorate::id::{ClientId, GroupId, Members};
 use quorate::limits::Limits;
 use quorate::raft::{Receipt, Snapshot};
 use quorate::replica::{Config, Header, Input, Output, Replica, Request};
+use quorate::rules::RulesNumber;
 use quorate::time::Now;
 use quorate::{Machine, Outbox, Refused, hlc};
 use quorate_host::frame::{self, Kind};
@@ -303,7 +304,8 @@ impl<M: Member> Group<M> {
 
 fn strict(n: usize, nodes: usize) -> Strict {
     let mut group = quorate::group::Group::new(member(n, nodes)).expect("it suits");
-    let charter = Charter::new(Members::first(nodes), &Limits::default());
+    let charter =
+        Charter::with_rules(Members::first(nodes), &Limits::default(), RulesNumber::FIRST);
     let input = quorate::group::Input::Charter(&charter);
     group.step(clock::at(0), input, &mut OfReplica(&mut Vec::new())).expect("it is accepted");
     group

@@ -11,6 +11,7 @@ use quorate::membership::roster;
 use quorate::pbft::{self, Stable, ViewChange};
 use quorate::raft::{self, Snapshot, Write};
 use quorate::replica::{self, Entry, Header, Replica};
+use quorate::rules::RulesNumber;
 use quorate_host::signing::LogHash;
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -187,7 +188,7 @@ pub(super) fn start_council(
     }
     let clock = hlc::Config { max_offset: pbft.max_offset, reserve: None };
     let config = council::Config { pbft, clock, epoch: generation, depth: 8 };
-    let charter = Charter::new(members, &limits());
+    let charter = Charter::with_rules(members, &limits(), RulesNumber::FIRST);
     let mut council = Council::new(config, charter).expect("the configuration is valid");
     disk.council.iter().for_each(|write| council.replay(write));
     if let Some(checkpoint) = disk.council_state {

@@ -94,7 +94,7 @@ impl Process {
         let snapshot = snapshot.map(|(snapshot, bytes)| (*snapshot, &**bytes));
         let config = replica::Config { raft, clock, roster };
         let mut replica =
-            Replica::recover(config, Data::new(), snapshot).expect("the snapshot is whole");
+            Replica::recover(config, Data::default(), snapshot).expect("the snapshot is whole");
         for (write, entries) in &disk.log {
             replica.replay(write, entries).expect("the log is whole");
         }

@@ -214,7 +214,7 @@ impl Oracle {
         let running = others().filter_map(|it| it.process.as_ref());
         let mut states: Vec<_> = running.map(|it| it.replica.state().clone()).collect();
         states.extend(others().filter_map(|it| it.disk.document()).map(|document| {
-            let mut state = Data::new();
+            let mut state = Data::default();
             *state.document_mut() = document;
             state
         }));

@@ -78,7 +78,7 @@ fn a_change_travels_only_once_it_is_durable() -> Verdict {
 fn a_lost_change_and_a_repeated_one_violate_p1() {
     let mut oracle = Oracle::default();
     let request = answered(&mut oracle, |it| matches!(it, Command::Add { .. }));
-    let (mut state, command) = (Data::new(), oracle.command(request).clone());
+    let (mut state, command) = (Data::default(), oracle.command(request).clone());
     assert_eq!(violated(oracle.finish(&state)), "P1");
     apply(&mut state, 1, &command);
     assert_eq!(violated(oracle.finish(&state)), "none");
@@ -88,7 +88,7 @@ fn a_lost_change_and_a_repeated_one_violate_p1() {
 
 #[test]
 fn two_states_at_one_index_violate_p2() {
-    let (mut oracle, mut state) = (Oracle::default(), Data::new());
+    let (mut oracle, mut state) = (Oracle::default(), Data::default());
     assert_eq!(violated(oracle.applied(0, Index::new(1), &state)), "none");
     let request = answered(&mut oracle, |it| matches!(it, Command::Add { .. }));
     apply(&mut state, 1, oracle.command(request));
@@ -97,7 +97,7 @@ fn two_states_at_one_index_violate_p2() {
 
 #[test]
 fn an_element_that_comes_back_violates_p3() {
-    let (mut oracle, mut state) = (Oracle::default(), Data::new());
+    let (mut oracle, mut state) = (Oracle::default(), Data::default());
     let removal = answered(&mut oracle, |it| matches!(it, Command::Remove { .. }));
     let Command::Remove { name, element } = oracle.command(removal).clone() else { return };
     assert_eq!(violated(oracle.finish(&state)), "none");

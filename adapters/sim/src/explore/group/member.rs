@@ -10,6 +10,7 @@ use quorate::limits::{Limits, SERVER};
 use quorate::membership::roster;
 use quorate::raft::{Config, Message, Pace, Peer, Raft, Write};
 use quorate::replica::{self, Entry, Header, Replica, Request};
+use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now, Wall};
 use quorate::{Machine as _, hlc};
 use quorate_host::signing::LogHash;
@@ -46,7 +47,7 @@ const fn limits() -> Limits {
 
 /// The charter of a new group.
 pub(super) fn founded() -> Rules {
-    Rules::new(everyone(), &limits())
+    Rules::with_rules(everyone(), &limits(), RulesNumber::FIRST)
 }
 
 /// A message in flight.

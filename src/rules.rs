@@ -1,0 +1,126 @@
+//! The rules number: which version of its commands' meaning a state applies.
+//!
+//! A correction that changes what a command does must not change the past, and must not make the replicas of two
+//! programs differ. So a state keeps a [`RulesNumber`], and applies every command by the rules of that number. A command
+//! in the log raises the number. The commands before it are applied by the old rules, for ever.
+//!
+//! | number | rules |
+//! |---|---|
+//! | 1 | Those of version 0.1.0. A snapshot without a number has these. |
+//! | 2 | Commands do the same as in 1, and a snapshot contains the number. Version 0.1.0 refuses such a snapshot. |
+//!
+//! [`Custody`](crate::lease::Custody), [`Data`](crate::data::Data) and [`Charter`](crate::group::Charter) have a number.
+//!
+//! **What a host must do.** The hosts in `quorate-host` do all of this.
+//!
+//! 1. Begin every replica of a log with the same number, also after a restart.
+//! 2. Submit [`raise_rules`](crate::StateMachine::raise_rules) only when the programs of all members know the number.
+//!    A program cannot decode a number above its [`RulesNumber::NEWEST`], so it never applies a command by the wrong rules.
+//! 3. Refuse a client's command for which [`rules_raised_by`](crate::StateMachine::rules_raised_by) returns a number.
+//!
+//! ```
+//! use quorate::data::{Command, Data};
+//! use quorate::rules::RulesNumber;
+//! use quorate::{Position, StateMachine, hlc::Stamp, id::EntryId};
+//!
+//! let mut data = Data::with_rules(RulesNumber::FIRST);
+//! let at = Position { entry: EntryId::ZERO, stamp: Stamp::ZERO };
+//! data.apply(at, &Command::RaiseRules { to: RulesNumber::NEWEST });
+//! assert_eq!(data.rules_number(), Some(RulesNumber::NEWEST));
+//! ```
+
+use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::id::ClientId;
+use core::fmt;
+
+/// The client in whose name the members of a group raise its rules number. No other client may use this ID.
+pub const RAISER: ClientId = ClientId::new(u64::from_be_bytes(*b"quorules"));
+
+/// A rules number that this program knows. See [the module](self).
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct RulesNumber(u8);
+
+impl RulesNumber {
+    /// The rules of version 0.1.0.
+    pub const FIRST: Self = Self(1);
+    /// The newest rules that this program knows. A later version may have a higher number here, so store the number with
+    /// which a log begins.
+    pub const NEWEST: Self = Self(2);
+
+    /// The rules of this number. `None` if this program does not know them.
+    #[must_use]
+    pub const fn new(number: u8) -> Option<Self> {
+        if Self::FIRST.0 <= number && number <= Self::NEWEST.0 { Some(Self(number)) } else { None }
+    }
+
+    /// Returns the number.
+    #[must_use]
+    pub const fn number(self) -> u8 {
+        self.0
+    }
+
+    /// Ends a snapshot with this number. [`FIRST`](Self::FIRST) takes no bytes, so that version 0.1.0 writes the same snapshot.
+    ///
+    /// # Errors
+    /// [`NoRoom`] if the sink is full.
+    pub fn encode_at_end<S: Sink + ?Sized>(self, sink: &mut S) -> Result<(), NoRoom> {
+        if self == Self::FIRST { Ok(()) } else { self.encode(sink) }
+    }
+
+    /// Reads what [`encode_at_end`](Self::encode_at_end) has written, from all that is left of a snapshot.
+    ///
+    /// # Errors
+    /// [`Malformed`] if `rest` is anything else, or a number that this program does not know.
+    pub fn decode_at_end(rest: &[u8]) -> Result<Self, Malformed> {
+        match *rest {
+            [] => Ok(Self::FIRST),
+            [number] => Self::new(number).filter(|it| *it > Self::FIRST).ok_or(Malformed),
+            _ => Err(Malformed),
+        }
+    }
+}
+
+impl Default for RulesNumber {
+    /// [`FIRST`](Self::FIRST), the number of a state that names none.
+    fn default() -> Self {
+        Self::FIRST
+    }
+}
+
+impl fmt::Display for RulesNumber {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl Codec for RulesNumber {
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        self.0.encode(sink)
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        Self::new(u8::decode(bytes)?).ok_or(Malformed)
+    }
+}
+
+#[cfg(feature = "serde")]
+impl serde::Serialize for RulesNumber {
+    fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_u8(self.0)
+    }
+}
+
+#[cfg(feature = "serde")]
+impl<'de> serde::Deserialize<'de> for RulesNumber {
+    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let unknown = || serde::de::Error::custom("the rules are those of a newer program");
+        Self::new(u8::deserialize(from)?).ok_or_else(unknown)
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl<'a> arbitrary::Arbitrary<'a> for RulesNumber {
+    fn arbitrary(from: &mut arbitrary::Unstructured<'a>) -> arbitrary::Result<Self> {
+        from.int_in_range(Self::FIRST.0..=Self::NEWEST.0).map(Self)
+    }
+}
