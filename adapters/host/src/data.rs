@@ -12,11 +12,12 @@ use quorate::hlc::Stamp;
 use quorate::id::{ClientId, Index, Members};
 use quorate::lease::Name;
 use quorate::limits::SERVER;
+use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine};
 use serde::{Deserialize, Serialize};
 
-/// A state machine with data beside it. As long as there are no data, everything that travels or is stored has the form that
-/// the state machine alone has.
+/// A state machine with data beside it. As long as there are no data and the [rules number](crate::rules) is 1,
+/// everything that travels or is stored has the form that the state machine alone has.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Beside<L> {
     first: L,
@@ -27,7 +28,7 @@ impl<L> Beside<L> {
     /// The state machine, with no data yet.
     #[must_use]
     pub const fn new(first: L) -> Self {
-        Self { first, data: Data::new() }
+        Self { first, data: NO_DATA }
     }
 
     /// The state machine.
@@ -75,6 +76,9 @@ pub struct Entry {
     pub elements: Vec<Text>,
 }
 
+/// The data of a snapshot that has none.
+const NO_DATA: Data = Data::with_rules(RulesNumber::FIRST);
+
 /// Ends a snapshot with data. No snapshot of a lease table ends with these bytes: they would be a lease of thousands of years.
 const MARK: [u8; 8] = *b"+quodata";
 
@@ -83,6 +87,12 @@ impl<L: StateMachine> Beside<L> {
         match command {
             data::Command::Resize { room } if self.first.resize(*room as usize) => {
                 data::Response::Done
+            }
+            data::Command::RaiseRules { to } => {
+                if self.first.rules_number().is_some_and(|it| it < *to) {
+                    self.first.set_rules_number(*to);
+                }
+                self.data.apply(at, command)
             }
             _ => self.data.apply(at, command),
         }
@@ -137,9 +147,30 @@ impl<L: StateMachine> StateMachine for Beside<L> {
         self.first.council()
     }
 
+    fn rules_number(&self) -> Option<RulesNumber> {
+        self.data.rules_number()
+    }
+
+    fn set_rules_number(&mut self, rules: RulesNumber) {
+        self.first.set_rules_number(rules);
+        self.data.set_rules_number(rules);
+    }
+
+    /// Raises the numbers of both parts.
+    fn raise_rules(to: RulesNumber) -> Option<Self::Command> {
+        Data::raise_rules(to).map(Extended::Second)
+    }
+
+    fn rules_raised_by(command: &Self::Command) -> Option<RulesNumber> {
+        match command {
+            Extended::First(command) => L::rules_raised_by(command),
+            Extended::Second(command) => Data::rules_raised_by(command),
+        }
+    }
+
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.first.snapshot(sink)?;
-        if self.data == Data::new() {
+        if self.data == NO_DATA {
             return Ok(());
         }
         let mut bytes = List::<u8, { SERVER.snapshot }>::new();
@@ -151,7 +182,7 @@ impl<L: StateMachine> StateMachine for Beside<L> {
 
     fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
         let (first, data) = split(bytes)?;
-        let mut restored = Data::new();
+        let mut restored = NO_DATA;
         if let Some(data) = data {
             restored.restore(data)?;
         }
@@ -267,6 +298,6 @@ mod tests {
         assert_eq!(bytes_of(&|to| restored.snapshot(to).unwrap()), new);
         assert_eq!(restored.data.count(name), 3);
         restored.restore(&old).unwrap();
-        assert_eq!(restored.data, Data::new());
+        assert_eq!(restored.data, NO_DATA);
     }
 }

@@ -13,6 +13,8 @@
 //! that the read is linearizable. If the node stops leading before that, the client learns that the outcome
 //! of a command is unknown, or which node to ask instead.
 
+mod rules_number;
+
 use crate::backup::transfer::{Kept, Part, part_asked};
 use crate::book::{self, Book};
 use crate::config::Config;
@@ -26,6 +28,7 @@ use crate::protocol::{
     Ask, Member, MemberMessage, Outgoing, Reply, ReplyBody, Request, Service, Status, session_of,
 };
 use crate::recording::Recorder;
+use crate::rules::{self, Agreement};
 use crate::settings::Settings;
 use crate::short::{self, Readers};
 use crate::store::{self, Done, Task};
@@ -125,7 +128,7 @@ impl<S: Service> Event<S> {
 }
 
 /// A message with this header and with bytes is for the machine beside the replica. A replica ignores it.
-const BESIDE: Header =
+pub(crate) const BESIDE: Header =
     Header { message: Message::Stale { term: Term::ZERO }, early: false, bare: false };
 
 /// The machine that a driver steps: a replica, or a group that contains one.
@@ -143,6 +146,12 @@ pub trait Core<S: Service>: Send {
 
     /// Figures of the machine for operators, beside those of its state.
     fn figures(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
+
+    /// More figures, whose names are not fixed.
+    #[doc(hidden)]
+    fn named_figures(&self) -> Vec<(String, u64)> {
         Vec::new()
     }
 
@@ -195,9 +204,11 @@ impl<S: Service> Core<S> for Replica<S> {
     }
 }
 
-/// Why a group with boards refuses a request.
-fn refused_beside_boards<S: Service>(ask: &Ask<S::Command, S::Query>) -> Option<&'static str> {
+/// Why a node refuses a request, whichever member leads.
+fn refused<S: Service>(ask: &Ask<S::Command, S::Query>, has_boards: bool) -> Option<&'static str> {
     match ask {
+        Ask::Submit(request) if rules::is_raise::<S>(request) => Some(rules::NOT_FOR_CLIENTS),
+        _ if !has_boards => None,
         Ask::Submit(replica::Request::Command { command, .. }) if !S::is_for_boards(command) => {
             Some(NOT_FOR_BOARDS)
         }
@@ -266,6 +277,8 @@ pub struct Driver<S: Service, M = Replica<S>> {
     left: Term,
     /// Whether the group may have boards as members.
     has_boards: bool,
+    /// `None` if this driver raises no rules number: the state has none, the group may have boards, or a council does that.
+    agreement: Option<Agreement>,
     /// The time of the present turn.
     turn: Instant,
     observer: Observer,
@@ -275,7 +288,10 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     /// A driver for a replica that was just recovered, with its address book.
     pub fn new(config: &Config, core: M, book: Book) -> Self {
         let introduced = [(book.slot(), (book.me(), book.address()))];
+        let raises = core.replica().state().rules_number().is_some()
+            && core.answer(trouble::EPOCH).is_none();
         Self {
+            agreement: raises.then(|| Agreement::new(book.slot(), rules::Policy::default())),
             group: GroupId::new(config.group.id),
             introduced: introduced.into(),
             introducing: Index::ZERO,
@@ -319,10 +335,13 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self
     }
 
-    /// Refuses commands that [boards do not know](Service::is_for_boards), if the settings have limits of the state.
+    /// Refuses commands that [boards do not know](Service::is_for_boards), if the settings have limits of the state. Follows
+    /// their policy for the [rules number](crate::rules).
     #[must_use]
     pub fn with_settings(mut self, settings: &Settings) -> Self {
         self.has_boards = settings.state != StateLimits::default();
+        let agreement = self.agreement.filter(|_| !self.has_boards);
+        self.agreement = agreement.map(|_| Agreement::new(self.book.slot(), settings.rules));
         self
     }
 
@@ -345,7 +364,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     /// When to pass [`Event::Tick`] if nothing else happens, or to check
     /// [`has_handed_over`](Self::has_handed_over).
     pub fn deadline(&self) -> Option<Instant> {
-        self.core.deadline().into_iter().chain(self.leaving).min()
+        let round = self.agreement.as_ref().and_then(Agreement::deadline);
+        self.core.deadline().into_iter().chain(self.leaving).chain(round).min()
     }
 
     /// Whether the node was asked to stop and may: it knows another leader, or no member has taken over within an
@@ -408,8 +428,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         for event in events {
             let event = match event {
                 Event::Request(connection, request) => {
-                    let why = refused_beside_boards::<S>(&request.ask);
-                    if let Some(why) = why.filter(|_| self.has_boards) {
+                    if let Some(why) = refused::<S>(&request.ask, self.has_boards) {
                         let body = ReplyBody::Rejected(why.to_owned());
                         self.reply(connection, request.number, body, io);
                         continue;
@@ -423,6 +442,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                     if short::is_meant(&chunk) {
                         let answers = self.readers.hear(from, &chunk);
                         answers.iter().for_each(|it| self.send_beside(from, it, io));
+                    } else if rules::is_meant(&chunk) {
+                        self.hear_rules(now, from, &chunk, io);
                     } else {
                         self.core.hear(now, from, &chunk);
                     }
@@ -452,6 +473,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.submit(now, io);
         self.read(now, io);
         self.run_errands(now, io);
+        if let Some(rules) = self.core.replica().state().rules_number()
+            && self.agreement.as_ref().is_some_and(|it| !it.is_settled(rules))
+        {
+            self.follow_rules(now, rules, io);
+        }
         let (lines, clocks) = self.observer.turn(now, self.core.replica(), &self.book);
         lines.iter().for_each(|line| io.log(line));
         if let Some(line) = clocks {
@@ -1014,6 +1040,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let replica = self.core.replica();
         let state = replica.state().figures().into_iter().chain(self.core.figures());
         let state = state.map(|(name, value)| (name.to_owned(), value));
+        let state = state.chain(self.core.named_figures());
+        let node = |slot| self.node(slot).map_or(0, NodeId::number);
+        let rules = self.agreement.as_ref().zip(replica.state().rules_number());
+        let state = state
+            .chain(rules.into_iter().flat_map(|(it, rules)| it.standing(rules).figures(&node)));
         let all = state.chain(self.observer.figures(now, replica, &self.book));
         all.map(|(name, value)| format!("{name} {value}\n")).collect()
     }

@@ -8,6 +8,7 @@ use quorate::id::{ClientId, Index};
 use quorate::lease::custody::{self, TooManyClients};
 use quorate::lease::{self, Compacted, Config, Custody, Event, Name, Response, Table, Token};
 use quorate::limits::Limits;
+use quorate::rules::RulesNumber;
 use quorate::time::Span;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -95,7 +96,7 @@ pub fn custody(
         holders.into_iter().try_fold(custody::Config::new(table), |config, (client, holder)| {
             config.with_holder(client, holder)
         })?;
-    Ok(Custody::new(config, Limits::default()))
+    Ok(Custody::with_rules(config, Limits::default(), RulesNumber::FIRST))
 }
 
 impl Service for Custody {

@@ -127,6 +127,8 @@ mod real_disk;
 #[cfg(feature = "node")]
 pub mod recording;
 #[cfg(feature = "node")]
+pub mod rules;
+#[cfg(feature = "node")]
 pub mod server;
 #[cfg(feature = "node")]
 pub mod settings;

@@ -2,6 +2,7 @@
 
 use crate::config::{self, Config, Error};
 use crate::folder::StateLimits;
+use crate::rules::Policy;
 use crate::tls::Identity;
 use quorate::group::degraded;
 use quorate::time::Span;
@@ -17,6 +18,9 @@ pub struct Settings {
     pub identity: Option<Identity>,
     /// How much the group's state may hold: `sessions` and `leases`.
     pub state: StateLimits,
+    /// When the node agrees to raise the [rules number](crate::rules). No file says this. A group with limits of its
+    /// [`state`](Self::state) keeps rules 1, because boards know no others.
+    pub rules: Policy,
 }
 
 /// Reads all of a node's configuration file.

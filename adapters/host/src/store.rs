@@ -20,6 +20,7 @@ use crate::log::{self, Log, Options};
 use crate::observer::Durations;
 use crate::protocol::{LogWrite, Service};
 use crate::recording::{Head, Recorder};
+use crate::rules;
 use crate::settings::Settings;
 use crate::snapshot::{self, Snapshots};
 use quorate::hlc;
@@ -289,7 +290,8 @@ fn recover<S: Service, D: Disk>(
     if let Some(recorder) = &mut recorder {
         recorder.head(head_of::<S>(config, &setup), named);
     }
-    let mut replica = Replica::recover(setup, state, named).map_err(OpenError::Recover)?;
+    let mut replica =
+        Replica::recover(setup, rules::at_first(state), named).map_err(OpenError::Recover)?;
     for (write, entries) in writes {
         if let Some(recorder) = &mut recorder {
             recorder.write(&write, &entries);

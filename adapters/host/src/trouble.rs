@@ -31,6 +31,8 @@ pub const DEGRADED: u64 = u64::MAX - 1_000;
 /// | `lag_node_2` | on a leader: how many entries node 2 has not acknowledged |
 /// | `silent_ms_node_2` | on a leader: for how long it has not heard node 2 |
 /// | `clock_ahead_ms`, `clock_behind_ms` | how far this node's civil clock differs from the group's time, if entries have lately shown it |
+/// | `rules`, `rules_known` | the [rules number](crate::rules) of the state, and the highest to which this node agrees |
+/// | `rules_held_by_2` | 1 if node 2 did not agree to a higher number when this node last asked |
 /// | `council_view`, `council_primary`, … | in a group that tolerates lying members: what the node's member of the council says |
 ///
 /// All others are counters, and what the state machine says about itself.

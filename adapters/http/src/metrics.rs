@@ -105,7 +105,7 @@ fn is_gauge(name: &str) -> bool {
     GAUGES.contains(&name) || name.starts_with("log_") || name.starts_with("council_")
 }
 
-const GAUGES: [&str; 11] = [
+const GAUGES: [&str; 13] = [
     "connections",
     "connections_limit",
     "has_primary",
@@ -116,6 +116,8 @@ const GAUGES: [&str; 11] = [
     "leases_limit",
     "primary",
     "requests_waiting",
+    "rules",
+    "rules_known",
     "view",
 ];
 
@@ -124,7 +126,7 @@ fn help(name: &str) -> &'static str {
     HELP.iter().find(|it| it.0 == name).map_or("A figure of a later version", |it| it.1)
 }
 
-const HELP: [(&str, &str); 43] = [
+const HELP: [(&str, &str); 45] = [
     ("clock_ahead", "How far the clock of the node is ahead of the group's time"),
     ("clock_behind", "How far the clock of the node is behind the group's time"),
     ("connections", "The open connections of members and clients"),
@@ -158,6 +160,8 @@ const HELP: [(&str, &str); 43] = [
     ("primary", "The slot of the member that proposes in the view"),
     ("requests_waiting", "The requests of clients that wait to be executed"),
     ("roster_changes", "How often a node has joined, moved or left"),
+    ("rules", "The rules number of the state"),
+    ("rules_known", "The highest rules number to which the node agrees"),
     ("sessions_evicted", "How often a client's session has made room for another"),
     ("signatures_checked", "How many signatures the member has checked"),
     ("snapshots_installed", "How often a snapshot of another node has replaced the log"),
@@ -212,7 +216,14 @@ struct Family {
     kind: Kind,
 }
 
-const FAMILIES: [Family; 8] = [
+const FAMILIES: [Family; 9] = [
+    Family {
+        front: "rules_held_by_",
+        name: "rules_held_by",
+        help: "The members that did not agree to a higher rules number when this one last asked",
+        label: "member",
+        kind: Kind::Gauge,
+    },
     Family {
         front: "accused_member_",
         name: "accused",

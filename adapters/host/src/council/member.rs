@@ -5,17 +5,20 @@ mod executed;
 mod input;
 mod joining;
 mod output;
+mod rules;
 mod states;
 
 pub(super) use detection::detector;
 pub(super) use executed::{Executed, LastRequest};
 pub(super) use joining::QUESTION;
+pub(super) use rules::RULES;
 pub(super) use states::Part;
 
 use super::store::Task;
 use super::wire::Packet;
 use crate::observer::{Durations, EventLog};
 use crate::protocol::Service;
+use crate::rules::{Agreement, Policy};
 use crate::signing::{
     Accusation, Reply, Request, Signed, SignedStable, Signer, Vault, Verifier, state_digest,
 };
@@ -106,6 +109,7 @@ pub struct Member<S: Service> {
     slow: Members,
     /// The members that were proved to lie before this start.
     convicted: Members,
+    agreement: Agreement,
     counters: EventLog,
     /// How long writes take.
     syncs: Arc<Durations>,
@@ -204,6 +208,7 @@ impl<S: Service> Member<S> {
         executed.follow(council.clients());
         Self {
             me: council.pbft().config().me,
+            agreement: Agreement::new(council.pbft().config().me, Policy::default()),
             council,
             detector,
             signer,
@@ -380,6 +385,9 @@ impl<S: Service> Member<S> {
             // A client is told if its request comes too late. A member that forwards it is not.
             Packet::Request(it) => !self.is_forwarded(from) || self.is_open(it),
             Packet::Payload(QUESTION, _) => self.joining.is_some(),
+            Packet::Payload(RULES, _) => {
+                self.is_forwarded(from) && self.council.state().rules_number().is_some()
+            }
             Packet::Payload(digest, _) => match Part::named(*digest) {
                 Some(part) => self.wants_part(from, part),
                 None => self.missing.contains(digest),
@@ -409,7 +417,7 @@ impl<S: Service> Member<S> {
         }
         // A machine that has stopped has no deadline.
         let council = self.council.deadline()?;
-        Some(self.detector.deadline().map_or(council, |it| it.min(council)))
+        self.detector.deadline().into_iter().chain(self.agreement.deadline()).chain([council]).min()
     }
 
     /// Handles the passing of time.
@@ -422,6 +430,7 @@ impl<S: Service> Member<S> {
         }
         self.feed(now, Input::Tick, effects);
         self.check_primary(now, effects);
+        self.follow_rules(now, effects);
         let config = self.council.pbft().config();
         let (pause, timeout) = (config.resend, config.timeout);
         // A member that has not asked for this long no longer lacks anything.

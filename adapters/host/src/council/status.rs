@@ -36,6 +36,7 @@ pub(super) fn is_question(request: &Request) -> bool {
 /// | `refused_messages_forged`, … | the messages that it has refused because of their signatures or their content |
 /// | `ignored_…` | the messages that were valid and of no use |
 /// | `views_entered`, `views_left_…` | how often it has entered a view, and left one for this reason |
+/// | `rules`, `rules_known`, `rules_held_by_2` | the [rules number](crate::rules), as for every node |
 /// | `sync_us_…` | how long its writes wait until they are durable, as for every node |
 ///
 /// The state machine adds figures of its own, such as `leases` and `leases_limit`.
@@ -152,6 +153,7 @@ impl<S: Service> Member<S> {
         let mut figures: BTreeMap<_, _> =
             named.map(|(name, value)| (name.to_owned(), value)).collect();
         figures.extend(self.accused().iter().map(|slot| (format!("{ACCUSED}{slot}"), 1)));
+        figures.extend(self.rules().iter().flat_map(|it| it.figures(&|slot| slot.number().into())));
         figures.extend(self.syncs().figures("sync"));
         MemberStatus(figures)
     }

@@ -8,6 +8,7 @@ use crate::log::{self, Log, Options};
 use crate::observer::Durations;
 use crate::passing::repeat;
 use crate::protocol::Service;
+use crate::rules;
 use crate::signing::evidence::EvidenceFolder;
 use crate::signing::{
     Certificate, FormerKeys, Keys, KeysError, NotMine, PublicKey, Rejected, RollError,
@@ -308,7 +309,7 @@ fn recover<S: Service, D: Disk>(
         OpenError::Config(ConfigError(format!("request_timeout_ms is too short: {error}")))
     })?;
     let setup = council::Config { pbft, clock, epoch: scope.epoch, depth: config.depth };
-    let mut council = Council::new(setup, state).map_err(OpenError::Machine)?;
+    let mut council = Council::new(setup, rules::at_first(state)).map_err(OpenError::Machine)?;
     let mut payloads = BTreeMap::new();
     let mut executed = Executed::default();
     for entry in entries {

@@ -1,7 +1,7 @@
 //! The packets that members of a Byzantine group exchange, and how they are checked and decoded.
 
 use super::Asked;
-use super::member::{Part, QUESTION};
+use super::member::{Part, QUESTION, RULES};
 use super::status;
 use crate::protocol::Service;
 use crate::signing::{
@@ -12,6 +12,7 @@ use quorate::council::{self, Work};
 use quorate::id::Digest;
 use quorate::membership::detector::Message as Sign;
 use quorate::pbft::{Checkpoint, Message};
+use quorate::rules::RAISER;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -171,17 +172,26 @@ fn question<S: Service>(verifier: &Verifier, signed: Request) -> Understood<S> {
     Understood { name: verifier.name_of(&signed), signed, request, query: None }
 }
 
-/// Whether a digest names no payload: the answer to a member whose log is empty, or a part of a state. The member
-/// that has asked for it checks it.
+/// Whether a digest names no payload: the answer to a member whose log is empty, a message about the rules number, or
+/// a part of a state. The member that receives it checks it.
 fn is_special(digest: Digest) -> bool {
-    digest == QUESTION || Part::named(digest).is_some()
+    digest == QUESTION || digest == RULES || Part::named(digest).is_some()
 }
 
 /// Decodes a client's request whose signature was checked.
-fn read<S: Service>(verifier: &Verifier, signed: Request) -> Result<Understood<S>, Rejected> {
+pub(super) fn read<S: Service>(
+    verifier: &Verifier,
+    signed: Request,
+) -> Result<Understood<S>, Rejected> {
     let asked: Asked<S::Command, S::Query> =
         postcard::from_bytes(&signed.command).map_err(|_| Rejected::Unsound)?;
     let (work, query) = match asked {
+        // Members with an older program could not read a payload with this request.
+        Asked::Command(command)
+            if signed.client != RAISER && S::rules_raised_by(&command).is_some() =>
+        {
+            return Err(Rejected::Unsound);
+        }
         Asked::Command(command) => (Work::Command(command), None),
         Asked::Read(query) => (Work::Read, Some(query)),
         Asked::StaleRead(query) => (Work::Read, Some(query)),

@@ -183,6 +183,10 @@ impl<S: Service + Mergeable, M: Core<S>> Core<S> for DegradedCore<S, M> {
         self.inner.figures()
     }
 
+    fn named_figures(&self) -> Vec<(String, u64)> {
+        self.inner.named_figures()
+    }
+
     fn step<X: Outbox<replica::Output>>(
         &mut self,
         now: Now,

@@ -22,6 +22,7 @@ use super::directory::REPLACEMENTS;
 use crate::config::{
     self, Error, File, NodeConfig, Wrong, parse_file, read_file, read_timeout, wrong,
 };
+use crate::rules::Policy;
 use quorate::id::{Members, NodeId};
 use quorate::time::Span;
 use std::path::Path;
@@ -42,6 +43,8 @@ pub struct Config {
     pub nodes: Vec<Place>,
     /// The election timeout of the groups, and the shortest timeout of the failure detector.
     pub election_timeout: Span,
+    /// When the node agrees to raise the [rules number](crate::rules). No file says this.
+    pub rules: Policy,
 }
 
 impl Config {
@@ -94,7 +97,7 @@ fn read(config: config::Config, tables: &File) -> Result<Option<Config>, Wrong> 
         .collect();
     nodes.sort_by_key(|it| it.node);
     let election_timeout = Span::millis(timeout.unwrap_or(TIMEOUT_MS));
-    Ok(Some(Config { node: config.node, nodes, election_timeout }))
+    Ok(Some(Config { node: config.node, nodes, election_timeout, rules: Policy::default() }))
 }
 
 #[cfg(test)]

@@ -5,9 +5,10 @@
 //! number, so a client of a removed group could otherwise change another one that got its number.
 
 use crate::protocol::Service;
-use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
+use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::id::{GroupId, NodeId};
 use quorate::limits::GROUPS;
+use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,6 +45,8 @@ pub enum Command {
     },
     /// Replace a node that has lost its data: its data folder is never accepted again, and an empty one is.
     Replace(NodeId),
+    /// Raise the [rules number](crate::rules). Only nodes submit it.
+    RaiseRules(RulesNumber),
 }
 
 /// The response to a [`Command`].
@@ -94,6 +97,7 @@ pub struct Directory {
     removed: BTreeMap<u64, u64>,
     /// The nodes that were replaced, in order. A node can be among them several times.
     replaced: Vec<NodeId>,
+    rules: RulesNumber,
 }
 
 impl Directory {
@@ -183,6 +187,10 @@ impl StateMachine for Directory {
     fn apply(&mut self, _: Position, command: &Command) -> Response {
         let (first, last) = match *command {
             Command::Create { first, last } | Command::Remove { first, last } => (first, last),
+            Command::RaiseRules(to) => {
+                self.rules = self.rules.max(to);
+                return Response::Done { changed: 0 };
+            }
             Command::Replace(_) if self.replaced.len() >= REPLACEMENTS => {
                 return Response::TooManyReplacements;
             }
@@ -200,21 +208,40 @@ impl StateMachine for Directory {
         }
     }
 
+    fn rules_number(&self) -> Option<RulesNumber> {
+        Some(self.rules)
+    }
+
+    fn set_rules_number(&mut self, rules: RulesNumber) {
+        self.rules = rules;
+    }
+
+    fn raise_rules(to: RulesNumber) -> Option<Command> {
+        Some(Command::RaiseRules(to))
+    }
+
+    fn rules_raised_by(command: &Command) -> Option<RulesNumber> {
+        if let Command::RaiseRules(to) = command { Some(*to) } else { None }
+    }
+
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         let groups: Vec<u64> = self.groups.iter().map(|group| group.number()).collect();
         groups.encode(sink)?;
         self.removed.encode(sink)?;
-        self.replaced.iter().map(|node| node.number()).collect::<Vec<_>>().encode(sink)
+        self.replaced.iter().map(|node| node.number()).collect::<Vec<_>>().encode(sink)?;
+        self.rules.encode_at_end(sink)
     }
 
-    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+    fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
         let (groups, removed, replaced): (Vec<u64>, BTreeMap<u64, u64>, Vec<u64>) =
-            decode_all(bytes)?;
+            Codec::decode(&mut bytes)?;
+        let rules = RulesNumber::decode_at_end(bytes)?;
         if groups.len() > MOST || removed.len() > REMOVED || replaced.len() > REPLACEMENTS {
             return Err(Malformed);
         }
         let groups = groups.into_iter().map(GroupId::new).collect();
-        *self = Self { groups, removed, replaced: replaced.into_iter().map(NodeId::new).collect() };
+        let replaced = replaced.into_iter().map(NodeId::new).collect();
+        *self = Self { groups, removed, replaced, rules };
         Ok(())
     }
 }

@@ -17,13 +17,15 @@ use super::directory::DIRECTORY;
 use super::known::Life;
 use super::objections::Objection;
 use super::opening::Settings;
+use super::rules::Raising;
 use super::shared_log::Task;
 use super::state::{CommandOf, RequestOf, State};
 use super::successor::holds_back;
-use super::wire::{Batch, Frames, Item, encode_item, encode_message};
+use super::wire::{Batch, Frames, Item, NODES, encode_item, encode_message};
 use crate::console::{Level, Line};
 use crate::files::record_of;
 use crate::protocol::{Ask, MemberMessage, Outgoing, ReplyBody, Service};
+use crate::rules;
 use crate::store::{self, Done};
 use quorate::Machine as _;
 use quorate::id::{GroupId, Incarnation, NodeId, Slot};
@@ -94,7 +96,7 @@ pub struct Driver<S: Service> {
     /// How many messages and requests wait in all groups together.
     pub(super) waiting: usize,
     outbox: Vec<Output>,
-    frames: BTreeMap<NodeId, Frames>,
+    pub(super) frames: BTreeMap<NodeId, Frames>,
     /// An encoded message.
     item: Vec<u8>,
     /// The last durable record of a group in the log. Records about other nodes do not count: each would make the others
@@ -111,11 +113,17 @@ pub struct Driver<S: Service> {
     silent: BTreeSet<NodeId>,
     /// Set once the node was asked to stop: until when it waits for others to lead.
     pub(super) leaving: Option<Instant>,
+    pub(super) raising: Raising,
     pub(super) now: Now,
 }
 
 impl<S: Service> Driver<S> {
-    pub(super) fn new(node: Node<State<S>>, settings: Settings<S>, last: u64) -> Self {
+    pub(super) fn new(
+        node: Node<State<S>>,
+        settings: Settings<S>,
+        last: u64,
+        raising: Raising,
+    ) -> Self {
         let groups = node.groups().map(|group| (group, Group::default())).collect();
         let others = settings.nodes.iter().map(|it| it.node).filter(|it| *it != settings.me);
         Self {
@@ -134,6 +142,7 @@ impl<S: Service> Driver<S> {
             change_at: Instant::ORIGIN,
             silent: BTreeSet::new(),
             leaving: None,
+            raising,
             now: Now::mono(0),
         }
     }
@@ -154,7 +163,8 @@ impl<S: Service> Driver<S> {
             return Some(Instant::ORIGIN);
         }
         let change_at = (!self.changing.is_empty()).then_some(self.change_at);
-        self.node.deadline().into_iter().chain(self.leaving).chain(change_at).min()
+        let others = [self.leaving, change_at, self.raising.deadline()];
+        self.node.deadline().into_iter().chain(others.into_iter().flatten()).min()
     }
 
     /// Whether the node was asked to stop and may: it leads no group, or has waited for two election timeouts.
@@ -178,6 +188,7 @@ impl<S: Service> Driver<S> {
         }
         self.follow_directory(io);
         self.change_members(io);
+        self.follow_rules(io);
         self.flush(io);
     }
 
@@ -199,6 +210,9 @@ impl<S: Service> Driver<S> {
                         Item::Detector(message) => {
                             self.step(Input::Detector { from, message }, io);
                         }
+                        Item::Group(NODES, message) => {
+                            self.hear_rules((life.slot, from), &message.chunk);
+                        }
                         Item::Group(group, message) => {
                             self.wait(group, Piece::Message(from, incarnation, message), io);
                         }
@@ -207,7 +221,12 @@ impl<S: Service> Driver<S> {
                 }
             }
             Event::Request(connection, group, request) => {
-                let objection = (group == DIRECTORY).then(|| self.objection(&request)).flatten();
+                let objection = match &request.ask {
+                    Ask::Submit(it) if rules::is_raise::<State<S>>(it) => {
+                        Some(Objection::Ever(rules::NOT_FOR_CLIENTS.to_owned()))
+                    }
+                    _ => (group == DIRECTORY).then(|| self.objection(&request)).flatten(),
+                };
                 match objection {
                     Some(objection) => {
                         let body = match objection {
@@ -423,6 +442,7 @@ impl<S: Service> Driver<S> {
             }
             replica::Output::Leading => {
                 it.holds_back = None;
+                self.raising.leads(group);
                 self.may_change(group);
             }
             replica::Output::Following { leader } => self.follow(group, leader, io),

@@ -28,6 +28,7 @@ mod lifecycle;
 mod objections;
 pub mod opening;
 mod report;
+mod rules;
 pub mod shared_log;
 pub mod state;
 mod successor;

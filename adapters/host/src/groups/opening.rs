@@ -4,6 +4,7 @@ use super::config::Config;
 use super::directory::{DIRECTORY, Directory};
 use super::driver::Driver;
 use super::known::{Known, Life};
+use super::rules::Raising;
 use super::shared_log::{Image, SharedLog, options};
 use super::state::{CommandOf, State};
 use super::{Place, slots};
@@ -12,6 +13,7 @@ use crate::folder::{self, Folder, Identity};
 use crate::introduction::Run;
 use crate::log::{self, Options};
 use crate::protocol::{LogWrite, Service};
+use crate::rules;
 use crate::store::{OpenError, random};
 use quorate::hlc;
 use quorate::id::{GroupId, Incarnation, Index, Members, NodeId, Slot};
@@ -121,7 +123,7 @@ impl<S: Service> Settings<S> {
         };
         let state = match group {
             DIRECTORY => State::Directory(Directory::default()),
-            _ => State::Service((self.state)()),
+            _ => State::Service(rules::at_first((self.state)())),
         };
         let Image { snapshot, records } = image;
         let snapshot = snapshot.as_ref().map(|(snapshot, bytes)| (*snapshot, &bytes[..]));
@@ -242,7 +244,7 @@ pub fn open_on<S: Service, D: Disk>(
         settings.open(&mut node, group, Some(image))?;
     }
     check_clock(&node, now)?;
-    let driver = Driver::new(node, settings, contents.last);
+    let driver = Driver::new(node, settings, contents.last, Raising::new(slot, config.rules));
     Ok(Opened { driver, log, known, life, folder })
 }
 

@@ -3,6 +3,7 @@
 use super::driver::Driver;
 use super::state::State;
 use crate::protocol::{Member, Service, Status};
+use quorate::StateMachine as _;
 use quorate::id::{GroupId, Slot};
 use quorate::replica::Replica;
 
@@ -14,13 +15,20 @@ impl<S: Service> Driver<S> {
                 it.figures().iter().map(|(name, value)| format!("{name} {value}\n")).collect()
             }
         };
-        // Those that have applied an entry of their term take commands.
-        let takes_commands = |it: &Replica<State<S>>| {
-            it.raft().leads() && it.applied().entry.term == it.raft().term()
-        };
-        let led = self.node.groups().filter_map(|group| self.node.group(group));
-        text += &format!("groups_led {}\n", led.filter(|it| takes_commands(it)).count());
+        let led = self.node.groups().filter(|group| self.takes_commands(*group));
+        text += &format!("groups_led {}\n", led.count());
+        let node = |slot| self.settings.place(slot).map_or(0, |it| it.node.number());
+        let rules = replica.state().rules_number().map(|it| self.raising.agreement.standing(it));
+        for (name, value) in rules.iter().flat_map(|it| it.figures(&node)) {
+            text += &format!("{name} {value}\n");
+        }
         text
+    }
+
+    /// Whether this node leads a group and has applied an entry of its term.
+    pub(super) fn takes_commands(&self, group: GroupId) -> bool {
+        let replica = self.node.group(group);
+        replica.is_some_and(|it| it.raft().leads() && it.applied().entry.term == it.raft().term())
     }
 
     pub(super) fn status(&self, group: GroupId, replica: &Replica<State<S>>) -> Status {

@@ -5,6 +5,7 @@ use crate::protocol::{Ask, Request, Service};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, Index};
+use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine, replica};
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -108,6 +109,20 @@ impl<S: Service> StateMachine for State<S> {
         match self {
             Self::Directory(_) => None,
             Self::Service(state) => state.due().map(|(at, command)| (at, OneOf::Service(command))),
+        }
+    }
+
+    fn rules_number(&self) -> Option<RulesNumber> {
+        match self {
+            Self::Directory(state) => state.rules_number(),
+            Self::Service(state) => state.rules_number(),
+        }
+    }
+
+    fn rules_raised_by(command: &Self::Command) -> Option<RulesNumber> {
+        match command {
+            OneOf::Directory(command) => Directory::rules_raised_by(command),
+            OneOf::Service(command) => S::rules_raised_by(command),
         }
     }
 

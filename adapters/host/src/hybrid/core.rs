@@ -4,6 +4,7 @@ use super::generation::{Answers, Generation};
 use crate::degraded::DegradedCore;
 use crate::driver::Core;
 use crate::protocol::Service;
+use crate::rules::Standing;
 use crate::signing::LogHash;
 use crate::trouble;
 use quorate::codec::Codec;
@@ -49,6 +50,7 @@ pub(super) struct CouncilView {
     pub(super) waiting: usize,
     /// The members that are proved to lie.
     pub(super) accused: Members,
+    pub(super) rules: Standing,
 }
 
 impl CouncilView {
@@ -200,6 +202,14 @@ impl<S: Service<Command: Codec>> Core<S> for GroupCore<S> {
 
     fn figures(&self) -> Vec<(&'static str, u64)> {
         self.council.map(|it| it.figures(|slot| self.node_at(slot))).unwrap_or_default()
+    }
+
+    /// The replica follows the charter's rules number with the next opening, and the lower number is shown.
+    fn named_figures(&self) -> Vec<(String, u64)> {
+        let Some(CouncilView { mut rules, .. }) = self.council else { return Vec::new() };
+        let of_replica = self.group.replica().state().rules_number();
+        rules.number = rules.number.min(of_replica.unwrap_or(rules.number));
+        rules.figures(&|slot| self.node_at(slot))
     }
 
     fn step<X: Outbox<replica::Output>>(

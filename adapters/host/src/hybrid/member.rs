@@ -345,6 +345,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
             committed: pbft.committed(),
             waiting: council.waiting(),
             accused: self.council.accused(),
+            rules: self.council.rules().unwrap_or_default(),
         };
         self.node.step_core(|core, _| core.inner_mut().note_council(view));
     }

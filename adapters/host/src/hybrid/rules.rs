@@ -6,6 +6,7 @@ use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::group::{Answer, Charter, Decree};
 use quorate::id::{ClientId, Members};
 use quorate::limits::Limits;
+use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -66,10 +67,10 @@ pub struct Epoch {
 pub struct Rules<S: StateMachine>(Charter<S::Command, LogHash>);
 
 impl<S: Service<Command: Codec>> Rules<S> {
-    /// The charter of a new group: see [`Charter::new`].
+    /// The charter of a new group: see [`Charter::with_rules`]. It has rules 1.
     #[must_use]
     pub fn new(members: Members, limits: &Limits) -> Self {
-        Self(Charter::new(members, limits))
+        Self(Charter::with_rules(members, limits, RulesNumber::FIRST))
     }
 
     /// The charter.
@@ -124,6 +125,26 @@ impl<S: Service<Command: Codec>> StateMachine for Rules<S> {
 
     fn council(&self) -> Option<Members> {
         self.0.council()
+    }
+
+    fn rules_number(&self) -> Option<RulesNumber> {
+        self.0.rules_number()
+    }
+
+    fn set_rules_number(&mut self, rules: RulesNumber) {
+        self.0.set_rules_number(rules);
+    }
+
+    /// Raises the numbers of the charter and of the replicas.
+    fn raise_rules(to: RulesNumber) -> Option<Self::Command> {
+        Some(Decree::RaiseRules { to, command: S::raise_rules(to) })
+    }
+
+    fn rules_raised_by(decree: &Self::Command) -> Option<RulesNumber> {
+        match decree {
+            Decree::Critical(command) => S::rules_raised_by(command),
+            _ => Charter::<_, LogHash>::rules_raised_by(decree),
+        }
     }
 
     fn snapshot<K: Sink + ?Sized>(&self, sink: &mut K) -> Result<(), NoRoom> {

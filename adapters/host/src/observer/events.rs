@@ -60,6 +60,16 @@ const NAMES: [&str; 43] = [
     "other_events",
 ];
 
+const RULES_RAISED: &str = "rules_raised";
+
+/// The line that says that the state has a higher rules number.
+pub(crate) fn rules_line(to: u8) -> Line {
+    let text = format!(
+        "the group has rules {to}; a program that does not know them refuses the data folder"
+    );
+    Line::new(Level::Info, text).because(RULES_RAISED)
+}
+
 /// The events of one node, or of one member of a council.
 #[derive(Clone, Debug)]
 pub struct EventLog {
@@ -180,6 +190,7 @@ impl EventLog {
                 );
                 (Level::Warn, text)
             }
+            Event::RulesRaised { to } => return Some(rules_line(to)),
             _ => return None,
         };
         Some(Line::new(level, text).because(counter))
@@ -260,6 +271,8 @@ const fn counter_of(event: Event) -> &'static str {
         Event::EpochLeft { .. } => "epochs_left",
         Event::EpochOpened { .. } => "epochs_opened",
         Event::Misled { .. } => "misled",
+        // Has no counter, because the figure `rules` shows the number itself.
+        Event::RulesRaised { .. } => RULES_RAISED,
         _ => "other_events",
     }
 }

@@ -13,6 +13,7 @@ mod silence;
 
 pub use durations::Durations;
 pub use events::EventLog;
+pub(crate) use events::rules_line;
 pub(crate) use link::Away;
 pub use link::LinkLog;
 

@@ -101,7 +101,8 @@ impl<S: Service, R: Read> Replay<S, R> {
             return Err(Error::OtherKind { found: head.kind, wanted: S::KIND });
         }
         let recover = |snapshot: Option<(Snapshot, &[u8])>| {
-            Replica::recover(head.setup.clone(), state, snapshot).map_err(Error::Recover)
+            Replica::recover(head.setup.clone(), crate::rules::at_first(state), snapshot)
+                .map_err(Error::Recover)
         };
         let (mut at, mut record) = next::<S, _>(&mut reader)?;
         let (mut snapshot, mut writes, mut entries) = (None, 0_u64, 0_u64);

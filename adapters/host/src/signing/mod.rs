@@ -60,6 +60,7 @@
 
 mod accusation;
 mod checked;
+mod decree;
 pub mod evidence;
 mod former;
 mod hash;

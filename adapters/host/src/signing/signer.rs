@@ -46,7 +46,7 @@ impl Signer {
         }
     }
 
-    fn sign(&self, statement: &Statement<'_>) -> Signature {
+    pub(super) fn sign(&self, statement: &Statement<'_>) -> Signature {
         self.keys.sign(&signed_bytes(statement, &self.scope, self.me))
     }
 

@@ -17,6 +17,7 @@ use quorate::pbft::statement::CLIENT;
 use quorate::pbft::{
     Checkpoint, Config, Message, Phase, Scope, Stable, Statement, ViewChange, Vote, is_quorum,
 };
+use quorate::rules::RAISER;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
 
@@ -414,7 +415,7 @@ impl Verifier {
     }
 
     /// Checks the signature of a member.
-    fn member(
+    pub(super) fn member(
         &self,
         statement: &Statement<'_>,
         from: Slot,
@@ -443,6 +444,9 @@ impl Verifier {
     }
 
     fn claim_of_client(&self, request: &Request) -> Open<'_> {
+        if request.client == RAISER {
+            return self.decrees(request).map(|()| None);
+        }
         let key = self.roll.client(request.client).ok_or(Rejected::NoSuchSigner)?;
         let said = request.statement();
         let bytes = signed_bytes(&said, &self.scope, CLIENT);

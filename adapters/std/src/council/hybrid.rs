@@ -31,7 +31,6 @@ use quorate_host::server::ServerContext;
 use quorate_host::settings::Settings;
 use quorate_host::signing::Request;
 use quorate_host::store::OpenError;
-use quorate_host::tls::Identity;
 use quorate_host::work::{self, AT_ONCE, EVENTS};
 use quorate_host::writing;
 use std::fmt;
@@ -114,7 +113,7 @@ impl Node {
         rewriter: Option<PacketRewriter<S::Command>>,
         logger: Logger,
     ) -> Result<Self, StartError> {
-        Self::start_core(config, settings.identity, state, rewriter, logger, |core, _| Ok(core))
+        Self::start_core(config, settings, state, rewriter, logger, |core, _| Ok(core))
     }
 
     /// Starts a node as [`start`](Self::start) does. Without a quorum it answers clients that
@@ -129,16 +128,17 @@ impl Node {
         rewriter: Option<PacketRewriter<S::Command>>,
         logger: Logger,
     ) -> Result<Self, StartError> {
-        Self::start_core(config, settings.identity, state, rewriter, logger, |core, wake| {
+        let degraded = settings.degraded;
+        Self::start_core(config, settings, state, rewriter, logger, |core, wake| {
             let opened = Aside::open(&config.node.node.data, wake).map_err(OpenError::Aside)?;
-            Ok(DegradedCore::new(core, settings.degraded, opened))
+            Ok(DegradedCore::new(core, degraded, opened))
         })
     }
 
     /// Starts a node whose machine `core` makes of the group, and of a function that makes the event loop take a turn.
     fn start_core<S: Service<Command: Codec>, M: GroupHolder<S> + 'static>(
         config: &Config,
-        identity: Option<Identity>,
+        Settings { identity, rules, .. }: Settings,
         state: S,
         rewriter: Option<PacketRewriter<S::Command>>,
         logger: Logger,
@@ -148,7 +148,7 @@ impl Node {
         let Opened { core, store, book, council, config, generation, .. } =
             open(config, state, clock.now()).map_err(StartError::Hybrid)?;
         let config = &config;
-        let (council, council_store) = council;
+        let (council, council_store) = (council.0.with_rules_policy(rules), council.1);
         let listen = &config.node.node.listen;
         let failed = |error| StartError::Listen(listen.clone(), error);
         let (listener, closer) = listening::listen(listen).map_err(failed)?;

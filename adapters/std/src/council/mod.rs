@@ -29,6 +29,7 @@ use quorate_host::frame::Kind;
 use quorate_host::lifecycle::{Clock, Stopped};
 use quorate_host::observer::EventLog;
 use quorate_host::protocol::Service;
+use quorate_host::settings::Settings;
 use quorate_host::signing::Speaker;
 use quorate_host::signing::evidence::EvidenceFolder;
 use quorate_host::store::DiskFailed;
@@ -122,7 +123,26 @@ impl Node {
         rewriter: Option<PacketRewriter>,
         logger: Logger,
     ) -> Result<Self, StartError> {
+        let mut settings = Settings::default();
+        settings.identity = identity.cloned();
+        Self::start_with(config, &settings, state, rewriter, logger)
+    }
+
+    /// Starts a member as [`start`](Self::start) does, with the identity and the policy for the rules number that the settings
+    /// have. The other settings have no meaning for a council.
+    ///
+    /// # Errors
+    /// As [`start`](Self::start).
+    pub fn start_with<S: Service>(
+        config: &Config,
+        settings: &Settings,
+        state: S,
+        rewriter: Option<PacketRewriter>,
+        logger: Logger,
+    ) -> Result<Self, StartError> {
         let (member, store) = open(config, state).map_err(StartError::Open)?;
+        let (member, identity) =
+            (member.with_rules_policy(settings.rules), settings.identity.as_ref());
         let (events, inbox) = channel();
         let server = Server::start(config, identity.cloned(), member.verifier(), &events)?;
         // Declared after the server, so that an early return drops the inbox first. The server waits for its

@@ -117,8 +117,7 @@ impl<S: Service<Command: Codec>> Node<S> {
         rewriter: Option<PacketRewriter<S::Command>>,
         logger: Logger,
     ) -> Result<Self, StartError> {
-        Self::start_core(config, settings.identity, state, rewriter, logger, |core, _| Ok(core))
-            .await
+        Self::start_core(config, settings, state, rewriter, logger, |core, _| Ok(core)).await
     }
 
     /// Starts a node as [`start`](Self::start) does. Without a quorum it answers requests that
@@ -136,9 +135,10 @@ impl<S: Service<Command: Codec>> Node<S> {
     where
         S: Mergeable,
     {
-        Self::start_core(config, settings.identity, state, rewriter, logger, |core, wake| {
+        let degraded = settings.degraded;
+        Self::start_core(config, settings, state, rewriter, logger, |core, wake| {
             let opened = Aside::open(&config.node.node.data, wake).map_err(OpenError::Aside)?;
-            Ok(DegradedCore::new(core, settings.degraded, opened))
+            Ok(DegradedCore::new(core, degraded, opened))
         })
         .await
     }
@@ -146,7 +146,7 @@ impl<S: Service<Command: Codec>> Node<S> {
     /// Starts a node whose machine `make` makes of the group, and of a function that makes the event loop take a turn.
     async fn start_core<M: GroupHolder<S> + 'static>(
         config: &Config,
-        identity: Option<Identity>,
+        Settings { identity, rules, .. }: Settings,
         state: S,
         rewriter: Option<PacketRewriter<S::Command>>,
         logger: Logger,
@@ -157,7 +157,7 @@ impl<S: Service<Command: Codec>> Node<S> {
         let opened = opening.await.map_err(|error| StartError::Threads(error.into()))?;
         let Opened { core, store, book, council, config, generation, .. } =
             opened.map_err(StartError::Hybrid)?;
-        let (council, council_store) = council;
+        let (council, council_store) = (council.0.with_rules_policy(rules), council.1);
         let (listener, address) = listen(&config.node.node.listen).await?;
         let (council_listener, _) = listen(&config.council.listen).await?;
         let nodes = addresses(&book);

@@ -2,7 +2,7 @@
 
 use super::executed::Fate;
 use super::output::{bind, is_needed};
-use super::{Effect, Member, Part, QUESTION, Quota, Served, WINDOWS};
+use super::{Effect, Member, Part, QUESTION, Quota, RULES, Served, WINDOWS};
 use crate::council::caller::Refusal;
 use crate::council::status;
 use crate::council::store::{Entry, Task};
@@ -90,6 +90,9 @@ impl<S: Service> Member<S> {
                 self.feed(now, Input::Stable(told), effects);
             }
             Heard::Request(it) => self.request(now, from, *it, effects),
+            Heard::Payload(it) if it.digest == RULES => {
+                self.hear_rules(now, from, &it.bytes, effects);
+            }
             Heard::Payload(payload) => match Part::named(payload.digest) {
                 Some(part) => self.on_part(now, from, part, &payload.bytes, effects),
                 None => self.payload(now, payload, effects),
