@@ -6,6 +6,7 @@ use quorate::data::Text;
 use quorate::lease::Name;
 use quorate::limits::LEASES;
 use quorate_host::config::LEASE_DRIFTS;
+use quorate_host::rules::Policy;
 use quorate_host::tls::{Identity, Role};
 use quorate_std::ask::Asker;
 use std::ffi::OsString;
@@ -43,6 +44,29 @@ Columns:
   COMMIT, APPLIED  the last entry that the node knows to be committed, and the last that it has applied
   LAG              how many committed entries the node has not applied yet";
 
+/// When a node agrees to raise the rules number of its group.
+#[derive(Args, Clone, Copy, Debug)]
+pub(crate) struct RulesOption {
+    /// Keep the group's rules number, so that every node can return to the older program [default: raise it once all members
+    /// know newer rules].
+    #[arg(long)]
+    keep_rules: bool,
+    /// Raise the rules number once a quorum knows newer rules, although other members are silent. Where members may lie, more
+    /// nodes need this flag than may lie.
+    #[arg(long, conflicts_with = "keep_rules")]
+    force_rules: bool,
+}
+
+impl RulesOption {
+    pub(crate) const fn policy(self) -> Policy {
+        match (self.keep_rules, self.force_rules) {
+            (true, _) => Policy::Keep,
+            (_, true) => Policy::Force,
+            _ => Policy::Raise,
+        }
+    }
+}
+
 #[derive(Subcommand, Debug)]
 pub(crate) enum Command {
     /// Run a node until it gets SIGTERM or SIGINT, or has left its group.
@@ -70,6 +94,8 @@ pub(crate) enum Command {
         /// Write each line of the log as a JSON object.
         #[arg(long)]
         json_log: bool,
+        #[command(flatten)]
+        rules: RulesOption,
         /// For demonstrations: begin to lie after so many packets.
         #[arg(long, value_name = "N", hide = true)]
         lie_after: Option<u32>,

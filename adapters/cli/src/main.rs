@@ -34,11 +34,27 @@ fn main() -> ExitCode {
         Err(failure) => return conclude(Err(failure)),
     };
     match line.command {
-        Command::Serve { config, record, runtime, join, timeout, http, json_log, lie_after } => {
+        Command::Serve {
+            config,
+            record,
+            runtime,
+            join,
+            timeout,
+            http,
+            json_log,
+            rules,
+            lie_after,
+        } => {
             log::start(json_log);
             let (record, http) = (record.as_deref(), http.as_deref());
             let join = (&join[..], timeout);
-            conclude(serve::run(&config, (record, http), join, runtime.runtime, lie_after))
+            conclude(serve::run(
+                &config,
+                (record, http),
+                join,
+                (runtime.runtime, rules.policy()),
+                lie_after,
+            ))
         }
         Command::Leave { node, group } => conclude(members::leave(node, &group)),
         Command::Members { group, json } => conclude(members::show_members(&group, json)),

@@ -10,11 +10,13 @@ use quorate::lease::Custody;
 use quorate_host::config::Config;
 use quorate_host::council::runtime::{self, Logger};
 use quorate_host::data::Beside;
+use quorate_host::folder::StateLimits;
 use quorate_host::groups;
 use quorate_host::hybrid::{self, PacketRewriter};
 use quorate_host::lease;
 use quorate_host::lifecycle::{StartError, Stopped};
 use quorate_host::recording::file::recorder;
+use quorate_host::rules::Policy;
 use quorate_host::settings::{self, Settings};
 use quorate_std::ask::Asker;
 use std::io;
@@ -34,17 +36,24 @@ pub(crate) fn run(
     file: &Path,
     (record, http): (Option<&Path>, Option<&str>),
     (join, timeout): (&[String], Duration),
-    runtime: Runtime,
+    (runtime, rules): (Runtime, Policy),
     lie_after: Option<u32>,
 ) -> Verdict {
     let loaded = settings::load(file).map_err(|error| Failure::Usage(error.to_string()));
-    let (config, settings) = loaded?;
+    let (config, mut settings) = loaded?;
+    settings.rules = rules;
+    if rules == Policy::Force && settings.state != StateLimits::default() {
+        let line = "a group with `sessions` or `leases` in its configuration keeps rules 1, because of its boards; leave out \
+                    --force-rules";
+        return Err(Failure::Usage(line.to_owned()));
+    }
     let groups = groups::config::Config::load(file);
-    if let Some(config) = groups.map_err(|error| Failure::Usage(error.to_string()))? {
+    if let Some(mut config) = groups.map_err(|error| Failure::Usage(error.to_string()))? {
         if record.is_some() || http.is_some() || !join.is_empty() || runtime != Runtime::Std {
             let line = "a node with [groups] has none of --record, --http, --join and --runtime tokio; leave them out";
             return Err(Failure::Usage(line.to_owned()));
         }
+        config.rules = rules;
         return on_groups(&config);
     }
     let asker = Asker::new(settings.identity.clone());

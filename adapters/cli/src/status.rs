@@ -1,6 +1,7 @@
 //! `quorate status`: the role, term and log positions of each node.
 
 mod leading;
+pub(crate) mod rules;
 
 use crate::arguments::Group;
 use crate::output::{Waiting, plain, show, show_json, table};
@@ -10,8 +11,9 @@ use quorate::id::GroupId;
 use quorate_host::protocol::Status;
 use quorate_host::trouble;
 use quorate_std::client::Failure as NoStatus;
+use rules::Rules;
 use serde::Serialize;
-use serde_json::{Map, Value};
+use std::collections::BTreeMap;
 use std::io::{self, IsTerminal as _};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -30,7 +32,7 @@ struct Row {
     /// The identity of its group. `None` if it has none yet, or its program does not know it.
     identity: Option<String>,
     /// What the node counts, by name. Empty if its program does not say.
-    figures: Map<String, Value>,
+    figures: BTreeMap<String, u64>,
 }
 
 /// Asks all nodes at the same time, so that several dead ones cost the timeout only once.
@@ -100,7 +102,8 @@ fn lines(rows: &[Row]) -> Vec<String> {
     let (count, all) = (rows.iter().filter(|row| row.status.is_ok()).count(), rows.len());
     if count > 0 {
         let leases = leases(rows).map_or_else(String::new, |leases| format!("; {leases}"));
-        lines.push(format!("{count} of {all} nodes answer; {}{leases}", leading(rows)));
+        let rules = rules::summary(rows.iter().map(|row| Rules::of(&row.figures)), "node");
+        lines.push(format!("{count} of {all} nodes answer; {}{leases}; {rules}", leading(rows)));
     }
     lines
 }
@@ -162,10 +165,10 @@ fn claim(row: &Row) -> Option<Claim> {
 }
 
 /// Reads the answer of a node: a name and a number on each line.
-fn read_figures(text: &str) -> Map<String, Value> {
+fn read_figures(text: &str) -> BTreeMap<String, u64> {
     let figure = |line: &str| {
         let (name, number) = line.split_once(' ')?;
-        Some((plain(name), Value::from(number.trim().parse::<u64>().ok()?)))
+        Some((plain(name), number.trim().parse().ok()?))
     };
     text.lines().filter_map(figure).collect()
 }
@@ -228,6 +231,8 @@ struct StatusObject<'a> {
     #[serde(flatten)]
     status: &'a Status,
     identity: Option<&'a str>,
+    #[serde(flatten)]
+    rules: Rules,
     #[serde(skip_serializing_if = "Option::is_none")]
     epoch: Option<&'a String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -236,8 +241,8 @@ struct StatusObject<'a> {
     degraded: Option<&'a String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     trouble: Option<&'a String>,
-    #[serde(skip_serializing_if = "Map::is_empty")]
-    figures: &'a Map<String, Value>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    figures: &'a BTreeMap<String, u64>,
 }
 
 /// The row of a node without a status, as `--json` prints it.
@@ -255,6 +260,7 @@ fn show_row(row: &Row) -> Verdict {
             show_json(&StatusObject {
                 status,
                 identity,
+                rules: Rules::of(&row.figures),
                 epoch,
                 council: row.council.as_ref(),
                 degraded,
@@ -283,6 +289,9 @@ mod tests {
     #[test]
     fn figures_are_read_line_by_line() {
         let figures = read_figures("leases 12\nleases_limit 16384\nodd\nother x\n");
-        assert_eq!(Value::from(figures).to_string(), r#"{"leases":12,"leases_limit":16384}"#);
+        assert_eq!(
+            serde_json::to_string(&figures).unwrap(),
+            r#"{"leases":12,"leases_limit":16384}"#
+        );
     }
 }

@@ -3,11 +3,12 @@
 pub(crate) mod asking;
 pub(crate) mod evidence;
 pub(crate) mod hybrid_liar;
+mod leases;
 mod liar;
 pub(crate) mod members;
 mod status;
 
-use crate::arguments::{address, duration, identity};
+use crate::arguments::{RulesOption, address, duration, identity};
 use crate::http::ForMember;
 use crate::log;
 use crate::verdict::{Failure, Verdict};
@@ -15,7 +16,7 @@ use clap::Subcommand;
 use quorate_host::council::config::Config;
 use quorate_host::council::runtime::logger;
 use quorate_host::disk::RealDisk;
-use quorate_host::lease;
+use quorate_host::settings::Settings;
 use quorate_host::signing::Keys;
 use quorate_host::tls::Identity;
 use quorate_std::ask::Asker;
@@ -37,6 +38,8 @@ pub(crate) enum Council {
         /// HTTPS.
         #[arg(long, value_name = "HOST:PORT", value_parser = address)]
         http: Option<String>,
+        #[command(flatten)]
+        rules: RulesOption,
         /// For demonstrations: after this many correct votes send two contradictory ones, then nothing more.
         #[arg(long, value_name = "N", hide = true)]
         lie_after: Option<u32>,
@@ -89,8 +92,10 @@ pub(crate) enum Council {
 
 pub(crate) fn run(command: Council) -> Verdict {
     match command {
-        Council::Serve { config, identity, http, lie_after } => {
-            serve(&config, identity.as_ref(), http.as_deref(), lie_after)
+        Council::Serve { config, identity, http, rules, lie_after } => {
+            let mut settings = Settings::default();
+            (settings.identity, settings.rules) = (identity, rules.policy());
+            serve(&config, &settings, http.as_deref(), lie_after)
         }
         Council::Status { config, key, identity, timeout, json } => {
             status::run(&config, &key, &Asker::new(identity), timeout, json)
@@ -110,24 +115,20 @@ pub(crate) fn run(command: Council) -> Verdict {
     }
 }
 
-fn serve(
-    file: &Path,
-    identity: Option<&Identity>,
-    http: Option<&str>,
-    lie_after: Option<u32>,
-) -> Verdict {
+fn serve(file: &Path, settings: &Settings, http: Option<&str>, lie_after: Option<u32>) -> Verdict {
     let config = Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?;
     let liar = lie_after.map(|after| liar::start(&config, after)).transpose()?;
     let me = config.me;
     log::start(false);
     let logger = logger(format!("member {me}"));
     let http = http.map(ForMember::listen).transpose()?;
-    let node = Node::start_secured(&config, identity, lease::table(), liar, logger);
+    let node = Node::start_with(&config, settings, leases::Leases::new(), liar, logger);
     let node = node.map_err(|error| match error {
         StartError::Open(error) => Failure::Usage(format!("{}: {error}", file.display())),
         error => Failure::Refused(error.to_string()),
     })?;
     log::info(format!("member {me} of group {} listens on {}", config.group, node.address()));
+    let identity = settings.identity.as_ref();
     // Ends when this function returns.
     let _http = http.map(|http| http.start(&format!("member {me}"), identity, node.monitor()));
     node.wait().map_err(log::ended)

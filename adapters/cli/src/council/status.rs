@@ -3,6 +3,7 @@
 use super::asking::client_of;
 use super::members;
 use crate::output::{Waiting, plain, show, show_json, table};
+use crate::status::rules::{self, Rules};
 use crate::verdict::{Failure, Verdict};
 use quorate::id::Slot;
 use quorate::quorum;
@@ -121,7 +122,9 @@ fn lines(rows: &[Row], view: Option<(u64, u64)>) -> Vec<String> {
             || format!("no view has begun for {needed} of them, so the group answers nothing"),
             |(view, primary)| format!("member {primary} is the primary of view {view}"),
         );
-        lines.push(format!("{count} of {all} members answer; {view}{}", leases(&answered)));
+        let rules = rules::summary(answered.iter().map(|it| Rules::of(it.figures())), "member");
+        lines
+            .push(format!("{count} of {all} members answer; {view}{}; {rules}", leases(&answered)));
     }
     lines
 }
@@ -155,6 +158,8 @@ struct RowObject<'a> {
     address: &'a str,
     #[serde(flatten)]
     summary: Option<MemberSummary>,
+    #[serde(flatten)]
+    rules: Option<Rules>,
     #[serde(skip_serializing_if = "Option::is_none")]
     figures: Option<&'a BTreeMap<String, u64>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -167,6 +172,7 @@ fn show_row(row: &Row) -> Verdict {
         member: row.slot.number(),
         address: &row.address,
         summary: status.ok().map(MemberStatus::summary),
+        rules: status.ok().map(|it| Rules::of(it.figures())),
         figures: status.ok().map(MemberStatus::figures),
         error: status.err(),
     })

@@ -16,6 +16,7 @@ mod program;
 mod recordings;
 mod recovery;
 mod refusals;
+mod rules;
 mod scripts;
 mod simulations;
 mod status;

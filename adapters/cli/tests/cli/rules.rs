@@ -1,0 +1,247 @@
+//! The rules number during a rolling upgrade, for each kind of group.
+//!
+//! A node with `--keep-rules` stands for one with the older program here. `tests/upgrade.sh` runs the older program itself.
+
+use crate::ports::free_addresses;
+use crate::program::{Ran, await_some, command, quorate};
+use quorate::data::Command;
+use quorate::id::GroupId;
+use quorate::lease::Table;
+use quorate::rules::RulesNumber;
+use quorate_host::data::Beside;
+use quorate_host::extended::Extended;
+use quorate_std::client::Client;
+use serde_json::{Value, json};
+use std::fmt::Write as _;
+use std::fs;
+use std::process::{Child, Stdio};
+use std::time::Duration;
+use tempfile::TempDir;
+
+const KEEP: &str = " --keep-rules";
+const FORCE: &str = " --force-rules";
+const NEWEST: u8 = RulesNumber::NEWEST.number();
+
+#[derive(Clone, Copy, PartialEq)]
+enum Kind {
+    Raft,
+    Hybrid,
+    Council,
+    Cluster,
+}
+
+/// Four nodes, each in its own process. Operators know the node at place `n` as `n + 1`, and in a council as `n`.
+struct Nodes {
+    kind: Kind,
+    folder: TempDir,
+    addresses: Vec<String>,
+    processes: [Option<Child>; 4],
+    /// The leases that were granted.
+    leases: usize,
+}
+
+impl Nodes {
+    /// Starts all nodes with `--keep-rules`, and waits until they have granted a lease.
+    fn start(kind: Kind) -> Self {
+        let addresses = free_addresses(8).iter().map(ToString::to_string).collect();
+        let (folder, processes) = (TempDir::new().unwrap(), Default::default());
+        let mut nodes = Self { kind, folder, addresses, processes, leases: 0 };
+        for at in 0..4 {
+            fs::write(nodes.path(&format!("{at}.toml")), nodes.configuration(at)).unwrap();
+        }
+        (0..4).for_each(|at| nodes.restart(at, KEEP));
+        if kind == Kind::Cluster {
+            let all = nodes.addresses[..4].join(",");
+            quorate(&format!("group create 1 --nodes {all} --timeout 40s")).done();
+        }
+        nodes.acquire();
+        nodes
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.folder.path().join(name).display().to_string()
+    }
+
+    fn configuration(&self, me: usize) -> String {
+        let key = |file: &str| quorate(&format!("council key {}", self.path(file))).done();
+        let (number, first) = if self.kind == Kind::Council { ("slot", 0) } else { ("id", 1) };
+        let listen = &self.addresses[me];
+        let mut text =
+            format!("[node]\n{number} = {}\nlisten = \"{listen}\"\ndata = \"{me}\"\n", me + first);
+        text += match self.kind {
+            Kind::Hybrid => "[consensus_group]\ntolerates = \"byzantine\"\n",
+            Kind::Cluster => "[groups]\n",
+            Kind::Raft | Kind::Council => "",
+        };
+        for at in 0..4 {
+            let (address, council) = (&self.addresses[at], &self.addresses[at + 4]);
+            write!(text, "[[member]]\n{number} = {}\naddress = \"{address}\"\n", at + first)
+                .unwrap();
+            let file = match self.kind {
+                Kind::Hybrid => format!("{at}/council/key"),
+                Kind::Council => format!("{at}/key"),
+                Kind::Raft | Kind::Cluster => continue,
+            };
+            writeln!(text, "key = \"{}\"", key(&file).trim()).unwrap();
+            if self.kind == Kind::Hybrid {
+                writeln!(text, "council = \"{council}\"").unwrap();
+            }
+        }
+        if matches!(self.kind, Kind::Hybrid | Kind::Council) {
+            write!(text, "[[client]]\nid = 7\nkey = \"{}\"\n", key("client").trim()).unwrap();
+        }
+        text
+    }
+
+    fn kill(&mut self, at: usize) {
+        if let Some(mut process) = self.processes[at].take() {
+            process.kill().and_then(|()| process.wait()).unwrap();
+        }
+    }
+
+    fn restart(&mut self, at: usize, options: &str) {
+        self.kill(at);
+        let serve = if self.kind == Kind::Council { "council serve" } else { "serve" };
+        let file = self.path(&format!("{at}.toml"));
+        let log = fs::File::create(self.path(&format!("{at}.log"))).unwrap();
+        let mut serve = command(&format!("{serve} --config {file}{options}"));
+        self.processes[at] = Some(serve.stdout(Stdio::null()).stderr(log).spawn().unwrap());
+    }
+
+    fn ask(&self, what: &str) -> Ran {
+        let (file, key) = (self.path("0.toml"), self.path("client"));
+        quorate(&match self.kind {
+            Kind::Council if what.starts_with("status") => {
+                format!("council {what} --config {file} --key {key}")
+            }
+            Kind::Council => format!("{what} --council {file} --key {key}"),
+            _ => format!("{what} --nodes {}", self.addresses[..4].join(",")),
+        })
+    }
+
+    /// Acquires one more lease, and checks that the group still has all earlier ones.
+    fn acquire(&mut self) {
+        let what = format!("lease acquire n{} --holder ann --for 1h --timeout 50s", self.leases);
+        self.ask(&what).done();
+        self.leases += 1;
+        let listed = self.ask("lease list --json --timeout 50s").done();
+        assert_eq!(listed.lines().count(), self.leases, "{listed}");
+    }
+
+    /// Waits until the nodes that run say this in a field of their status.
+    fn await_all(&self, field: &str, value: impl Fn(usize) -> Value) {
+        await_some(field, || {
+            let out = self.ask("status --json --timeout 2s").out;
+            let rows: Vec<Value> =
+                out.lines().map(|it| serde_json::from_str(it).unwrap()).collect();
+            let says = |at: usize| rows.get(at).is_some_and(|row| row[field] == value(at));
+            (0..4).all(|at| self.processes[at].is_none() || says(at)).then_some(())
+        });
+    }
+
+    /// Waits until all nodes that run name the last one as the one that holds the number back.
+    fn await_held_by_the_last(&self) {
+        let (noun, last) = if self.kind == Kind::Council { ("member", 3) } else { ("node", 4) };
+        self.await_all("rules_held_by", |_| json!([last]));
+        let line = format!("; rules 1, held back by {noun} {last} (");
+        await_some(&line, || self.ask("status --timeout 2s").out.contains(&line).then_some(()));
+        self.await_all("rules", |_| json!(1));
+    }
+}
+
+impl Drop for Nodes {
+    fn drop(&mut self) {
+        (0..4).for_each(|at| self.kill(at));
+    }
+}
+
+/// The number rises when the last node is upgraded, and no earlier. It stays, whatever the nodes are started with afterwards.
+fn upgrade(kind: Kind) -> Nodes {
+    let mut nodes = Nodes::start(kind);
+    for at in 0..3 {
+        nodes.restart(at, "");
+        nodes.acquire();
+    }
+    nodes.await_held_by_the_last();
+    nodes.await_all("knows_rules", |at| json!(if at < 3 { NEWEST } else { 1 }));
+    nodes.restart(3, "");
+    nodes.acquire();
+    nodes.await_all("rules", |_| json!(NEWEST));
+    let line = format!("the group has rules {NEWEST}");
+    let log = || fs::read_to_string(nodes.path("0.log")).unwrap();
+    await_some(&line, || log().contains(&line).then_some(()));
+
+    (0..4).for_each(|at| nodes.kill(at));
+    (0..4).for_each(|at| nodes.restart(at, KEEP));
+    nodes.acquire();
+    nodes.await_all("rules", |_| json!(NEWEST));
+    nodes
+}
+
+/// A silent node holds the number back until so many others force it. It follows when it returns.
+fn force(kind: Kind, forcing: usize) {
+    let mut nodes = Nodes::start(kind);
+    nodes.kill(3);
+    for at in 0..3 {
+        nodes.restart(at, if at + 1 < forcing { FORCE } else { "" });
+    }
+    nodes.await_held_by_the_last();
+    nodes.acquire();
+    nodes.await_all("rules", |_| json!(1));
+    nodes.restart(2, FORCE);
+    nodes.await_all("rules", |_| json!(NEWEST));
+    nodes.restart(3, KEEP);
+    nodes.acquire();
+    nodes.await_all("rules", |_| json!(NEWEST));
+}
+
+#[test]
+fn a_raft_group_is_upgraded() {
+    upgrade(Kind::Raft);
+}
+
+#[test]
+fn a_hybrid_group_is_upgraded() {
+    upgrade(Kind::Hybrid);
+}
+
+#[test]
+fn a_council_is_upgraded() {
+    upgrade(Kind::Council);
+}
+
+#[test]
+fn a_cluster_is_upgraded_and_its_new_groups_get_the_number() {
+    let nodes = upgrade(Kind::Cluster);
+    nodes.ask("group create 2 --timeout 40s").done();
+    await_some("the number in the new group", || {
+        let out = nodes.ask("status --group 2 --timeout 2s").out;
+        out.ends_with(&format!("; rules {NEWEST}\n")).then_some(())
+    });
+}
+
+#[test]
+fn one_node_forces_the_number_of_a_raft_group_or_a_cluster() {
+    force(Kind::Raft, 1);
+    force(Kind::Cluster, 1);
+}
+
+#[test]
+fn two_of_four_members_force_the_number_where_one_may_lie() {
+    force(Kind::Council, 2);
+    force(Kind::Hybrid, 2);
+}
+
+#[test]
+fn a_client_cannot_raise_the_number() {
+    for kind in [Kind::Raft, Kind::Hybrid, Kind::Cluster] {
+        let nodes = Nodes::start(kind);
+        let (group, within) = (GroupId::new(1), Duration::from_secs(40));
+        let mut client =
+            Client::<Beside<Table>>::new(&nodes.addresses[..4], group, within).unwrap();
+        let raise = Extended::Second(Command::RaiseRules { to: RulesNumber::NEWEST });
+        let refused = client.command(raise).unwrap_err().to_string();
+        assert!(refused.contains("only the members raise the rules number"), "{refused}");
+        nodes.await_all("rules", |_| json!(1));
+    }
+}
