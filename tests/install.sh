@@ -37,7 +37,7 @@ first_screen() { # first_screen START: prints the README's first command that be
 
 run() { # run LINE: runs a line of the README. A demo must end with its verdict.
     echo "\$ $1"
-    bash -ec "$1" </dev/null | tee "$home/printed"
+    bash -e -o pipefail -c "$1" </dev/null | tee "$home/printed"
     [[ $1 != "quorate demo"* || $(tail -n 1 "$home/printed") == "demo: ok" ]] || fail "the last line is not \`demo: ok\`"
 }
 
@@ -53,7 +53,7 @@ installed() { # Fails unless the program is in that folder, and is of this versi
 
 works() { # A simulated group has no timeouts that an unoptimised program on a busy machine could miss.
     installed
-    run "quorate sim run --seeds 0..2 --events 1000"
+    run "quorate sim run --seeds 0..2 --events 1000 | tail -n 1"
     [[ $(tail -n 1 "$home/printed") == "sim: ok seeds=2 "* ]] || fail "the installed program does not simulate"
 }
 
@@ -117,7 +117,7 @@ part_git() {
 part_crates() {
     local file crate
     # The installation below builds the packed files, so `cargo package` need not.
-    CARGO_TARGET_DIR=$home/packed cargo package --workspace --locked --no-verify --allow-dirty
+    CARGO_TARGET_DIR=$home/packed cargo package --quiet --workspace --locked --no-verify --allow-dirty
     mkdir -p "$home/crates/.cargo"
     cd "$home/crates"
     echo "[patch.crates-io]" >.cargo/config.toml
