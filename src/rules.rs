@@ -17,6 +17,7 @@
 //! 2. Submit [`raise_rules`](crate::StateMachine::raise_rules) only when the programs of all members know the number.
 //!    A program cannot decode a number above its [`RulesNumber::NEWEST`], so it never applies a command by the wrong rules.
 //! 3. Refuse a client's command for which [`rules_raised_by`](crate::StateMachine::rules_raised_by) returns a number.
+//!    Check the command inside a [`Decree::Critical`](crate::group::Decree::Critical) too.
 //!
 //! ```
 //! use quorate::data::{Command, Data};

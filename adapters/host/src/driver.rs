@@ -207,7 +207,7 @@ impl<S: Service> Core<S> for Replica<S> {
 /// Why a node refuses a request, whichever member leads.
 fn refused<S: Service>(ask: &Ask<S::Command, S::Query>, has_boards: bool) -> Option<&'static str> {
     match ask {
-        Ask::Submit(request) if rules::is_raise::<S>(request) => Some(rules::NOT_FOR_CLIENTS),
+        Ask::Submit(request) if rules::is_reserved::<S>(request) => Some(rules::NOT_FOR_CLIENTS),
         _ if !has_boards => None,
         Ask::Submit(replica::Request::Command { command, .. }) if !S::is_for_boards(command) => {
             Some(NOT_FOR_BOARDS)

@@ -222,7 +222,7 @@ impl<S: Service> Driver<S> {
             }
             Event::Request(connection, group, request) => {
                 let objection = match &request.ask {
-                    Ask::Submit(it) if rules::is_raise::<State<S>>(it) => {
+                    Ask::Submit(it) if rules::is_reserved::<State<S>>(it) => {
                         Some(Objection::Ever(rules::NOT_FOR_CLIENTS.to_owned()))
                     }
                     _ => (group == DIRECTORY).then(|| self.objection(&request)).flatten(),

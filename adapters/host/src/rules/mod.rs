@@ -35,7 +35,7 @@ pub enum Policy {
     Force,
 }
 
-/// Why a node refuses a client's command that would raise the number.
+/// Why a node refuses a client's command that [is reserved](is_reserved).
 pub(crate) const NOT_FOR_CLIENTS: &str =
     "only the members raise the rules number; they do so when all their programs know newer rules";
 
@@ -45,9 +45,10 @@ pub(crate) fn at_first<S: StateMachine>(mut state: S) -> S {
     state
 }
 
-/// Whether a request would raise the number.
-pub(crate) fn is_raise<S: StateMachine>(request: &Request<S::Command>) -> bool {
-    matches!(request, Request::Command { command, .. } if S::rules_raised_by(command).is_some())
+/// Whether a command would raise the number, or use up the sequence number with which a leader raises it.
+pub(crate) fn is_reserved<S: StateMachine>(request: &Request<S::Command>) -> bool {
+    let Request::Command { client, command, .. } = request else { return false };
+    *client == RAISER || S::rules_raised_by(command).is_some()
 }
 
 /// The requests with which the leader of a Raft group raises the number. All leaders use the same session and sequence
@@ -55,4 +56,29 @@ pub(crate) fn is_raise<S: StateMachine>(request: &Request<S::Command>) -> bool {
 pub(crate) fn requests<C>(to: RulesNumber, command: C) -> [Request<C>; 2] {
     let (client, sequence) = (RAISER, to.number().into());
     [Request::Open { client }, Request::Command { client, sequence, command }]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate::data::{Command, Data};
+    use quorate::id::ClientId;
+
+    #[test]
+    fn a_client_may_use_neither_the_command_nor_the_session_of_the_raise() {
+        let (raise, other) =
+            (Command::RaiseRules { to: RulesNumber::NEWEST }, Command::Resize { room: 1 });
+        let ann = ClientId::new(7);
+        let is_reserved =
+            [(ann, raise), (RAISER, other.clone()), (ann, other)].map(|(client, command)| {
+                is_reserved::<Data>(&Request::Command { client, sequence: 9, command })
+            });
+        assert_eq!(is_reserved, [true, true, false]);
+    }
+
+    #[test]
+    fn a_node_begins_its_log_with_rules_1_whatever_its_state_was_made_with() {
+        let state = at_first(Data::with_rules(RulesNumber::NEWEST));
+        assert_eq!(state.rules_number(), Some(RulesNumber::FIRST));
+    }
 }
