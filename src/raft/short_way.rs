@@ -23,13 +23,47 @@ impl Raft {
         input: &Input,
         out: &mut X,
     ) -> Result<(), Refused> {
-        let is_taken = match input {
+        if self.usual_step(now, input, out) { Ok(()) } else { self.step_in_full(now, *input, out) }
+    }
+
+    /// Takes a step by the short way, if that is possible.
+    #[cfg_attr(feature = "alloc", inline(always))]
+    pub(crate) fn usual_step<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        input: &Input,
+        out: &mut X,
+    ) -> bool {
+        match input {
             Input::Message { from, message } => self.usual_message(now.mono, *from, message, out),
             Input::Propose { count } => self.usual_proposal(now.mono, *count, out),
             Input::Persisted(receipt) => self.usual_receipt(now.mono, receipt, out),
             _ => false,
-        };
-        if is_taken { Ok(()) } else { self.step_in_full(now, *input, out) }
+        }
+    }
+
+    /// [`step_in_full`](Self::step_in_full) for replicas. Their outbox has another type for each state machine and each host, so
+    /// it is a trait object here, and the protocol is compiled once.
+    #[cfg(feature = "alloc")]
+    #[inline(never)]
+    pub(crate) fn unusual_step(
+        &mut self,
+        now: Now,
+        input: Input,
+        out: &mut dyn Outbox<Output>,
+    ) -> Result<(), Refused> {
+        self.step_in_full(now, input, out)
+    }
+
+    /// A board has one type of outbox. The proof that it cannot panic needs every call to be known.
+    #[cfg(not(feature = "alloc"))]
+    pub(crate) fn unusual_step(
+        &mut self,
+        now: Now,
+        input: Input,
+        out: &mut impl Outbox<Output>,
+    ) -> Result<(), Refused> {
+        self.step_in_full(now, input, out)
     }
 
     /// Takes a message by the short way, if that is possible. Such a step removes no entries and changes no snapshot.

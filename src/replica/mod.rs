@@ -667,7 +667,9 @@ impl<S: StateMachine> Replica<S> {
         out: &mut X,
     ) -> Result<(), Refused> {
         let (raft, mut raft_out) = self.raft_with_outbox(now, Source::Nothing, out);
-        raft.take_step(raft_out.now, &raft::Input::Persisted(*receipt), &mut raft_out)?;
+        if !raft.usual_step(raft_out.now, &raft::Input::Persisted(*receipt), &mut raft_out) {
+            raft.unusual_step(raft_out.now, raft::Input::Persisted(*receipt), &mut raft_out)?;
+        }
         self.match_log();
         self.finish(now, out);
         Ok(())
@@ -750,7 +752,7 @@ impl<S: StateMachine> Replica<S> {
         if let raft::Input::Reconfigure(next) = &input {
             out.witnesses = out.witnesses.and(next.witnesses());
         }
-        raft.take_step(out.now, &input, &mut out)?;
+        raft.unusual_step(out.now, input, &mut out)?;
         self.match_log();
         Ok(())
     }
@@ -841,7 +843,9 @@ impl<S: StateMachine> Replica<S> {
         let index = self.raft.log().last().index.next();
         let source = Source::Requests(stamp, index, requests);
         let (raft, mut raft_out) = self.raft_with_outbox(now, source, out);
-        raft.take_step(raft_out.now, &propose, &mut raft_out)?;
+        if !raft.usual_step(raft_out.now, &propose, &mut raft_out) {
+            raft.unusual_step(raft_out.now, propose, &mut raft_out)?;
+        }
         self.match_log();
         let first = EntryId::new(self.raft.term(), index);
         out.push(Output::Submitted { first, count });

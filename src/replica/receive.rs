@@ -105,7 +105,7 @@ impl<S: StateMachine> Replica<S> {
     ) -> Result<(), Refused> {
         let (raft, mut raft_out) = self.raft_with_outbox(now, source, out);
         let (before, input) = (raft.incoming(), raft::Input::Message { from, message: *message });
-        raft.step_in_full(raft_out.now, input, &mut raft_out)?;
+        raft.unusual_step(raft_out.now, input, &mut raft_out)?;
         self.match_log();
         self.receive_chunk(now, before, chunk, out)
     }
