@@ -1,6 +1,7 @@
 //! `quorate serve --http`: the group over HTTP, beside the node.
 
 use crate::log;
+use crate::threads::task;
 use crate::verdict::Failure;
 use quorate::id::GroupId;
 use quorate_host::config::Config;
@@ -62,8 +63,10 @@ fn answer(
         log::info(format!("{name} answers {how} on {address}"));
     }
     match identity.cloned() {
-        Some(identity) => runtime.spawn(serve_securely(listener, routes, connections, identity)),
-        None => runtime.spawn(serve(listener, routes, connections)),
+        Some(identity) => {
+            runtime.spawn(task(serve_securely(listener, routes, connections, identity)))
+        }
+        None => runtime.spawn(task(serve(listener, routes, connections))),
     };
 }
 

@@ -4,6 +4,7 @@
 //! cannot be written are dropped, and the next line that can be written says how many.
 
 use crate::output::plain;
+use crate::threads::boxed;
 use crate::verdict::Failure;
 use quorate_host::console::{Level, Line};
 use quorate_host::lifecycle::Stopped;
@@ -44,7 +45,8 @@ pub(crate) fn start(json: bool) {
     // Not through `io::stderr`: its lock would stop other threads while a write blocks.
     let Ok(to) = io::stderr().as_fd().try_clone_to_owned().map(File::from) else { return };
     let (lines, waiting) = sync_channel(WAITING);
-    let writing = thread::Builder::new().name("log".to_owned()).spawn(move || write(to, &waiting));
+    let writing =
+        thread::Builder::new().name("log".to_owned()).spawn(boxed(move || write(to, &waiting)));
     if writing.is_err() || LINES.set(lines).is_err() {
         return;
     }

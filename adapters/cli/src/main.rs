@@ -19,6 +19,7 @@ mod recover;
 mod serve;
 mod sim;
 mod status;
+mod threads;
 mod verdict;
 
 use arguments::Command;

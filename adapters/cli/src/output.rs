@@ -1,5 +1,6 @@
 //! Output of commands: results on standard output, everything else on standard error.
 
+use crate::threads::boxed;
 use crate::verdict::{Failure, Verdict};
 use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
@@ -95,7 +96,7 @@ impl Waiting {
         let (stop, stopped) = channel::<()>();
         let what = what.to_owned();
         let began = Instant::now();
-        let thread = thread::spawn(move || {
+        let thread = thread::spawn(boxed(move || {
             let mut pause = DELAY;
             let mut is_shown = false;
             while stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
@@ -106,7 +107,7 @@ impl Waiting {
             if is_shown {
                 let _ = io::stderr().write_all(b"\r\x1b[K");
             }
-        });
+        }));
         Self { thread: Some((stop, thread)) }
     }
 }

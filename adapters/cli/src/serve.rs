@@ -4,6 +4,7 @@ use crate::arguments::Runtime;
 use crate::council::hybrid_liar;
 use crate::join;
 use crate::log;
+use crate::threads::task;
 use crate::verdict::{Failure, Verdict};
 use quorate::StateMachine;
 use quorate::lease::Custody;
@@ -158,10 +159,10 @@ fn hybrid_on_std(
     let signal = signals.block_on(async { stop_signal() }).map_err(threads)?;
     let node = quorate_std::hybrid::Node::start_mergeable(config, settings, state, liar, log)?;
     let stop = node.stopper();
-    signals.spawn(async move {
+    signals.spawn(task(async move {
         signal.await;
         stop.stop();
-    });
+    }));
     print_address(&config.node, node.address());
     Ok(node.wait())
 }
@@ -199,11 +200,11 @@ fn on_std(
     let node = quorate_std::node::Node::start_mergeable(config, settings, state, record)?;
     let (stop, got_signal) = (node.stopper(), Arc::new(AtomicBool::new(false)));
     let signalled = Arc::clone(&got_signal);
-    signals.spawn(async move {
+    signals.spawn(task(async move {
         signal.await;
         signalled.store(true, Ordering::SeqCst);
         stop.stop();
-    });
+    }));
     print_address(config, node.address());
     let end = |()| if got_signal.load(Ordering::SeqCst) { End::Signal } else { End::Left };
     Ok(node.wait().map(end))
@@ -234,10 +235,10 @@ fn run_groups(config: &groups::config::Config) -> Result<Result<(), Stopped>, Fa
     let node = quorate_std::groups::Node::start(config, || Beside::new(lease::table()));
     let node = node.map_err(refused)?;
     let stop = node.stopper();
-    signals.spawn(async move {
+    signals.spawn(task(async move {
         signal.await;
         stop.stop();
-    });
+    }));
     log::info(format!("node {} listens on {}", config.node.id, node.address()));
     Ok(node.wait())
 }

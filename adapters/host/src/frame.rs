@@ -20,11 +20,15 @@ use serde::{Serialize, de::DeserializeOwned};
 use std::fmt;
 use std::io::{self, Read};
 
-// Both compute CRC-32C. The playground builds this file without the dependencies of a node.
-#[cfg(feature = "node")]
-use crc_fast::crc32_iscsi as checksum;
-#[cfg(not(feature = "node"))]
-use crc32c::crc32c as checksum;
+/// CRC-32C. The playground builds this file without the dependencies of a node.
+// Not inlined: `crc_fast` would be compiled again for every processor family in every crate that makes a frame.
+#[inline(never)]
+fn checksum(bytes: &[u8]) -> u32 {
+    #[cfg(feature = "node")]
+    return crc_fast::crc32_iscsi(bytes);
+    #[cfg(not(feature = "node"))]
+    crc32c::crc32c(bytes)
+}
 
 /// The version of the format that this program uses.
 pub const VERSION: u8 = 1;

@@ -62,7 +62,7 @@ async fn run(
         tokio::spawn(async move {
             // A connection that fails concerns only its client.
             let _ = match identity {
-                None => answer(stream, routes, Guest::Anybody).await,
+                None => answer(Box::new(stream), routes, Guest::Anybody).await,
                 Some(identity) => {
                     let shaken = TlsAcceptor::from(identity.open_server()).accept(stream);
                     let stream = match timeout(HEAD, shaken).await {
@@ -71,7 +71,7 @@ async fn run(
                         Err(_) => return,
                     };
                     let guest = Guest::with(stream.get_ref().1.peer_certificates());
-                    answer(stream, routes, guest).await
+                    answer(Box::new(stream), routes, guest).await
                 }
             };
             drop(place);
@@ -93,12 +93,13 @@ impl HandshakeLog {
     }
 }
 
+/// A connection with or without TLS. It is a trait object, so that hyper is compiled once.
+trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
+
 /// Answers the requests of one connection. Each request carries who sends it.
-async fn answer(
-    stream: impl AsyncRead + AsyncWrite + Unpin,
-    routes: Router,
-    guest: Guest,
-) -> Result<(), hyper::Error> {
+async fn answer(stream: Box<dyn Stream>, routes: Router, guest: Guest) -> Result<(), hyper::Error> {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(HEAD).max_buf_size(64 << 10);
     let routes = TowerToHyperService::new(routes);

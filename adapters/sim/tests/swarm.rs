@@ -1,4 +1,6 @@
-//! Runs of the `swarm` simulator, as `quorate sim run` starts them.
+//! Runs of the simulators, as `quorate sim run` starts them.
+//!
+//! A test that needs only public items belongs here. As a unit test it would have its simulator compiled a second time.
 
 #![cfg(feature = "swarm")]
 
@@ -53,4 +55,84 @@ fn detects_violations_by_members_that_lose_their_disks() {
     // The first violation differs with every change of the code, but there are always several
     // kinds.
     assert!(broken.len() >= 5 && names.len() >= 3, "{names:?}: {broken:#?}");
+}
+
+mod nodes {
+    use quorate_sim::nodes::marks::{Mark, Marks};
+    use quorate_sim::nodes::run;
+
+    #[test]
+    fn some_seeds_violate_no_guarantee() {
+        let mut marks = Marks::default();
+        for seed in 0..8 {
+            let report = run(seed, false);
+            assert_eq!(report.violation, None, "{seed}");
+            marks.add(&report.marks);
+        }
+        assert_eq!(marks.count(Mark::Healed), 8);
+    }
+
+    #[test]
+    fn a_seed_always_gives_the_same_run() {
+        let run = |seed| run(seed, false);
+        assert_eq!((run(3).events, run(3).hash), (run(3).events, run(3).hash));
+    }
+}
+
+mod council {
+    use quorate_sim::byzantine::hosted::run;
+    use quorate_sim::byzantine::marks::{Mark, Marks};
+
+    #[test]
+    fn some_seeds_violate_no_guarantee() {
+        let mut marks = Marks::default();
+        for seed in 0..3 {
+            let report = run(seed, None, false);
+            assert_eq!(report.broken, None, "{seed}");
+            marks.add(&report.marks);
+        }
+        for mark in [Mark::Crash, Mark::Lied, Mark::ViewEntered, Mark::Stable, Mark::Fetch] {
+            assert!(marks.count(mark) > 0, "{mark:?}");
+        }
+        assert_eq!(marks.count(Mark::Healed), 3);
+    }
+
+    #[test]
+    fn a_seed_always_gives_the_same_run() {
+        let run = |seed| run(seed, None, false);
+        assert_eq!((run(3).events, run(3).hash), (run(3).events, run(3).hash));
+    }
+
+    /// The negative control: with too many liars, the oracles must find a violation.
+    #[test]
+    fn one_liar_more_than_tolerated_makes_correct_hosts_disagree() {
+        let mut found = (0..20).filter_map(|seed| run(seed, Some(2), false).broken);
+        assert!(found.any(|it| it.promise == "H1" || it.promise == "H2"));
+    }
+}
+
+mod sensing {
+    use quorate_sim::sensing::{Network, run};
+
+    #[test]
+    fn some_seeds_violate_no_guarantee() {
+        let (mut wronged, mut faults) = (0, [0; 5]);
+        for seed in 0..16 {
+            let report =
+                run(seed, Network::Lan).unwrap_or_else(|broken| panic!("{seed}: {broken}"));
+            wronged += report.wronged;
+            faults.iter_mut().zip(report.faults).for_each(|(all, of)| *all += of);
+        }
+        assert!(wronged > 0 && faults.iter().all(|fault| *fault > 0), "{wronged} {faults:?}");
+        for seed in 0..4 {
+            run(seed, Network::Wan).unwrap_or_else(|broken| panic!("{seed}: {broken}"));
+        }
+    }
+
+    #[test]
+    fn a_seed_always_gives_the_same_run() {
+        let hash = |seed| run(seed, Network::Lan).map(|report| (report.events, report.hash));
+        assert_eq!(hash(7).unwrap(), hash(7).unwrap());
+        assert_ne!(hash(7).unwrap(), hash(8).unwrap());
+    }
 }

@@ -3,6 +3,7 @@
 
 use crate::clients::{Letter, Mailbox, Newcomer};
 use crate::listening::Listener;
+use crate::node::boxed;
 use crate::stream::{Socket, Stream};
 use crate::turns::Turns;
 use quorate::id::{GroupId, Slot};
@@ -72,10 +73,10 @@ pub(crate) fn run<S: Service, E: Events<S>>(shared: Shared<E>, listener: &Listen
             continue;
         }
         let (context, served) = (Arc::clone(&shared), Arc::clone(&stream));
-        let serving = thread::Builder::new().spawn(move || {
+        let serving = thread::Builder::new().spawn(boxed(move || {
             let visit = Visit { door: Arc::clone(&context.server.door), number };
             serve(&context, visit, from, served);
-        });
+        }));
         if serving.is_err() {
             refuse(&shared, &stream);
             door.leave(number);

@@ -4,6 +4,7 @@
 //! sockets and the clock. The connection to each node stays open between requests. A client has one session
 //! and sends one request at a time, so each thread needs its own.
 
+use crate::node::boxed;
 use crate::stream::Stream;
 use quorate::id::{GroupId, NodeId};
 use quorate::time::Span;
@@ -395,9 +396,9 @@ fn resolve(address: &str, until: Instant) -> io::Result<Vec<SocketAddr>> {
     }
     let (found, finding) = channel();
     let name = address.to_owned();
-    thread::Builder::new().name("resolve".to_owned()).spawn(move || {
+    thread::Builder::new().name("resolve".to_owned()).spawn(boxed(move || {
         let _ = found.send(name.to_socket_addrs().map(Iterator::collect));
-    })?;
+    }))?;
     let left = time_left(until).unwrap_or_default();
     finding.recv_timeout(left).unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }

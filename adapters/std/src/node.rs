@@ -212,7 +212,12 @@ pub(crate) fn spawn<T: Send + 'static>(
     name: &str,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<JoinHandle<T>, StartError> {
-    thread::Builder::new().name(name.to_owned()).spawn(work).map_err(StartError::Threads)
+    thread::Builder::new().name(name.to_owned()).spawn(boxed(work)).map_err(StartError::Threads)
+}
+
+/// The work of a thread as a trait object, so that the code that starts a thread is not compiled for each closure.
+pub(crate) fn boxed<T>(work: impl FnOnce() -> T + Send + 'static) -> Box<dyn FnOnce() -> T + Send> {
+    Box::new(work)
 }
 
 /// A function that puts values into a channel without waiting, and returns false if the channel is full.

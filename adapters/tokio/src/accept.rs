@@ -2,6 +2,7 @@
 
 use crate::secure::Stream;
 use crate::stream::{read, receive, write_hello};
+use crate::task::boxed;
 use quorate::id::Slot;
 use quorate_host::connections::{AcceptLog, ConnectionTable, Ending, Peer, Reason, Visit};
 use quorate_host::console::tell;
@@ -63,7 +64,7 @@ pub(crate) async fn run<S: Service>(
         }
         number = number.saturating_add(1);
         shared.server.door.enter(number, || {
-            let task = serving.spawn(serve(Arc::clone(&shared), number, from, stream));
+            let task = serving.spawn(boxed(serve(Arc::clone(&shared), number, from, stream)));
             Box::new(move |how| {
                 if how == Ending::AtOnce {
                     task.abort();

@@ -47,7 +47,9 @@ impl<T: Send + 'static, D: Send + 'static> Disk<T, D> {
         let (tasks, waiting) = mpsc::channel(TASKS);
         let (finished, done) = mpsc::channel(reports);
         let ends = Ends { waiting, finished };
-        let writing = thread::Builder::new().name(name.to_owned()).spawn(move || write(ends))?;
+        // A trait object, so that the code that starts a thread is compiled once.
+        let write: Box<dyn FnOnce() + Send> = Box::new(move || write(ends));
+        let writing = thread::Builder::new().name(name.to_owned()).spawn(write)?;
         Ok(Self { tasks, done, writing })
     }
 
@@ -70,8 +72,12 @@ impl<T: Send + 'static, D: Send + 'static> Disk<T, D> {
     pub(crate) async fn end(self) {
         let Self { tasks, done, writing } = self;
         drop((tasks, done));
-        let _ = spawn_blocking(|| writing.join()).await;
+        join(writing).await;
     }
+}
+
+async fn join(thread: thread::JoinHandle<()>) {
+    let _ = spawn_blocking(|| thread.join()).await;
 }
 
 /// A function that puts values into a channel without waiting, and returns false if the channel is full.

@@ -51,6 +51,7 @@ mod node;
 mod secure;
 mod session;
 mod stream;
+mod task;
 
 pub use ask::{Asker, answer, status};
 pub use handle::{Handle, SESSIONS};

@@ -4,6 +4,7 @@ use crate::accept::{self, Shared};
 use crate::disk::{Disk, put};
 use crate::handle::Handle;
 use crate::link;
+use crate::task::boxed;
 use quorate::group::Mergeable;
 use quorate::id::GroupId;
 use quorate::replica::Replica;
@@ -154,18 +155,18 @@ impl<S: Service> Node<S> {
         let (stay, asked) = oneshot::channel();
         let (ending, accepted) = oneshot::channel();
         let shared = Arc::new(Shared { server, identity: identity.clone(), events });
-        let accepting = tokio::spawn(accept::run(shared, listener, accepted));
+        let accepting = tokio::spawn(boxed(accept::run(shared, listener, accepted)));
         let driver = Driver::new(config, core, book).recorded_by(recorder).with_syncs(syncs);
         let driver = driver.with_settings(settings).reading_short_form();
         let work = Work::new(driver, wires);
         let (end, ended) = watch::channel(None);
-        tokio::spawn(async move {
+        tokio::spawn(boxed(async move {
             let (outcome, disk) = run(work, clock, inbox, disk, asked).await;
             drop(ending); // All replies are in the queues of their connections by now.
             let _ = accepting.await;
             disk.end().await;
             end.send_replace(Some(outcome));
-        });
+        }));
         let handle = Handle::secured(&nodes, group, WITHIN, identity);
         let handle = handle.map_err(|error| StartError::Threads(io::Error::other(error)))?;
         Ok(Self { address, handle, ended, stay })
@@ -226,11 +227,11 @@ fn link<S: Service>(
     events: mpsc::Sender<Event<S>>,
 ) -> Link {
     let (frames, outgoing) = mpsc::channel(FRAMES);
-    tokio::spawn(async move {
+    tokio::spawn(boxed(async move {
         if let Some(gone) = link::run(server, identity, ends, outgoing).await {
             let _ = events.send(Event::Gone(gone)).await;
         }
-    });
+    }));
     put(frames)
 }
 

@@ -3,6 +3,7 @@
 use super::asking::{connect, failed};
 use crate::log;
 use crate::output::{Waiting, show};
+use crate::threads::at_once;
 use crate::verdict::{Failure, Verdict};
 use quorate::group::{Answer, Decree};
 use quorate::id::{GroupId, Members, Slot};
@@ -42,16 +43,12 @@ pub(crate) fn council(
 /// Asks each node once who the members are.
 fn ask_all(config: &Config, asker: &Asker) -> Result<CouncilConfig, Failure> {
     let group = GroupId::new(config.node.group.id);
-    let answers: Vec<Present> = thread::scope(|scope| {
-        let asking = config.node.members.iter().map(|member| {
-            scope.spawn(|| {
-                let answer = asker.answer(&member.address, group, ONE, trouble::GENERATION);
-                answer.ok().flatten().and_then(|it| Present::read(&it))
-            })
-        });
-        let asking: Vec<_> = asking.collect();
-        asking.into_iter().filter_map(|it| it.join().ok().flatten()).collect()
+    let members = &config.node.members;
+    let answers = at_once(members.len(), |at| {
+        let answer = asker.answer(&members[at].address, group, ONE, trouble::GENERATION);
+        answer.ok().flatten().and_then(|it| Present::read(&it))
     });
+    let answers: Vec<Present> = answers.into_iter().flatten().flatten().collect();
     present_council(config, &answers).ok_or_else(|| {
         Failure::NoAnswer(format!(
             "{} of {} nodes have answered who the members are, or the file lacks a member; more must answer the same \

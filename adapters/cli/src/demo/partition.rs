@@ -10,6 +10,7 @@ use super::nodes::{COUNT, GROUP, Nodes};
 use super::writers::{Record, SHARED, Writers, Written, name};
 use super::{await_agreement, await_leader, conclude, judge, say, wait_until};
 use crate::arguments::Runtime;
+use crate::threads::at_once;
 use quorate::lease::{Name, Table};
 use quorate::time::Span;
 use quorate_host::data::{Answer, Beside, Entry, Query};
@@ -20,7 +21,6 @@ use quorate_std::client::Client;
 use std::fmt;
 use std::process::ExitCode;
 use std::sync::PoisonError;
-use std::thread;
 use std::time::{Duration, Instant};
 
 /// How many changes each side must acknowledge before the network changes again.
@@ -152,13 +152,9 @@ impl Demo {
             "the clients have stopped; now each node is cut off from the others and asked alone",
         );
         self.nodes.divide(&(0..COUNT).map(|node| vec![node]).collect::<Vec<_>>());
-        let checks = thread::scope(|scope| {
-            let check = |address| scope.spawn(move || await_all(&[address], true, written));
-            let checks: Vec<_> = addresses.into_iter().map(check).collect();
-            checks.into_iter().map(|it| it.join()).collect::<Vec<_>>()
-        });
+        let checks = at_once(addresses.len(), |at| await_all(&addresses[at..=at], true, written));
         for (node, check) in (1..).zip(checks) {
-            let check = check.unwrap_or_else(|_| Err("the check has panicked".to_owned()));
+            let check = check.unwrap_or_else(|| Err("the check has panicked".to_owned()));
             check.map_err(|wrong| format!("node {node}: {wrong}"))?;
         }
         say(self.start, "every node has each acknowledged change exactly once");

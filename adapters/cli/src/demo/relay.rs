@@ -3,6 +3,7 @@
 
 use super::network::Network;
 use super::nodes::COUNT;
+use crate::threads::boxed;
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::process::Command;
@@ -116,7 +117,7 @@ impl Link {
         };
         let (is_cut, open) = (Arc::clone(&link.is_cut), Arc::clone(&link.open));
         let delay = Arc::clone(&link.delay);
-        thread::Builder::new().name("relay".to_owned()).spawn(move || {
+        thread::Builder::new().name("relay".to_owned()).spawn(boxed(move || {
             for near in listener.incoming().flatten() {
                 if is_cut.load(Ordering::SeqCst) {
                     continue; // Drops the connection.
@@ -124,7 +125,7 @@ impl Link {
                 let Ok(far) = TcpStream::connect(target) else { continue };
                 forward(near, far, &is_cut, &delay, &open);
             }
-        })?;
+        }))?;
         Ok(link)
     }
 
@@ -167,7 +168,7 @@ fn forward(
     for (from, to) in [(near_in, far_out), (far, near)] {
         let delay = Arc::clone(delay);
         let copy = move || copy(from, to, &delay);
-        let _ = thread::Builder::new().name("relay".to_owned()).spawn(copy);
+        let _ = thread::Builder::new().name("relay".to_owned()).spawn(boxed(copy));
     }
 }
 

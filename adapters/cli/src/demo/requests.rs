@@ -3,6 +3,7 @@
 
 use super::byzantine::{Cast, Members};
 use super::conclude;
+use crate::threads::at_once;
 use quorate::id::ClientId;
 use quorate::lease::{Command, Name, Response, Table, Token};
 use quorate::time::Span;
@@ -213,10 +214,6 @@ fn on_all<T: Send>(
     work: impl Fn(usize) -> T + Sync,
 ) -> Result<(Duration, Vec<T>), String> {
     let begun = Instant::now();
-    let done: Result<Vec<T>, _> = thread::scope(|scope| {
-        let work = &work;
-        let all: Vec<_> = (0..threads).map(|at| scope.spawn(move || work(at))).collect();
-        all.into_iter().map(thread::ScopedJoinHandle::join).collect()
-    });
-    Ok((begun.elapsed(), done.map_err(|_| "a thread has panicked".to_owned())?))
+    let done: Option<Vec<T>> = at_once(threads, work).into_iter().collect();
+    Ok((begun.elapsed(), done.ok_or("a thread has panicked")?))
 }

@@ -1,5 +1,6 @@
 //! `quorate sim run`: runs groups from seeds, with all checks on.
 
+use crate::threads::boxed;
 use crate::verdict::{Failure, conclude};
 use clap::{Args, ValueEnum};
 use quorate_sim::swarm::Shrunk;
@@ -209,14 +210,14 @@ impl Run {
             let (sender, reports) = mpsc::channel();
             for _ in 0..jobs {
                 let (sender, next, stop) = (sender.clone(), &next, &stop);
-                scope.spawn(move || {
+                scope.spawn(boxed(move || {
                     while !stop.load(Ordering::Relaxed) {
                         let seed = next.fetch_add(1, Ordering::Relaxed);
                         if seed >= self.seeds.1 || sender.send(run::run(seed, plan)).is_err() {
                             break;
                         }
                     }
-                });
+                }));
             }
             drop(sender);
             for report in reports {

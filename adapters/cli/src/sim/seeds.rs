@@ -2,6 +2,7 @@
 //! `council`.
 
 use super::run::{Machine, Run, cpu_seconds};
+use crate::threads::at_once;
 use quorate_sim::byzantine::hosted;
 use quorate_sim::{byzantine, hybrid, nodes, partition};
 use std::process::ExitCode;
@@ -178,7 +179,7 @@ fn tell_failure(asked: &Run, seed: u64, oracle: &str, what: &str, story: &str) {
 /// Runs the seeds on several threads, until one fails. The reports are in the order of their seeds.
 fn run_all<R: Report>(asked: &Run, run: impl Fn(u64) -> R + Sync) -> Vec<R> {
     let (next, stop) = (AtomicU64::new(asked.seeds.0), AtomicBool::new(false));
-    let work = || {
+    let work = |_| {
         let mut done = Vec::new();
         while !stop.load(Ordering::Relaxed) {
             let seed = next.fetch_add(1, Ordering::Relaxed);
@@ -193,10 +194,7 @@ fn run_all<R: Report>(asked: &Run, run: impl Fn(u64) -> R + Sync) -> Vec<R> {
     };
     let processors = thread::available_parallelism().map_or(1, usize::from);
     let jobs = asked.jobs.unwrap_or(processors).clamp(1, 64);
-    let mut all: Vec<_> = thread::scope(|scope| {
-        let threads: Vec<_> = (0..jobs).map(|_| scope.spawn(work)).collect();
-        threads.into_iter().filter_map(|thread| thread.join().ok()).flatten().collect()
-    });
+    let mut all: Vec<_> = at_once(jobs, work).into_iter().flatten().flatten().collect();
     all.sort_by_key(R::seed);
     all
 }

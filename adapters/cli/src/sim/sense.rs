@@ -1,6 +1,7 @@
 //! `quorate sim sense`: runs failure detectors and gossip with injected faults, from seeds.
 
 use crate::output::show;
+use crate::threads::at_once;
 use crate::verdict::{Failure, Verdict, conclude};
 use clap::{Args, ValueEnum};
 use quorate_sim::sensing::{Broken, Network, Report, run};
@@ -34,7 +35,7 @@ impl Sense {
     fn sense(&self) -> Verdict {
         let network = if self.network == Distance::Lan { Network::Lan } else { Network::Wan };
         let next = AtomicU64::new(self.seeds.0);
-        let work = || {
+        let work = |_| {
             let mut done = Vec::new();
             loop {
                 let seed = next.fetch_add(1, Ordering::Relaxed);
@@ -45,10 +46,8 @@ impl Sense {
             }
         };
         let workers = thread::available_parallelism().map_or(1, usize::from);
-        let mut all: Vec<(u64, Result<Report, Broken>)> = thread::scope(|scope| {
-            let threads: Vec<_> = (0..workers).map(|_| scope.spawn(work)).collect();
-            threads.into_iter().filter_map(|thread| thread.join().ok()).flatten().collect()
-        });
+        let mut all: Vec<(u64, Result<Report, Broken>)> =
+            at_once(workers, work).into_iter().flatten().flatten().collect();
         all.sort_by_key(|(seed, _)| *seed);
         tell(&all)
     }

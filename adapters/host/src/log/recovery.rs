@@ -53,6 +53,15 @@ impl<D: Disk> Log<D> {
         options: Options,
         mut replay: impl FnMut(u64, Record<'_>),
     ) -> Result<(Self, Recovered), Error> {
+        Self::recover(disk, options, &mut replay)
+    }
+
+    /// Takes a trait object, so that recovery is compiled once for each kind of disk.
+    fn recover(
+        disk: D,
+        options: Options,
+        mut replay: &mut dyn FnMut(u64, Record<'_>),
+    ) -> Result<(Self, Recovered), Error> {
         // The names of existing segments may not be durable yet, and everything that follows depends on them.
         disk.sync_folder()?;
         match segment::absence(&disk)? {

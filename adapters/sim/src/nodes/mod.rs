@@ -119,6 +119,3 @@ fn missing(site: &Site, before: &[u64]) -> Option<String> {
     let stuck = (0..before.len()).find(|it| site.callers.all[*it].answered < before[*it] + 3);
     stuck.map(|caller| format!("client {caller} receives no answers"))
 }
-
-#[cfg(test)]
-mod tests;

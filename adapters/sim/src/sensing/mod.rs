@@ -156,30 +156,3 @@ fn check_without_faults(
     }
     simulation.known().check(true)
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn some_seeds_violate_no_guarantee() {
-        let (mut wronged, mut faults) = (0, [0; 5]);
-        for seed in 0..16 {
-            let report =
-                run(seed, Network::Lan).unwrap_or_else(|broken| panic!("{seed}: {broken}"));
-            wronged += report.wronged;
-            faults.iter_mut().zip(report.faults).for_each(|(all, of)| *all += of);
-        }
-        assert!(wronged > 0 && faults.iter().all(|fault| *fault > 0), "{wronged} {faults:?}");
-        for seed in 0..4 {
-            run(seed, Network::Wan).unwrap_or_else(|broken| panic!("{seed}: {broken}"));
-        }
-    }
-
-    #[test]
-    fn a_seed_always_gives_the_same_run() {
-        let hash = |seed| run(seed, Network::Lan).map(|report| (report.events, report.hash));
-        assert_eq!(hash(7).unwrap(), hash(7).unwrap());
-        assert_ne!(hash(7).unwrap(), hash(8).unwrap());
-    }
-}

@@ -10,6 +10,7 @@ pub(crate) use connection::Newcomer;
 pub(crate) use mailbox::{Letter, Mailbox};
 
 use crate::accept::Events;
+use crate::node::boxed;
 use connection::Connection;
 use mio::unix::SourceFd;
 use mio::{Interest, Poll, Token, Waker};
@@ -59,7 +60,7 @@ impl Serving {
         let clients = Clients::new(group, door)?;
         let mailbox = Arc::clone(&clients.mailbox);
         let thread = thread::Builder::new().name("clients".to_owned());
-        let thread = thread.spawn(move || clients.run(&node))?;
+        let thread = thread.spawn(boxed(move || clients.run(&node)))?;
         Ok(Self { mailbox, thread: Some(thread) })
     }
 

@@ -3,6 +3,7 @@
 
 use super::StartError;
 use super::links::{Greet, Links, Opened};
+use crate::node::boxed;
 use crate::stream::Stream;
 use quorate::client::broadcast::{Kind, Outcome};
 use quorate::id::{ClientId, GroupId};
@@ -166,7 +167,7 @@ impl Client {
 /// too.
 fn read(stream: &Arc<Stream>, group: GroupId, replies: &SyncSender<Reply>) {
     let (stream, replies) = (Arc::clone(stream), replies.clone());
-    let reading = thread::Builder::new().name("replies".to_owned()).spawn(move || {
+    let reading = thread::Builder::new().name("replies".to_owned()).spawn(boxed(move || {
         let mut bytes = Vec::new();
         while let Ok(reply) = frame::read(&mut &*stream, &mut bytes, Frame::Reply, group) {
             if replies.send(reply).is_err() {
@@ -174,7 +175,7 @@ fn read(stream: &Arc<Stream>, group: GroupId, replies: &SyncSender<Reply>) {
             }
         }
         let _ = stream.tcp().shutdown(Shutdown::Both);
-    });
+    }));
     // If the thread cannot be started, the client works as if the member did not answer.
     drop(reading);
 }

@@ -14,6 +14,7 @@ mod net;
 mod requests;
 pub mod status;
 
+use crate::node::boxed;
 use links::Links;
 use net::Server;
 use quorate::id::{ClientId, GroupId, Members};
@@ -223,7 +224,7 @@ pub(crate) fn spawn<T: Send + 'static>(
     name: &str,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<JoinHandle<T>, StartError> {
-    thread::Builder::new().name(name.to_owned()).spawn(work).map_err(StartError::Threads)
+    thread::Builder::new().name(name.to_owned()).spawn(boxed(work)).map_err(StartError::Threads)
 }
 
 /// A function with which a thread that writes to a disk takes its tasks.

@@ -4,6 +4,7 @@
 use super::Event;
 use super::memory::Memory;
 use crate::listening::Listener;
+use crate::node::boxed;
 use crate::node::put;
 use quorate::id::GroupId;
 use quorate::membership::roster::MemberId;
@@ -51,10 +52,10 @@ pub(super) fn run<S: Service>(server: Server<S>, listener: &Listener) {
             continue;
         }
         let shared = Arc::clone(&server);
-        let serving = thread::Builder::new().spawn(move || {
+        let serving = thread::Builder::new().spawn(boxed(move || {
             let _visit = Visit { door: Arc::clone(&shared.connections), number };
             serve(&shared, number, from, &stream);
-        });
+        }));
         if serving.is_err() {
             connections.leave(number);
         }
@@ -123,7 +124,8 @@ fn listen<S: Service>(
             stream.set_read_timeout(Some(IDLE))?;
             let (replies, outgoing) = sync_channel(REPLIES);
             let written = Arc::clone(stream);
-            let writing = thread::Builder::new().spawn(move || write_replies(&written, &outgoing));
+            let writing =
+                thread::Builder::new().spawn(boxed(move || write_replies(&written, &outgoing)));
             if writing.is_err() {
                 return send(stream, group, &Welcome::Full);
             }

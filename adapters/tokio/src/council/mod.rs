@@ -26,6 +26,7 @@
 
 pub(crate) mod sender;
 
+use crate::task::boxed;
 use quorate::client::broadcast::Kind;
 use quorate::state_machine::Position;
 use quorate_host::asking::Failure;
@@ -148,7 +149,7 @@ impl<S: Service> Client<S> {
         for (first, others) in clients.chunks(sharers).filter_map(<[_]>::split_first) {
             let sender = Sender::start(config, identity, caller.another(*first), others, within);
             let (queue, waiting) = mpsc::channel(sharers);
-            runtime.spawn(run::<S>(sender, waiting, (requests.len(), Arc::clone(&free))));
+            runtime.spawn(boxed(run::<S>(sender, waiting, (requests.len(), Arc::clone(&free)))));
             requests.extend(std::iter::repeat_n(queue, 1 + others.len()));
         }
         Ok(Self { requests: requests.into(), free, within, service: PhantomData })

@@ -4,6 +4,7 @@
 use crate::accept::within;
 use crate::secure::Stream;
 use crate::stream::{read_whole, write_hello, write_steadily};
+use crate::task::boxed;
 use quorate::codec::Codec;
 use quorate_host::connections::AcceptLog;
 use quorate_host::council::runtime::{
@@ -73,7 +74,7 @@ pub(super) async fn run<S: Service<Command: Codec>>(
         let closing = Arc::new(Notify::new());
         let end = Arc::clone(&closing);
         shared.connections().enter(number, Box::new(move || end.notify_one()));
-        serving.spawn(serve(Arc::clone(&shared), number, stream, closing));
+        serving.spawn(boxed(serve(Arc::clone(&shared), number, stream, closing)));
     }
     drop(listener);
     serving.shutdown().await;

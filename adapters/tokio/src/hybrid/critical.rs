@@ -1,6 +1,7 @@
 //! The handle with which a service sends critical commands to its group.
 
 use crate::council::sender::Sender;
+use crate::task::boxed;
 use quorate::client::broadcast::Kind;
 use quorate::codec::Codec;
 use quorate::group::{Answer, Decree};
@@ -86,7 +87,7 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
         let caller = caller.map_err(|error| refused(&error))?;
         let sender = Sender::start(&config.council, identity, caller, &[], within);
         let (commands, waiting) = mpsc::channel(WAITING);
-        tokio::spawn(run::<S>(sender, waiting));
+        tokio::spawn(boxed(run::<S>(sender, waiting)));
         Ok(Self { client, within, commands, service: PhantomData })
     }
 

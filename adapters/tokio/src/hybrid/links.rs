@@ -3,6 +3,7 @@
 use crate::accept::within;
 use crate::secure::Stream;
 use crate::stream::{read, write_hello, write_steadily};
+use crate::task::boxed;
 use quorate::id::{GroupId, Members, Slot};
 use quorate_host::council::config::Config;
 use quorate_host::council::runtime::{LinkHealth, Links, PATIENCE, PAUSE, Waiting, join};
@@ -53,7 +54,7 @@ pub(crate) fn start(
         let (group, greet, owner) = (config.group, Arc::clone(greet), owner.clone());
         let (identity, stream, inbox) = (identity.cloned(), None, Inbox::default());
         let link = Link { address, group, identity, to, greet, owner, stream, inbox, health };
-        sending.spawn(link.run(waiting));
+        sending.spawn(boxed(link.run(waiting)));
         links.add(to, Box::new(move |frame| frames.send(frame).is_ok()));
     }
     (links, sending)

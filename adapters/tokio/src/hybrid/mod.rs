@@ -47,6 +47,7 @@ use crate::ask::Asker;
 use crate::disk::Disk;
 use crate::handle::Handle;
 use crate::node::{ROOM, WITHIN, addresses, outcome};
+use crate::task::boxed;
 use links::{Greet, Owner};
 use quorate::codec::Codec;
 use quorate::group::Mergeable;
@@ -211,11 +212,13 @@ impl<S: Service<Command: Codec>> Node<S> {
             identity: identity.clone(),
             events: requests,
         };
-        let accepting = tokio::spawn(crate::accept::run(Arc::new(shared), listener, accepted));
+        let accepting =
+            tokio::spawn(boxed(crate::accept::run(Arc::new(shared), listener, accepted)));
         let (council_ending, accepted) = oneshot::channel();
         let access = Access::new(&config.council, council.verifier());
         let shared = accept::Shared::new(access, identity.clone(), events, log.clone());
-        let council_accepting = tokio::spawn(accept::run(shared, council_listener, accepted));
+        let council_accepting =
+            tokio::spawn(boxed(accept::run(shared, council_listener, accepted)));
 
         let signer = council.signer();
         let greet: Greet = Arc::new(move |to, nonce| signer.hello(to, nonce));
@@ -234,14 +237,14 @@ impl<S: Service<Command: Codec>> Node<S> {
         let running =
             Running { normal, packets, lines, member, _sending: sending, _searching: searching };
         let (end, ended) = watch::channel(None);
-        tokio::spawn(async move {
+        tokio::spawn(boxed(async move {
             let (outcome, disks) = running.run(clock, disks, asked).await;
             drop((ending, council_ending)); // All replies are in the queues of their connections by now.
             let _ = (accepting.await, council_accepting.await);
             disks.node.end().await;
             disks.council.end().await;
             end.send_replace(Some(outcome));
-        });
+        }));
         Ok(Self { address, handle, config, identity, ended, stay })
     }
 

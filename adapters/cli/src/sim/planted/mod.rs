@@ -11,6 +11,7 @@ mod patch;
 mod process;
 
 use crate::output::{show, table, tell};
+use crate::threads::boxed;
 use crate::verdict::{Failure, conclude};
 use build::Workshop;
 use clap::Args;
@@ -194,14 +195,14 @@ impl Planted {
         let next = || queue.lock().ok()?.next();
         thread::scope(|scope| {
             for _ in 0..jobs {
-                scope.spawn(|| {
+                scope.spawn(boxed(|| {
                     while let Some((place, (nth, thing))) = next() {
                         let hunt = act(nth, thing);
                         if let Ok(mut done) = done.lock() {
                             done.insert(place, hunt);
                         }
                     }
-                });
+                }));
             }
         });
         done.into_inner().map(|done| done.into_values().collect()).unwrap_or_default()

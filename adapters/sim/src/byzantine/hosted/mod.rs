@@ -121,36 +121,3 @@ fn require_progress(group: &mut HostedGroup) -> Verdict {
     group.marks.hit(Mark::Healed);
     Ok(())
 }
-
-#[cfg(test)]
-mod tests {
-    use super::super::marks::Marks;
-    use super::*;
-
-    #[test]
-    fn some_seeds_violate_no_guarantee() {
-        let mut marks = Marks::default();
-        for seed in 0..3 {
-            let report = run(seed, None, false);
-            assert_eq!(report.broken, None, "{seed}");
-            marks.add(&report.marks);
-        }
-        for mark in [Mark::Crash, Mark::Lied, Mark::ViewEntered, Mark::Stable, Mark::Fetch] {
-            assert!(marks.count(mark) > 0, "{mark:?}");
-        }
-        assert_eq!(marks.count(Mark::Healed), 3);
-    }
-
-    #[test]
-    fn a_seed_always_gives_the_same_run() {
-        let run = |seed| run(seed, None, false);
-        assert_eq!((run(3).events, run(3).hash), (run(3).events, run(3).hash));
-    }
-
-    /// The negative control: with too many liars, the oracles must find a violation.
-    #[test]
-    fn one_liar_more_than_tolerated_makes_correct_hosts_disagree() {
-        let mut found = (0..20).filter_map(|seed| run(seed, Some(2), false).broken);
-        assert!(found.any(|it| it.promise == "H1" || it.promise == "H2"));
-    }
-}

@@ -1,0 +1,41 @@
+//! Starts threads and tasks. The compiler builds the code that starts one for each type of closure or future, so these
+//! functions pass trait objects.
+
+use std::pin::Pin;
+use std::sync::Mutex;
+use std::thread;
+
+/// The work of a thread, as a trait object.
+pub(crate) fn boxed<'a>(work: impl FnOnce() + Send + 'a) -> Box<dyn FnOnce() + Send + 'a> {
+    Box::new(work)
+}
+
+/// The work of a task, as a trait object.
+pub(crate) fn task(
+    work: impl Future<Output = ()> + Send + 'static,
+) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+    Box::pin(work)
+}
+
+/// Does `work` for the numbers below `count`, each on its own thread. The results are in that order. A thread that panics
+/// has none.
+pub(crate) fn at_once<T: Send>(count: usize, work: impl Fn(usize) -> T + Sync) -> Vec<Option<T>> {
+    let mut results = Vec::new();
+    results.resize_with(count, || None);
+    let results = Mutex::new(results);
+    run(count, &|number| {
+        let result = work(number);
+        if let Ok(mut results) = results.lock() {
+            results[number] = Some(result);
+        }
+    });
+    results.into_inner().unwrap_or_default()
+}
+
+fn run(count: usize, work: &(dyn Fn(usize) + Sync)) {
+    thread::scope(|scope| {
+        let all: Vec<_> = (0..count).map(|at| scope.spawn(boxed(move || work(at)))).collect();
+        // Joined here, because the scope would pass a panic on.
+        all.into_iter().for_each(|thread| drop(thread.join()));
+    });
+}
