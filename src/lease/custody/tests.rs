@@ -457,7 +457,8 @@ fn commands_and_responses_have_one_encoding_each() {
         let unknown = [u8::try_from(values.len()).unwrap(); 200];
         assert_eq!(T::decode(&mut unknown.as_slice()), Err(Malformed));
     }
-    check(&[Command::Lease(Order::Expire), migrate("door", "bob")]);
+    let raise = Command::RaiseRules { to: RulesNumber::NEWEST };
+    check(&[Command::Lease(Order::Expire), migrate("door", "bob"), raise]);
     let free_at = at_millis(7);
     check(&[
         Response::Lease(Answer::NotHeld),
@@ -466,6 +467,7 @@ fn commands_and_responses_have_one_encoding_each() {
         Response::Reserved { to: name("bob"), free_at },
         Response::NotCertified,
         Response::NotListed,
+        Response::RulesRaised,
     ]);
 }
 

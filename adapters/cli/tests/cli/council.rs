@@ -103,10 +103,13 @@ fn a_byzantine_group_keeps_leases_and_refuses_unknown_clients() {
         let ran = ask("acquire db --holder ann --for 10m", "client");
         (ran.code == Some(0)).then(|| ran.done())
     });
-    assert!(taken.starts_with("db is held by ann with token 1 for "), "{taken}");
+    // The raise of the rules number takes a position too, before or after this request.
+    let is_token =
+        |token: &u8| taken.starts_with(&format!("db is held by ann with token {token} for "));
+    let token = [1, 2].into_iter().find(is_token).unwrap_or_else(|| panic!("{taken}"));
     assert!(ask("list", "client").done().ends_with("1 lease\n"));
     assert!(ask("acquire db --holder bob --for 10m", "client").failed(1).contains("held by ann"));
-    assert_eq!(ask("release db --token 1", "client").done(), "db is released\n");
+    assert_eq!(ask(&format!("release db --token {token}"), "client").done(), "db is released\n");
     key(folder, "unlisted");
     assert!(ask("list", "unlisted").failed(1).contains("no client has the public key"));
     assert!(ask("list", "missing").failed(1).contains("there is no such file"));

@@ -35,12 +35,13 @@ fn leases_are_shown_with_their_limit(runtime: &'static str) {
     let limit = row["figures"]["leases_limit"].as_u64().expect("a limit");
     assert_eq!(row["figures"]["leases"], 1, "{row}");
     let out = group.ask("status").done();
-    assert!(out.ends_with(&format!("; leases 1 of {limit}\n")), "{out}");
+    assert!(out.contains(&format!("; leases 1 of {limit}; rules ")), "{out}");
 
     assert_eq!(group.ask("lease limit 1000000").done(), "done\n");
     group.kill(1);
     group.spawn(1);
-    let shows_limit = || group.ask("status").out.ends_with("; leases 1 of 1000000\n").then_some(());
+    let shows_limit =
+        || group.ask("status").out.contains("; leases 1 of 1000000; rules ").then_some(());
     await_some("the new limit after a restart", shows_limit);
     let refused = group.ask("lease limit 0");
     assert_eq!(refused.code, Some(2), "{refused:?}");
