@@ -52,7 +52,7 @@ struct World {
     loses: fn(Slot, u8, &Packet) -> bool,
 }
 
-fn text(folder: &Path, slot: u8) -> String {
+pub(crate) fn text(folder: &Path, slot: u8) -> String {
     use std::fmt::Write as _;
     let mut text = format!(
         "[node]\nslot = {slot}\nlisten = \"127.0.0.1:0\"\ndata = \"n{slot}\"\n[group]\nid = 9\nwindow = 16\n"

@@ -7,4 +7,5 @@ mod council;
 mod figures;
 mod long_states;
 mod recording;
+mod rules;
 mod store;
