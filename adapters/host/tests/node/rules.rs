@@ -7,14 +7,14 @@ use quorate::hlc::Stamp;
 use quorate::id::{ClientId, Digest, EntryId, Index, Members, Slot, Term, View};
 use quorate::lease::custody::{Command, Custody};
 use quorate::lease::{self, Name};
-use quorate::limits::Limits;
+use quorate::limits::{Limits, MOST};
 use quorate::pbft::{Message, Phase, Value, Vote};
 use quorate::replica::{self, Body, Entry, Header, Replica};
 use quorate::rng::Rng;
 use quorate::rules::{RAISER, RulesNumber};
 use quorate::time::{Instant, Now, Span, Wall};
 use quorate::{Machine, Position, StateMachine, raft};
-use quorate_host::council::config::Config;
+use quorate_host::council::config::{Client, Config};
 use quorate_host::council::{Asked, Effect, Member, Packet, Store, check, open};
 use quorate_host::hybrid::Rules;
 use quorate_host::lease::custody;
@@ -435,6 +435,68 @@ fn the_number_rises_across_restarts_and_lost_packets() {
     }
 }
 
+// Two answers to one question do not show that both members knew the rules at the same time.
+#[test]
+fn the_number_stays_if_one_member_goes_back_before_the_last_one_goes_on() {
+    let mut council = Council::new([Raise, Keep, Raise, Raise], |from, to, it| {
+        (from, to, kind(it)) == (0, 1, Some(QUESTION))
+    });
+    council.pass(1_000);
+    council.start(2, Keep);
+    council.start(1, Raise);
+    council.deliver(0, 1, council.last(QUESTION, 0, 1));
+    council.pass(10);
+    // Member 3 lies. The policy makes it sign a decree.
+    council.start(3, Force);
+    council.pass(3_000);
+    council.assert_untouched("at all times member 1 or 2 kept its rules");
+}
+
+/// As many clients as a council may list each send a request. Returns how many have no answer.
+fn unanswered_of_most_clients(council: &mut Council, policy: Policy) -> usize {
+    let first = council.configs[0].clients[0].clone();
+    let clients = (1..=MOST.sessions as u64).map(|id| Client { id, ..first.clone() });
+    let mut clients: Vec<_> = clients.collect();
+    while (Config { clients: clients.clone(), ..council.configs[0].clone() }).roll().is_err() {
+        clients.pop();
+    }
+    council.configs.iter_mut().for_each(|it| it.clients.clone_from(&clients));
+    (0..4).for_each(|slot| council.start(slot, policy));
+    council.pass(300);
+    let keys = Keys::open(&council.folder.path().join("client")).unwrap();
+    let scope = council.configs[0].scope(&council.configs[0].roll().unwrap());
+    let (ids, command) = (|| clients.iter().map(|it| ClientId::new(it.id)), asked(acquire(1)));
+    for (id, nth) in ids().zip(1..) {
+        council.deliver(0, 0, forwarded(&Request::sign(&keys, &scope, id, 1, &command).unwrap()));
+        council.pass(if nth % 256 == 0 { 50 } else { 0 });
+    }
+    council.pass(300);
+    ids().filter(|it| council.member(0).council().answer(*it).is_none()).count()
+}
+
+// The council remembers the last answer to each client for ever, and ignores new clients when it has no room.
+#[test]
+fn the_number_rises_in_a_council_with_the_most_clients() {
+    let mut council = Council::new([Keep; 4], |_, _, _| false);
+    assert_eq!(unanswered_of_most_clients(&mut council, Keep), 0);
+    (0..4).for_each(|slot| council.start(slot, Raise));
+    council.pass(5_000);
+    let before = council.each("log_committed");
+    council.pass(5_000);
+    assert_eq!(
+        (council.each("rules"), council.each("log_committed")),
+        (vec![NEW.into(); 4], before)
+    );
+}
+
+#[test]
+fn the_raise_takes_no_place_of_a_listed_client() {
+    let mut council = Council::new([Raise; 4], |_, _, _| false);
+    council.pass(1_000);
+    council.assert_raised("without clients");
+    assert_eq!(unanswered_of_most_clients(&mut council, Raise), 0);
+}
+
 #[test]
 fn a_raise_inside_a_critical_command_is_refused() {
     let council = Council::new([Keep; 4], |_, _, _| false);
@@ -670,4 +732,38 @@ fn only_the_members_together_raise_a_group_and_one_that_is_behind_follows() {
     hybrid.order(RAISER, &raise);
     hybrid.pass(1_000);
     assert_eq!(hybrid.rules(), [NEW; 4]);
+}
+
+// Only the last segment is compared with the opening's digest. The older program cannot read a log with the earlier ones.
+#[test]
+fn a_liar_that_is_asked_for_entries_gets_no_raise_into_the_log() {
+    let mut hybrid = Hybrid::with_member_behind();
+    hybrid.passes = |from, to, it| {
+        if let (Hybrid::LIAR, Sent::Segment(_, entries)) = (from, &mut *it) {
+            entries.last_mut().unwrap().body = Body::Due(RAISE);
+        }
+        to != 0 || !matches!(it, Sent::Raft(..))
+    };
+    hybrid.order(CLIENT, &Decree::Critical(acquire(2)));
+    hybrid.pass(2_000);
+    assert_eq!(hybrid.groups[0].mode(), group::Mode::Open, "it has fetched the entries");
+    assert_eq!(hybrid.logged, Members::NONE);
+}
+
+// The liar sends the beginning of the opening with a raise in it, and then nothing. The true entries have the same term.
+#[test]
+fn a_liar_that_is_asked_for_an_opening_does_not_raise_one_replica() {
+    let mut hybrid = Hybrid::with_member_behind();
+    hybrid.passes = |from, to, it| match it {
+        Sent::Segment(segment, entries) if from == Hybrid::LIAR && segment.term.epoch() == 1 => {
+            entries[0].body = Body::Due(RAISE);
+            entries.truncate(1);
+            std::mem::replace(&mut segment.count, 1) == 3
+        }
+        _ => to != 0 || !matches!(it, Sent::Raft(..)),
+    };
+    hybrid.order(CLIENT, &Decree::Critical(acquire(2)));
+    hybrid.pass(2_000);
+    assert_eq!(hybrid.groups[0].mode(), group::Mode::Open, "it has fetched the entries");
+    assert_eq!(hybrid.rules(), [1; 4]);
 }
