@@ -5,6 +5,7 @@
 //! the entries when their digest is that of the opening's end. If its log begins before all that the others still have, it
 //! fetches a certified state.
 
+use super::forged::raises_above;
 use super::outbox::GroupOutbox;
 use super::point::{HashFunction, Point, digest_of};
 use super::{Checkpoint, Command, Group, Output, Taken};
@@ -194,6 +195,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             && segment.count as usize == entries.len()
             && !entries.is_empty()
             && segment.last() <= end.entry.index
+            && !entries.iter().any(|it| raises_above::<S>(it, self.rules))
             // Timestamps rise along the log. A higher one would stop this member's clock.
             && entries.iter().all(|it| it.stamp <= end.stamp);
         if !is_wanted {

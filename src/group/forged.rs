@@ -7,6 +7,7 @@
 use crate::id::Index;
 use crate::raft::Message;
 use crate::replica::{Body, Entry, Header, Request, client_behind};
+use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 
 /// Whether only an opening may contain this request.
@@ -36,6 +37,16 @@ pub(super) fn is_forged<S: StateMachine>(
         }
         Message::Configure { .. } | Message::Chunk { .. } => true,
         Message::Rest { term, .. } | Message::Campaign { term, .. } => term.is_certified(),
+        _ => false,
+    }
+}
+
+/// Whether an entry raises the rules number above this one. A correct log has none above that of the charter.
+pub(super) fn raises_above<S: StateMachine>(entry: &Entry<S::Command>, rules: RulesNumber) -> bool {
+    match &entry.body {
+        Body::Due(command) | Body::Request(Request::Command { command, .. }) => {
+            S::rules_raised_by(command) > Some(rules)
+        }
         _ => false,
     }
 }

@@ -75,6 +75,7 @@ use crate::id::{ClientId, EntryId, Index, Members, Slot};
 use crate::limits::{Limit, MOST};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::replica::{self, Entry, Outcome, Replica};
+use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
 use checkpoint::Taken;
@@ -227,6 +228,8 @@ pub struct Group<S: StateMachine, H> {
     opening: Opening<S::Command>,
     checkpoints: [Checkpoint; 2],
     is_closing: bool,
+    /// The rules number of the charter.
+    rules: RulesNumber,
     /// A critical request has arrived that will end the epoch.
     is_expected: bool,
     has_wished: bool,
@@ -290,6 +293,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             opening: Opening::first(),
             checkpoints: [Checkpoint::FIRST; 2],
             is_closing: false,
+            rules: RulesNumber::FIRST,
             is_expected: false,
             has_wished: false,
             has_reported: false,
@@ -513,6 +517,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
         (self.members, self.former) = (charter.members(), charter.former());
         self.checkpoints = *charter.checkpoints();
+        self.rules = charter.rules_number().unwrap_or_default();
         self.is_closing = charter.is_closing();
         self.has_wished = charter.wishes().contains(me);
         self.has_reported = charter.reported().contains(me);
