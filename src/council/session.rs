@@ -9,7 +9,11 @@ use crate::bounded::Map;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::id::{ClientId, Term};
 use crate::limits;
+use crate::rules::RAISER;
 use crate::state_machine::Position;
+
+/// One place for each client, and one for [`RAISER`].
+const PLACES: usize = limits::MOST.sessions.saturating_add(1);
 
 /// The last answer to a client.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -25,7 +29,7 @@ pub struct Answer<R> {
 /// The last answer to each client.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Answers<R> {
-    answers: Map<ClientId, Answer<R>, { limits::MOST.sessions }>,
+    answers: Map<ClientId, Answer<R>, PLACES>,
 }
 
 impl<R: Codec> Answers<R> {
@@ -47,6 +51,7 @@ impl<R: Codec> Answers<R> {
     pub(super) fn is_new(&self, client: ClientId, sequence: u64) -> bool {
         match self.last(client) {
             Some(last) => sequence > last.sequence,
+            None if client == RAISER || self.last(RAISER).is_some() => self.answers.len() < PLACES,
             None => self.answers.len() < limits::MOST.sessions,
         }
     }
