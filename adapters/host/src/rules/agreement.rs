@@ -57,21 +57,23 @@ pub(crate) struct Group {
 
 /// One question to all members, and what has come of it.
 ///
-/// Only the answers to one question count together. An older answer may be that of a member that has returned to an older
-/// program since.
+/// A member's answer counts only with its answer in the round before. All members then knew the rules when this round
+/// began. With one answer each, a member could return to an older program before the last one was upgraded.
 #[derive(Clone, Debug, Default)]
 struct Round {
     number: u64,
     length: Span,
     ends: Instant,
     answers: BTreeMap<Slot, u8>,
+    /// The answers of the round before.
+    before: BTreeMap<Slot, u8>,
     /// The members whose decree was checked. A liar can cost one check of a signature in each round.
     checked: Members,
     has_decreed: bool,
     has_raised: bool,
 }
 
-/// A member's decree. It counts for two rounds, for the same reason as an answer counts for one.
+/// A member's decree. It counts for two rounds, because members may return to an older program afterwards.
 #[derive(Clone, Copy, Debug)]
 struct Decree {
     to: RulesNumber,
@@ -179,7 +181,8 @@ impl Agreement {
         let length = group.timeout.max(SHORTEST_ROUND);
         let answers = [(self.me, self.knows().number())].into();
         let ends = now.after(length);
-        self.round = Some(Round { number, length, ends, answers, ..Round::default() });
+        let before = self.round.take().map(|it| it.answers).unwrap_or_default();
+        self.round = Some(Round { number, length, ends, answers, before, ..Round::default() });
         Some(Message::Question { round: number })
     }
 
@@ -195,7 +198,8 @@ impl Agreement {
             Policy::Force => (group.voters, group.quorum),
             _ => (group.members, group.members.len()),
         };
-        let mut known: Vec<_> = asked.iter().filter_map(|it| round.answers.get(&it)).collect();
+        let knows = |it| round.answers.get(&it).min(round.before.get(&it));
+        let mut known: Vec<_> = asked.iter().filter_map(knows).collect();
         known.sort_unstable_by(|one, other| other.cmp(one));
         let enough_know = **known.get(needed.checked_sub(1)?)?;
         let to = RulesNumber::new(enough_know.min(RulesNumber::NEWEST.number()));
@@ -297,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_decrees_only_when_all_have_answered_the_same_question() {
+    fn a_member_decrees_only_when_all_have_answered_twice_in_a_row() {
         let (mut member, new) = (Member::new(Policy::Raise), NEWEST.number());
         let first = member.ask();
         assert!(!member.decrees_after(first, &[(1, new), (2, new)]), "3 is silent");
@@ -309,7 +313,10 @@ mod tests {
         assert!(member.0.take_raise(1).is_none());
         let third = member.ask();
         assert_eq!(member.held_by(), ["1"]);
-        assert!(member.decrees_after(third, &[(1, new), (2, u8::MAX), (3, new)]));
+        let all = [(1, new), (2, u8::MAX), (3, new)];
+        assert!(!member.decrees_after(third, &all), "1 has said so only once");
+        let fourth = member.ask();
+        assert!(member.decrees_after(fourth, &all));
         assert_eq!(member.0.take_raise(1).map(|it| it.0), Some(NEWEST));
         assert!(member.0.take_raise(1).is_none(), "once in a round");
         assert!(member.settle(NEWEST).is_empty() && member.0.is_settled(NEWEST));
@@ -330,6 +337,8 @@ mod tests {
     #[test]
     fn a_forced_decree_needs_a_quorum_that_knows_the_rules() {
         let (mut member, new) = (Member::new(Policy::Force), NEWEST.number());
+        let round = member.ask();
+        assert!(!member.decrees_after(round, &[(1, new), (2, new), (3, new), (9, new)]));
         let round = member.ask();
         assert!(!member.decrees_after(round, &[(1, new), (2, 1), (9, new)]));
         assert!(member.decrees_after(round, &[(3, new)]));

@@ -2,7 +2,7 @@
 //!
 //! 1. While its program knows newer rules than the state has, a member asks all others which rules they know. A member
 //!    that does not answer counts as one that knows rules 1.
-//! 2. A member that has heard from all in one round sends a *decree* with the highest number that all know.
+//! 2. A member that has heard from all in two rounds in a row sends a *decree* with the highest number that all know.
 //! 3. In a Raft group the leader appends the command that raises the number, once it has a decree. Where members may lie, the
 //!    command is a request that is valid only with the signed decrees of `f + 1` members. One of them is correct, so no
 //!    liar can put anything into a log that a correct member cannot read.
