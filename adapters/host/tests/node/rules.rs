@@ -219,7 +219,7 @@ impl Council {
         }
     }
 
-    /// The members have the new rules and equal states, nothing waits, and nobody speaks of the number any more.
+    /// The members have the new rules and equal states, no request waits, and no member sends a message about the number.
     #[track_caller]
     fn assert_raised(&mut self, case: &str) {
         struct Bytes(Vec<u8>);
