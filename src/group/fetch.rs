@@ -1,19 +1,27 @@
 //! How a member gets the certified log that it lacks.
 //!
-//! It asks one member after another, because any may lie or be down. The first time it asks for what follows its last
-//! known commit, and later for what follows its last certified entry: the commit may be a liar's word (C12). It believes
-//! the entries when their digest is that of the opening's end. If its log begins before all that the others still have, it
-//! fetches a certified state.
+//! Any member may lie or be down, so the others take turns. Their entries count only when the digest of the member's own log is
+//! that of an opening's end (C15). The group may begin more epochs meanwhile: the member first reaches the end that it set out for.
+//!
+//! - A turn has a fixed length, however slowly its member answers.
+//! - If a turn has brought entries, the next member goes on after them.
+//! - If it has brought none, or the digest is wrong, the next member begins again. When that gives up entries, turns become twice as
+//!   long. So in the end one correct member has the time to send everything.
+//!
+//! If the log begins before all that the others still have, the member fetches a certified state.
 
 use super::forged::raises_above;
 use super::outbox::GroupOutbox;
 use super::point::{HashFunction, Point, digest_of};
 use super::{Checkpoint, Command, Group, Output, Taken};
-use crate::id::{EntryId, Index, Slot, Term};
+use crate::id::{EntryId, Index, Members, Slot, Term};
 use crate::machine::{Outbox, Refused};
 use crate::replica::Entry;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now};
+
+/// The longest turn, in election timeouts.
+const LONGEST_TURN: u64 = 256;
 
 /// A request for the entries up to the end of an opening.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -50,11 +58,34 @@ impl Segment {
 /// What a member is fetching.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Fetching {
-    /// The last entry that it has, or none if it needs a state.
-    after: Option<EntryId>,
-    /// The member that was asked for entries. Others could send false ones.
-    from: Option<Slot>,
+    /// When to ask again.
     pub(super) retry_at: Instant,
+    /// The last entry of an opening in the log, before any member sent one. A restarted member does not know that it is certified.
+    held: EntryId,
+    /// How often the member has begun.
+    attempts: usize,
+    /// The length of a turn, in election timeouts.
+    turn: u64,
+    /// None while the member waits for a state.
+    transfer: Option<Transfer>,
+}
+
+impl Fetching {
+    pub(super) const fn waits_for_state(&self) -> bool {
+        self.transfer.is_none()
+    }
+}
+
+/// One attempt to fetch the entries up to the end of an opening.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct Transfer {
+    goal: Point,
+    /// The last entry that the member has, and whether any was sent to it.
+    after: EntryId,
+    has_entries: bool,
+    /// When the present turn ends, and whether it has brought entries.
+    turn_ends: Instant,
+    is_answered: bool,
 }
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
@@ -84,57 +115,114 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
     }
 
+    /// The members that may be asked. A removed one may be the only correct member that has the newest entries.
+    const fn sources(&self) -> Members {
+        self.members.and(self.former).without(self.me())
+    }
+
+    /// What this member is fetching. It begins now if it was not fetching.
+    fn fetching(&mut self, now: Now) -> &mut Fetching {
+        let log = self.replica.raft().log();
+        self.fetching.get_or_insert_with(|| {
+            let opening = log.runs().iter().rfind(|it| it.term.is_certified());
+            let held = opening.map_or(log.start(), |it| EntryId::new(it.term, it.last));
+            Fetching { retry_at: now.mono, held, attempts: 0, turn: 1, transfer: None }
+        })
+    }
+
+    /// Begins an attempt to fetch what follows the certified log.
     pub(super) fn begin_fetching<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
         certified: Point,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let raft = self.replica.raft();
-        let commit =
-            raft.log().term_at(raft.commit()).map(|term| EntryId::new(term, raft.commit()));
-        let after = commit.filter(|it| it.index > certified.entry.index).unwrap_or(certified.entry);
-        self.ask(now, after, out);
+        let is_first = self.fetching.is_none();
+        let fetching = *self.fetching(now);
+        let (goal, after) = (self.opening.end, self.last_likely_entry(certified, &fetching));
+        // Most members have the certified state and no longer the entries before it. But those that restarted may have
+        // lost the state and still have the entries. So both are tried in turn.
+        if after.index < self.checkpoints[0].at.entry.index
+            && (is_first || !fetching.waits_for_state())
+        {
+            return self.fetch_state(now, out);
+        }
+        self.fetching(now).attempts = fetching.attempts.saturating_add(1);
+        let transfer =
+            Transfer { goal, after, has_entries: false, turn_ends: now.mono, is_answered: false };
+        self.next_turn(now, transfer, out);
+    }
+
+    /// The entry after which an attempt begins. The commit may be a liar's word, and so may the entries that a member was fetching
+    /// before a restart. So the first attempt trusts both, one with each member trusts the entries, and all later ones neither.
+    fn last_likely_entry(&self, certified: Point, fetching: &Fetching) -> EntryId {
+        let (log, commit) = (self.replica.raft().log(), self.replica.raft().commit());
+        let commit = log.term_at(commit).map(|term| EntryId::new(term, commit));
+        let likely = [
+            commit.filter(|_| fetching.attempts == 0),
+            Some(fetching.held).filter(|_| fetching.attempts <= self.sources().len()),
+        ];
+        let is_useful = |it: &EntryId| log.contains(*it) && it.index < self.opening.end.entry.index;
+        let later =
+            |one: EntryId, other: EntryId| if other.index > one.index { other } else { one };
+        likely.into_iter().flatten().filter(is_useful).fold(certified.entry, later)
+    }
+
+    /// Gives the next member its turn.
+    fn next_turn<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        transfer: Transfer,
+        out: &mut GroupOutbox<'_, X>,
+    ) {
+        let sources = self.sources();
+        let next = sources.iter().find(|it| *it > self.asked).or(sources.iter().next());
+        self.asked = next.unwrap_or(self.asked);
+        let timeout = self.replica.raft().config().election_timeout;
+        let turn_ends = now.mono.after(timeout.times(self.fetching(now).turn));
+        self.ask(now, Transfer { turn_ends, is_answered: false, ..transfer }, out);
     }
 
     fn ask<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        after: EntryId,
+        transfer: Transfer,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        // Most members have the certified state and no longer the entries before it. But those that restarted may have
-        // lost the state and still have the entries. So both are tried in turn.
-        if after.index < self.checkpoints[0].at.entry.index && self.attempts.is_multiple_of(2) {
-            return self.fetch_state(now, out);
-        }
-        let (config, me) = (self.replica.raft().config(), self.me());
-        // A removed member may be the only correct one that has the newest entries.
-        let others = self.members.and(self.former).without(me);
-        let nth = self.opening.epoch.wrapping_add(self.attempts) as usize;
-        let nth = nth.checked_rem(others.len()).unwrap_or(0);
-        let retry_at = now.mono.after(config.election_timeout);
-        let from = others.iter().nth(nth);
-        self.fetching = Some(Fetching { after: Some(after), from, retry_at });
-        if let Some(to) = from {
-            let request = Fetch { epoch: self.opening.epoch, after };
-            out.out.push(Output::Fetch { to, request });
-        }
+        let timeout = self.replica.raft().config().election_timeout;
+        let fetching = self.fetching(now);
+        fetching.retry_at = now.mono.after(timeout).min(transfer.turn_ends);
+        fetching.transfer = Some(transfer);
+        let request = Fetch { epoch: self.opening.epoch, after: transfer.after };
+        out.out.push(Output::Fetch { to: self.asked, request });
     }
 
-    /// The last member did not help: asks the next one, from the last certified entry on.
+    /// No answer has come in time, or the turn is over.
     pub(super) fn fetch_again<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
-        let Some(Fetching { after, .. }) = self.fetching.take() else { return Ok(()) };
-        self.attempts = self.attempts.wrapping_add(1);
-        match self.certified.filter(|_| after.is_some()) {
-            Some(certified) => self.ask(now, certified.entry, out),
+        match self.fetching(now).transfer {
+            Some(it) if now.mono < it.turn_ends => self.ask(now, it, out),
+            Some(it) if it.is_answered => self.next_turn(now, it, out),
+            Some(it) => return self.begin_again(now, it.has_entries, out),
             None => return self.install(now, out),
         }
         Ok(())
+    }
+
+    fn begin_again<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        gives_up_entries: bool,
+        out: &mut GroupOutbox<'_, X>,
+    ) -> Result<(), Refused> {
+        if gives_up_entries {
+            let fetching = self.fetching(now);
+            fetching.turn = fetching.turn.saturating_mul(2).min(LONGEST_TURN);
+        }
+        self.install(now, out)
     }
 
     /// Whether there is a certified state that is newer than the beginning of this member's log.
@@ -142,22 +230,29 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.checkpoints[0].at.entry.index > self.replica.raft().log().start().index
     }
 
-    /// Fetches the newest certified state, if it is newer than what this member has. Otherwise waits for the council to
-    /// catch up.
+    /// Whether the newest certified state is on its way to this member's disk.
+    pub(super) fn is_storing_state(&self) -> bool {
+        let newest = &self.checkpoints[0];
+        self.taken.is_some_and(|it| it.is_at(&newest.at) && it.state == newest.state)
+    }
+
+    /// Fetches the newest certified state, if it is newer than what this member has. Otherwise waits for the disk, or for the council
+    /// to catch up.
     pub(super) fn fetch_state<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let timeout = self.replica.raft().config().election_timeout;
-        let retry_at = now.mono.after(timeout);
-        self.fetching = Some(Fetching { after: None, from: None, retry_at });
-        if self.lacks_state() {
+        let retry_at = now.mono.after(self.replica.raft().config().election_timeout);
+        let fetching = self.fetching(now);
+        (fetching.retry_at, fetching.transfer) = (retry_at, None);
+        if self.lacks_state() && !self.is_storing_state() {
             out.out.push(Output::State(self.checkpoints[0]));
         }
     }
 
-    /// Answers a request with the next entries of one term.
+    /// Answers a request with the next certified entries of one term. An opening has a term of its own, so they do not go beyond
+    /// the end of any opening.
     pub(super) fn send_segment<X: Outbox<Output> + ?Sized>(
         &self,
         to: Slot,
@@ -165,9 +260,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         out: &mut GroupOutbox<'_, X>,
     ) {
         let Fetch { epoch, after } = request;
-        let (log, end) = (self.replica.raft().log(), self.opening.end.entry.index);
-        let holds = epoch == self.opening.epoch && self.certified == Some(self.opening.end);
-        if !holds || !log.contains(after) || after.index >= end {
+        let log = self.replica.raft().log();
+        let end = self.certified.map_or(Index::ZERO, |it| it.entry.index);
+        if !log.contains(after) || after.index >= end {
             return;
         }
         let Some(run) = log.run_at(after.index.next()) else { return };
@@ -184,74 +279,61 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         (segment, entries): (Segment, &[Entry<S::Command>]),
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
-        let end = self.opening.end;
-        let (Some(certified), Some(fetching)) = (self.certified, self.fetching) else {
-            return Ok(());
-        };
-        let is_wanted = fetching.after == Some(segment.after)
-            && fetching.from == Some(from)
-            && segment.epoch == self.opening.epoch
-            && self.replica.raft().term().epoch() == segment.epoch
+        let Some(transfer) = self.fetching.and_then(|it| it.transfer) else { return Ok(()) };
+        let goal = transfer.goal;
+        let is_wanted = from == self.asked
+            && segment.after == transfer.after
             && segment.count as usize == entries.len()
             && !entries.is_empty()
-            && segment.last() <= end.entry.index
+            && segment.last() <= goal.entry.index
+            && (segment.after.term..=goal.entry.term).contains(&segment.term)
+            // An older program could not read the log any more.
             && !entries.iter().any(|it| raises_above::<S>(it, self.rules))
             // Timestamps rise along the log. A higher one would stop this member's clock.
-            && entries.iter().all(|it| it.stamp <= end.stamp);
+            && entries.iter().all(|it| it.stamp <= goal.stamp);
         if !is_wanted {
             return Ok(());
         }
-        let is_last = segment.last() == end.entry.index;
-        if is_last {
-            let before = self.points(certified).find(|it| it.entry == segment.after);
-            let fold = |at: Point| {
-                entries.iter().fold(at, |at, entry| at.then::<H, _>(segment.term, entry))
-            };
-            if before.map(fold) != Some(end) {
-                // The sender lies, or an earlier leader did: two entries of one term and index can differ then.
-                self.go_back(certified, out);
-                return self.fetch_again(now, out);
-            }
-        }
-        let (sender, content) = (self.sender(), (segment.term, entries));
-        self.replica.append_certified(now, sender, segment.after, content, out)?;
-        let last = EntryId::new(segment.term, segment.last());
-        if self.replica.take_contradiction() {
-            self.go_back(certified, out);
-            self.fetch_again(now, out)
-        } else if !self.replica.raft().log().contains(last) {
-            // The log has no room, or the sender lies. In that case the next member is asked after a while.
+        self.continue_log(now, segment.after, (segment.term, entries), out)?;
+        let after = EntryId::new(segment.term, segment.last());
+        if !self.replica.raft().log().contains(after) {
+            // The log has no room, or the sender lies. In that case its turn passes.
             if self.lacks_state() {
                 self.fetch_state(now, out);
             }
-            Ok(())
-        } else if is_last {
-            self.certify(now, out)
+        } else if after.index < goal.entry.index {
+            self.ask(
+                now,
+                Transfer { after, has_entries: true, is_answered: true, ..transfer },
+                out,
+            );
+        } else if self.has_point(&goal) {
+            return self.certify(now, goal, out);
         } else {
-            self.ask(now, last, out);
-            Ok(())
+            // A sender has lied, or an earlier leader did: two entries of one term and index can differ then.
+            return self.begin_again(now, true, out);
         }
+        Ok(())
     }
 
     pub(super) fn receive_state<X: Outbox<Output> + ?Sized>(
         &mut self,
+        now: Now,
         bytes: &[u8],
         out: &mut GroupOutbox<'_, X>,
     ) {
         let checkpoint = self.checkpoints[0];
-        let is_wanted = self.fetching.is_some_and(|it| it.after.is_none()) && self.lacks_state();
+        let is_wanted = self.fetching.is_some() && self.lacks_state() && !self.is_storing_state();
         if !is_wanted || digest_of::<H>(bytes) != checkpoint.state {
             return;
         }
         // What this member has committed may contradict the state.
-        let start = self.replica.raft().log().start().index;
-        if self.replica.roll_back(start, &self.founded).is_err() {
-            return self.replica.stop_corrupt(out);
-        }
+        self.roll_back(self.replica.raft().log().start().index, out);
         self.certified = None;
         if let Some(snapshot) = self.replica.receive_certified(bytes, out) {
             let state = checkpoint.state;
             self.taken = Some(Taken { snapshot, state, is_stored: false });
         }
+        self.fetch_state(now, out);
     }
 }

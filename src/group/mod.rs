@@ -37,9 +37,9 @@
 //! - **C10** The log is compacted only at certified states: `Group::compact`.
 //! - **C11** A quorum has `n - f` members, and there are at least four: `raft::liars`, [`Group::new`].
 //! - **C12** A member that was misled goes back, and keeps its certified log: `Group::go_back`.
-//!
 //! - **C13** A quorum of an epoch's members were members before: `Charter::plan_change`.
 //! - **C14** A member reports a state only once it is on its disk: `Group::must_leave`.
+//! - **C15** Entries are certified only by the digest of the member's own log, whoever has sent them: `Group::has_point`.
 //!
 //! **Changing the members** ends an epoch, and the opening of the next one puts the new members into force. The council
 //! ends there too ([`Council::has_ended`](crate::council::Council::has_ended)). The next council has the new members, and
@@ -48,6 +48,7 @@
 //!
 //! There are no learners and witnesses, and no leader serves reads by its lease alone.
 
+mod certified;
 mod charter;
 mod checkpoint;
 mod decree;
@@ -238,8 +239,8 @@ pub struct Group<S: StateMachine, H> {
     certified: Option<Point>,
     /// What this member lacks and asks others for.
     fetching: Option<Fetching>,
-    /// How many members did not help with that.
-    attempts: u32,
+    /// The member that it has asked last.
+    asked: Slot,
     taken: Option<Taken>,
     now: Instant,
     /// When this member began to take part in the epoch.
@@ -280,7 +281,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if config.rests {
             return Err(ConfigError::Quiesces);
         }
-        let members = config.voters;
+        let (members, me) = (config.voters, config.me);
         let mut founded = List::new();
         if replica.raft().log().start() == EntryId::ZERO {
             replica.state().snapshot(&mut founded).map_err(|_| ConfigError::StateTooLarge)?;
@@ -299,7 +300,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             has_reported: false,
             certified: None,
             fetching: None,
-            attempts: 0,
+            asked: me,
             taken: None,
             now: Instant::ORIGIN,
             opened_at: Instant::ORIGIN,
@@ -375,30 +376,6 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.replica.outcome(session_of(client), sequence.number())
     }
 
-    /// That point of this member's log, and all after it.
-    fn points(&self, from: Point) -> impl Iterator<Item = Point> + '_ {
-        let log = self.replica.raft().log();
-        let mut entries = self.replica.entries(from.entry.index.next(), log.last().index);
-        let mut next = Some(from);
-        core::iter::from_fn(move || {
-            let point = next?;
-            next = entries.next().and_then(|entry| {
-                let term = log.term_at(point.entry.index.next())?;
-                Some(point.then::<H, _>(term, entry))
-            });
-            Some(point)
-        })
-    }
-
-    /// Whether the log has this point, judged from the last certified one.
-    fn has_point(&self, point: &Point) -> bool {
-        let Some(certified) = self.certified else { return false };
-        let (index, last) = (point.entry.index, self.replica.raft().log().last().index);
-        index >= certified.entry.index
-            && index <= last
-            && self.points(certified).find(|it| it.entry.index == index).as_ref() == Some(point)
-    }
-
     /// Whether one part in `parts` of the log is used that Raft may use. The rest is for openings: without room for the
     /// next ones, no state could be certified any more, and the log could not be compacted.
     fn uses_log(&self, parts: usize) -> bool {
@@ -467,7 +444,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
             (&Input::Segment { from, segment, entries }, Mode::Behind) => {
                 self.receive_segment(now, from, (segment, entries), out)?;
             }
-            (Input::State(bytes), Mode::Behind) => self.receive_state(bytes, out),
+            (Input::State(bytes), Mode::Behind) => self.receive_state(now, bytes, out),
             (Input::Tick | Input::Replica(replica::Input::Tick), Mode::Open) => {
                 // After too many leaders that failed, one more would leave entries that no report can show (C6).
                 if self.has_room() {
@@ -511,12 +488,15 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let me = self.me();
         if charter.opening().epoch != self.opening.epoch {
             self.opening = charter.opening().clone();
-            (self.fetching, self.campaign_at) = (None, None);
+            self.campaign_at = None;
             self.decree_at = Instant::ORIGIN;
             (self.is_contradicted, self.is_expected) = (false, false);
         }
         (self.members, self.former) = (charter.members(), charter.former());
-        self.checkpoints = *charter.checkpoints();
+        if self.checkpoints != *charter.checkpoints() {
+            self.checkpoints = *charter.checkpoints();
+            self.fetching.take_if(|it| it.waits_for_state());
+        }
         self.rules = charter.rules_number().unwrap_or_default();
         self.is_closing = charter.is_closing();
         self.has_wished = charter.wishes().contains(me);
@@ -606,74 +586,6 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.send_decree(now, out);
         self.look_ahead(now);
         Ok(())
-    }
-
-    /// Continues the log from the opening's base with the opening's entries.
-    fn install<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        out: &mut GroupOutbox<'_, X>,
-    ) -> Result<(), Refused> {
-        let epoch = self.replica.raft().term().epoch();
-        self.replica.set_members(self.members);
-        if self.certified.is_none() {
-            self.certified = self.log_start();
-        }
-        let Some(certified) = self.certified else {
-            self.fetch_state(now, out);
-            return Ok(());
-        };
-        if self.has_point(&self.opening.end) {
-            return self.certify(now, out);
-        }
-        if epoch > self.opening.epoch {
-            return Ok(()); // The council has not executed yet what this member has left that epoch for.
-        }
-        let base = self.opening.base;
-        if !self.has_point(&base) {
-            self.begin_fetching(now, certified, out);
-            return Ok(());
-        }
-        if self.replica.raft().commit() > base.entry.index {
-            self.go_back(base, out);
-        }
-        let mut entries: List<Entry<S::Command>, { MOST.batch }> = List::new();
-        self.opening.entries().for_each(|entry| drop(entries.push(entry)));
-        let (sender, term) = (self.sender(), self.opening.term());
-        self.replica.append_certified(now, sender, base.entry, (term, &entries), out)?;
-        if self.has_point(&self.opening.end) {
-            return self.certify(now, out);
-        }
-        // The log has no room. A newer state makes room.
-        self.fetch_state(now, out);
-        Ok(())
-    }
-
-    /// Takes the log up to the opening's end as committed. Raft alone would forget this in a restart, and a lying leader
-    /// could then remove it (C7).
-    fn certify<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        out: &mut GroupOutbox<'_, X>,
-    ) -> Result<(), Refused> {
-        let end = self.opening.end;
-        (self.certified, self.fetching, self.attempts) = (Some(end), None, 0);
-        (self.opened_at, self.stuck) = (now.mono, None);
-        if self.first_leader() == self.me() && self.opening.epoch > 0 {
-            // Give the others the time to install the opening too: they ignore candidates until then.
-            self.campaign_at = Some(now.mono.after(self.replica.raft().config().heartbeat));
-        }
-        out.event(Event::EpochOpened { epoch: self.opening.epoch });
-        self.replica.certify(now, end.entry, out)
-    }
-
-    /// Goes back to a certified point, because a leader told this member of commits that do not hold. The certified log
-    /// stays: all correct members may have been misled, and then no other has it (C12).
-    fn go_back<X: Outbox<Output> + ?Sized>(&mut self, to: Point, out: &mut GroupOutbox<'_, X>) {
-        out.event(Event::Misled { from: to.entry.index.next() });
-        if self.replica.roll_back(to.entry.index, &self.founded).is_err() {
-            self.replica.stop_corrupt(out);
-        }
     }
 
     /// Whether the epoch ends, or will end because of a request that has arrived. A member first waits until the state at

@@ -10,6 +10,8 @@ mod council;
 mod detector;
 mod errors;
 mod gossip;
+#[cfg(feature = "alloc")]
+mod group;
 mod hlc;
 mod lease;
 mod lease_time;

@@ -123,6 +123,15 @@ impl Nodes {
         child.wait().map(|_| ())
     }
 
+    /// What each node says about its epoch.
+    fn epochs(&self) -> String {
+        let line = |(node, address): (usize, &String)| {
+            let said = ask::epoch(address, GROUP, Duration::from_secs(1)).ok().flatten();
+            format!("node {node} {}", said.as_deref().unwrap_or("does not answer"))
+        };
+        (1..).zip(&self.addresses).map(line).collect::<Vec<_>>().join("; ")
+    }
+
     /// The node that leads Raft, as it says itself.
     fn leader(&self) -> Option<usize> {
         let statuses = self.addresses.iter().enumerate().filter_map(|(node, address)| {
@@ -211,13 +220,17 @@ fn kill_leader(
     // Two of four nodes are faulty now, so the group may have to wait for this one.
     thread::sleep(DOWN);
     nodes.spawn(leader).map_err(|error| format!("cannot start node {}: {error}", leader + 1))?;
-    wait_until(|| has_moved(before + 1), "the lease does not migrate any more")?;
+    let await_migrations = |count| {
+        let moved = wait_until(|| has_moved(before + count), "the lease does not migrate any more");
+        moved.map_err(|error| format!("{error}; {}", nodes.epochs()))
+    };
+    await_migrations(1)?;
     let took = killed.elapsed().as_millis();
     say(
         start,
         &format!("kill {kill}: node {} led; the lease has moved {took} ms later", leader + 1),
     );
-    wait_until(|| has_moved(before + MIGRATIONS_BETWEEN), "the lease does not migrate any more")
+    await_migrations(MIGRATIONS_BETWEEN)
 }
 
 fn name(text: &str) -> Name {

@@ -2,6 +2,7 @@
 
 use super::core::{CouncilView, Errand, GroupCore, GroupHolder};
 use super::generation::Generation;
+use super::pauses::Pauses;
 use super::rules::{Decided, Epoch, Rules};
 use crate::council::{self, Answered, Asked, Done, Heard, check};
 use crate::lifecycle::Stopped;
@@ -16,7 +17,7 @@ use quorate::group::{Answer, Checkpoint, Decree, Fetch, Group, Input, Mode, Segm
 use quorate::id::{ClientId, GroupId, Index, Members, Slot};
 use quorate::replica::{Entry, Outcome};
 use quorate::state_machine::Position;
-use quorate::time::{Instant, Now, Span};
+use quorate::time::{Instant, Now};
 use quorate::{Event, pbft};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -70,10 +71,6 @@ pub enum Effect<C> {
     Event(Event),
 }
 
-/// The least time between two answers with entries to one member, and between two with a state.
-const BETWEEN_SEGMENTS: Span = Span::micros(200);
-const BETWEEN_STATES: Span = Span::millis(100);
-
 /// A critical command that the council has accepted and that has not taken effect here.
 struct Accepted {
     /// The council's reply, which says only that the command was accepted, and the name of the request.
@@ -91,9 +88,7 @@ pub struct Member<S: Service<Command: Codec>, M = GroupCore<S>> {
     accepted: BTreeMap<ClientId, Accepted>,
     /// The last position of the council that the group knows.
     followed: Option<Index>,
-    /// When each member was last sent entries, and a state.
-    segments_sent: BTreeMap<Slot, Instant>,
-    states_sent: BTreeMap<Slot, Instant>,
+    pauses: Pauses,
 }
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
@@ -110,8 +105,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
             node,
             accepted: BTreeMap::new(),
             followed: None,
-            segments_sent: BTreeMap::new(),
-            states_sent: BTreeMap::new(),
+            pauses: Pauses::default(),
         }
     }
 
@@ -175,7 +169,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
     /// When to call [`turn`](Self::turn) even if nothing happens.
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
-        self.node.deadline().into_iter().chain(self.council.deadline()).min()
+        [self.node.deadline(), self.council.deadline(), self.pauses.deadline()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Handles a checked packet of the council, or a client's critical request.
@@ -211,8 +208,12 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
         packet: Packet<S::Command>,
         effects: &mut Vec<Effect<S::Command>>,
     ) -> Option<work::Event<S>> {
-        // A short request can cause much work, so each member is served once in a while.
-        if !self.may_serve(now, from, &packet) {
+        let may_serve = match packet {
+            Packet::Fetch(request) => self.pauses.may_send_entries(now.mono, from, request),
+            Packet::NeedState(_) => self.pauses.may_send_state(now.mono, from),
+            _ => true,
+        };
+        if !may_serve {
             return None;
         }
         let mut feed = |input: Input<'_, S::Command, LogHash>| {
@@ -239,20 +240,6 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
         None
     }
 
-    /// Whether a packet may be handled now: a request for entries or a state only after a pause.
-    fn may_serve(&mut self, now: Now, to: Slot, packet: &Packet<S::Command>) -> bool {
-        let (last, pause) = match packet {
-            Packet::NeedState(_) => (&mut self.states_sent, BETWEEN_STATES),
-            Packet::Fetch(_) => (&mut self.segments_sent, BETWEEN_SEGMENTS),
-            _ => return true,
-        };
-        let may = last.get(&to).is_none_or(|at| now.mono >= at.after(pause));
-        if may {
-            last.insert(to, now.mono);
-        }
-        may
-    }
-
     /// Reports what the council's disk has made durable.
     pub fn done(&mut self, now: Now, done: Done, effects: &mut Vec<Effect<S::Command>>) {
         let mut all = Vec::new();
@@ -277,6 +264,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
         events: impl Iterator<Item = work::Event<S>>,
         effects: &mut Vec<Effect<S::Command>>,
     ) -> Result<bool, Stopped> {
+        while let Some((from, request)) = self.pauses.take_due(now.mono) {
+            self.receive(now, from, Packet::Fetch(request), effects);
+        }
         let goes_on = self.node.turn(now, events)?;
         let mut all = Vec::new();
         if self.council.deadline().is_some_and(|at| at <= now.mono) {

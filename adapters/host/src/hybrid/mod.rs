@@ -20,6 +20,7 @@ mod core;
 mod event_loop;
 mod generation;
 mod member;
+mod pauses;
 mod rules;
 
 pub use config::Config;

@@ -1,0 +1,272 @@
+//! Four members in memory. Their council is one charter that executes each decree at once, in an order that the test chooses.
+
+use quorate::codec::{NoRoom, Sink};
+use quorate::group::{
+    Charter, Checkpoint, Command, Decree, Fetch, Group, HashFunction, Input, Mode, Output, Segment,
+    client_of,
+};
+use quorate::hlc::Stamp;
+use quorate::id::{ClientId, Digest, EntryId, Index, Members, Slot, Term};
+use quorate::limits::{Limits, SERVER};
+use quorate::raft;
+use quorate::replica::{self, Entry, Header, Outcome, Replica, Request};
+use quorate::rules::RulesNumber;
+use quorate::time::{Instant, Now, Wall};
+use quorate::{Machine, Position, StateMachine};
+use std::collections::VecDeque;
+use std::hash::{DefaultHasher, Hasher};
+
+/// The limits of the simulator's runs.
+pub(super) const SMALL: Limits = Limits { entries: 256, runs: 32, batch: 8, ..SERVER };
+
+/// No test looks for collisions.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Sip;
+
+#[derive(Default)]
+pub(super) struct Sipping(DefaultHasher);
+
+impl Sink for Sipping {
+    fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
+        self.0.write(bytes);
+        Ok(())
+    }
+}
+
+impl HashFunction for Sip {
+    type Hasher = Sipping;
+    fn finish(hasher: Sipping) -> Digest {
+        let mut bytes = [1; 32];
+        bytes[..8].copy_from_slice(&hasher.0.finish().to_le_bytes());
+        Digest::new(bytes)
+    }
+}
+
+pub(super) enum Packet<C> {
+    Raft(Header, Vec<Entry<C>>),
+    Fetch(Fetch),
+    Segment(Segment, Vec<Entry<C>>),
+    NeedState(Checkpoint),
+    State(Vec<u8>),
+    /// From the member's own disk.
+    Stored(raft::Snapshot),
+}
+
+pub(super) type Passes<C> = Box<dyn Fn(usize, usize, &Packet<C>) -> bool>;
+pub(super) type Rewrite<C> = Box<dyn Fn(usize, &mut Packet<C>) -> bool>;
+
+pub(super) struct World<S: StateMachine> {
+    pub(super) groups: Vec<Group<S, Sip>>,
+    pub(super) charter: Charter<S::Command, Sip>,
+    /// The council: its last position, whether it orders decrees, whose it hears, and the first of each that waits.
+    pub(super) position: u64,
+    pub(super) is_ordering: bool,
+    pub(super) is_heard: [bool; 4],
+    pub(super) waiting: Vec<(ClientId, u64, Decree<S::Command>)>,
+    pub(super) millis: u64,
+    pub(super) is_up: [bool; 4],
+    /// When each packet arrives, from whom and at whom.
+    pub(super) flights: VecDeque<(u64, usize, usize, Packet<S::Command>)>,
+    pub(super) passes: Passes<S::Command>,
+    pub(super) rewrite: Rewrite<S::Command>,
+    pub(super) segment_delay: [u64; 4],
+    pub(super) store_delay: [u64; 4],
+    pub(super) stores: [usize; 4],
+    pub(super) sequence: u64,
+}
+
+impl<S: StateMachine<Command: Command>> World<S> {
+    /// A group that has a leader.
+    pub(super) fn new(limits: Limits, state: fn() -> S) -> Self {
+        let members = Members::first(4);
+        let group = |slot| {
+            let raft = raft::Config { limits, ..raft::Config::lan(Slot::new(slot), members, 1) };
+            let (clock, roster) = Default::default();
+            let replica = Replica::new(replica::Config { raft, clock, roster }, state());
+            Group::new(replica.unwrap()).unwrap()
+        };
+        let mut world = Self {
+            groups: (0..4).map(group).collect(),
+            charter: Charter::with_rules(members, &limits, RulesNumber::NEWEST),
+            position: 0,
+            is_ordering: true,
+            is_heard: [true; 4],
+            waiting: Vec::new(),
+            millis: 0,
+            is_up: [true; 4],
+            flights: VecDeque::new(),
+            passes: Box::new(|_, _, _| true),
+            rewrite: Box::new(|_, _| true),
+            segment_delay: [0; 4],
+            store_delay: [0; 4],
+            stores: [0; 4],
+            sequence: 0,
+        };
+        world.tell_charter();
+        world.run(1_000);
+        assert!(world.leader().is_some());
+        world
+    }
+
+    pub(super) fn now(&self) -> Now {
+        let wall = Wall::from_micros((1_766_000_000_000 + self.millis) * 1_000);
+        Now::both(Instant::from_micros(self.millis * 1_000), wall)
+    }
+
+    pub(super) fn leader(&self) -> Option<usize> {
+        (0..4).find(|at| self.is_up[*at] && self.groups[*at].replica().raft().leads())
+    }
+
+    pub(super) fn modes(&self) -> Vec<Mode> {
+        self.groups[..3].iter().map(Group::mode).collect()
+    }
+
+    pub(super) fn response(
+        &self,
+        at: usize,
+        client: ClientId,
+        sequence: Index,
+    ) -> Option<S::Response> {
+        match self.groups[at].outcome(client, sequence) {
+            Outcome::Done(response) => Some(response.clone()),
+            _ => None,
+        }
+    }
+
+    /// Gives a normal command to the leader, if there is one.
+    pub(super) fn submit(&mut self, command: S::Command) -> bool {
+        let Some(leader) = self.leader() else { return false };
+        self.sequence += 1;
+        let (client, sequence) = (ClientId::new(100), self.sequence);
+        let requests = [Request::Open { client }, Request::Command { client, sequence, command }];
+        self.step(leader, Input::Replica(replica::Input::Submit { requests: &requests }));
+        true
+    }
+
+    /// A critical request arrives at all members, and the council orders it.
+    pub(super) fn critical(&mut self, client: ClientId, command: S::Command) -> Index {
+        (0..4).for_each(|at| self.step(at, Input::Critical));
+        self.order(client, &Decree::Critical(command))
+    }
+
+    pub(super) fn order(&mut self, client: ClientId, decree: &Decree<S::Command>) -> Index {
+        self.position += 1;
+        let index = Index::new(self.position);
+        let stamp = Stamp::at_millis(self.now().wall.unwrap().as_millis());
+        let at = Position { entry: EntryId::new(Term::new(1), index), stamp };
+        self.charter.apply_for(client, at, decree);
+        self.tell_charter();
+        index
+    }
+
+    pub(super) fn order_what_waits(&mut self) {
+        self.is_ordering = true;
+        for (client, _, decree) in std::mem::take(&mut self.waiting) {
+            self.order(client, &decree);
+        }
+    }
+
+    pub(super) fn tell_charter(&mut self) {
+        let charter = self.charter.clone();
+        (0..4).for_each(|at| self.step(at, Input::Charter(&charter)));
+    }
+
+    pub(super) fn run(&mut self, millis: u64) {
+        for _ in 0..millis {
+            self.millis += 1;
+            for flight in std::mem::take(&mut self.flights) {
+                match flight {
+                    (at, from, to, packet) if at <= self.millis => self.deliver(from, to, packet),
+                    later => self.flights.push_back(later),
+                }
+            }
+            for at in 0..4 {
+                if self.groups[at].deadline().is_some_and(|it| it <= self.now().mono) {
+                    self.step(at, Input::Tick);
+                }
+            }
+            if self.is_ordering {
+                self.order_what_waits();
+            }
+        }
+    }
+
+    pub(super) fn send(&mut self, from: usize, to: usize, mut packet: Packet<S::Command>) {
+        if (self.passes)(from, to, &packet) && (self.rewrite)(from, &mut packet) {
+            let is_segment = matches!(packet, Packet::Segment(..));
+            let delay = if is_segment { self.segment_delay[from] } else { 0 };
+            self.flights.push_back((self.millis + delay, from, to, packet));
+        }
+    }
+
+    pub(super) fn deliver(&mut self, sender: usize, to: usize, packet: Packet<S::Command>) {
+        let from = Slot::new(sender as u8);
+        match packet {
+            Packet::Raft(header, entries) => {
+                let input = replica::Input::Message { from, header, entries: &entries, chunk: &[] };
+                self.step(to, Input::Replica(input));
+            }
+            Packet::Fetch(request) => self.step(to, Input::Fetch { from, request }),
+            Packet::Segment(segment, entries) => {
+                self.step(to, Input::Segment { from, segment, entries: &entries });
+            }
+            Packet::NeedState(checkpoint) => {
+                let state = self.groups[to].state_at(&checkpoint).filter(|_| self.is_up[to]);
+                if let Some(bytes) = state.map(<[u8]>::to_vec) {
+                    self.send(to, sender, Packet::State(bytes));
+                }
+            }
+            Packet::State(bytes) => self.step(to, Input::State(&bytes)),
+            Packet::Stored(it) => self.step(to, Input::Replica(replica::Input::Stored(it))),
+        }
+    }
+
+    /// Log writes are durable at once.
+    pub(super) fn step(&mut self, at: usize, input: Input<'_, S::Command, Sip>) {
+        let (now, mut out, mut receipts) = (self.now(), Vec::new(), Vec::new());
+        if !self.is_up[at] || self.groups[at].step(now, input, &mut out).is_err() {
+            return;
+        }
+        for output in out {
+            let group = &self.groups[at];
+            match output {
+                Output::Replica(replica::Output::Persist { receipt, .. }) => receipts.push(receipt),
+                Output::Replica(replica::Output::Store { snapshot }) => {
+                    self.stores[at] += 1;
+                    let done = self.millis + self.store_delay[at];
+                    self.flights.push_back((done, at, at, Packet::Stored(snapshot)));
+                }
+                Output::Replica(replica::Output::Send { to, header }) => {
+                    let entries: Vec<_> = group.replica().entries_of(&header).cloned().collect();
+                    for to in to.iter() {
+                        self.send(at, to.position(), Packet::Raft(header, entries.clone()));
+                    }
+                }
+                Output::Decree { sequence } => {
+                    // As in the council's pool, a repeated request does not replace the first one.
+                    let client = client_of(Slot::new(at as u8));
+                    let is_known = self.waiting.iter().any(|it| (it.0, it.1) == (client, sequence));
+                    if self.is_heard[at] && !is_known {
+                        self.waiting.push((client, sequence, group.decree(sequence)));
+                    }
+                }
+                Output::Fetch { to, request } => {
+                    self.send(at, to.position(), Packet::Fetch(request));
+                }
+                Output::Segment { to, segment } => {
+                    let entries = group.entries_of(&segment).cloned().collect();
+                    self.send(at, to.position(), Packet::Segment(segment, entries));
+                }
+                Output::State(checkpoint) => {
+                    for to in (0..4).filter(|it| *it != at) {
+                        self.send(at, to, Packet::NeedState(checkpoint));
+                    }
+                }
+                _ => {}
+            }
+        }
+        for receipt in receipts {
+            self.step(at, Input::Replica(replica::Input::Persisted(receipt)));
+        }
+    }
+}
