@@ -7,7 +7,7 @@
 //! | number | rules |
 //! |---|---|
 //! | 1 | Those of version 0.1.0. A snapshot without a number has these. |
-//! | 2 | Commands do the same as in 1, and a snapshot contains the number. Version 0.1.0 refuses such a snapshot. |
+//! | 2 | No normal command frees a lease that a critical one has granted, and a migration can name its token: see [`custody`](crate::lease::custody). Members report before the council has ordered a critical command. A snapshot contains the number, so version 0.1.0 refuses it. |
 //!
 //! [`Custody`](crate::lease::Custody), [`Data`](crate::data::Data) and [`Charter`](crate::group::Charter) have a number.
 //!
@@ -18,6 +18,7 @@
 //!    A program cannot decode a number above its [`RulesNumber::NEWEST`], so it never applies a command by the wrong rules.
 //! 3. Refuse a client's command for which [`rules_raised_by`](crate::StateMachine::rules_raised_by) returns a number.
 //!    Check the command inside a [`Decree::Critical`](crate::group::Decree::Critical) too.
+//! 4. Let no command into a log whose number is below [`rules_needed_by`](crate::StateMachine::rules_needed_by).
 //!
 //! ```
 //! use quorate::data::{Command, Data};
@@ -44,6 +45,8 @@ pub struct RulesNumber(u8);
 impl RulesNumber {
     /// The rules of version 0.1.0.
     pub const FIRST: Self = Self(1);
+    /// The rules that followed them.
+    pub(crate) const SECOND: Self = Self(2);
     /// The newest rules that this program knows. A later version may have a higher number here, so store the number with
     /// which a log begins.
     pub const NEWEST: Self = Self(2);

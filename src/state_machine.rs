@@ -72,6 +72,17 @@ pub trait StateMachine {
         self.apply(at, command)
     }
 
+    /// Like [`apply_for`](Self::apply_for), with the number that the client gave its request. A
+    /// [`Council`](crate::council::Council) calls this one.
+    fn apply_request(
+        &mut self,
+        (client, _): (ClientId, u64),
+        at: Position,
+        command: &Self::Command,
+    ) -> Self::Response {
+        self.apply_for(client, at, command)
+    }
+
     /// Roughly how many bytes a command takes in a message. The limits in bytes use this. Override it for
     /// commands that own heap memory.
     #[must_use]
@@ -107,7 +118,7 @@ pub trait StateMachine {
     }
 
     /// The [rules](crate::rules) by which the state applies commands. `None` if it has no rules number. A state machine that
-    /// contains one with a number passes this call and the next three on to it.
+    /// contains one with a number passes this call and the next four on to it.
     fn rules_number(&self) -> Option<RulesNumber> {
         None
     }
@@ -125,6 +136,12 @@ pub trait StateMachine {
     #[must_use]
     fn rules_raised_by(_: &Self::Command) -> Option<RulesNumber> {
         None
+    }
+
+    /// The lowest rules number whose programs can read this command. It must not enter a log that has a lower one.
+    #[must_use]
+    fn rules_needed_by(_: &Self::Command) -> RulesNumber {
+        RulesNumber::FIRST
     }
 
     /// Writes the state. Equal states must write equal bytes.

@@ -21,6 +21,20 @@
 //! of the table see the claim as a renewal. An unclaimed lease expires like any other. Until it is claimed, its
 //! token can neither renew nor release it.
 //!
+//! A migration by the holder should name the token that it gives up: [`Command::MigrateHeld`]. A request can be ordered long after
+//! its client has stopped waiting, and a [`Command::Migrate`] then takes whatever lease the holder has.
+//!
+//! # What a critical command promises
+//!
+//! With [rules](crate::rules) 2, a migration and each critical grant, claim or renewal set a time: the end of the lease, and the guard
+//! time. Before it, a release gets [`Held`](lease::Response::Held) unless it is critical and comes from the holder: from a client that
+//! speaks for it, or from the only client that has obtained the promise. So a lying leader cannot take the lease back. It can still
+//! answer a normal renewal that it never logs, so the promise is for holders that count from the answers to critical commands.
+//!
+//! A lying leader can also forge a claim. So the new holder's first critical `Acquire` claims the lease even after a normal one.
+//! Processes that share a name must therefore all claim in the same way. A critical claim or renewal gets `Held` if its client speaks
+//! for another holder. A client that speaks for none must take its token from a critical answer, since a renewal names no holder.
+//!
 //! # Why two holders still never overlap
 //!
 //! [The argument for a plain table](super#why-two-holders-never-overlap) has three steps. They still apply to
@@ -36,8 +50,8 @@
 //!    after the expiry and the guard time, as in step 2, or after a release. That renewals are refused before
 //!    can only make the old holder stop earlier.
 //!
-//! Two more cases are not covered. First, a lying leader can forge the commands that Raft orders, such as a
-//! release. Second, a [`Council`](crate::council::Council) that runs this state machine by itself may give an
+//! Two more cases are not covered. First, a lying leader can forge the release of a lease that has no promise.
+//! Second, a [`Council`](crate::council::Council) that runs this state machine by itself may give an
 //! `Acquire` or a renewal a stamp that is behind by the timeout of [`pbft::Config`](crate::pbft::Config). The holders'
 //! margin must then be longer by as much. In a [`Group`](crate::group::Group) the stamps are the group's own time.
 //! To be safe in all cases, let the resource check the token with a [`Fence`](super::Fence).
@@ -81,6 +95,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod promise;
 #[cfg(test)]
 mod tests;
 #[cfg(feature = "serde")]
@@ -97,6 +112,7 @@ use crate::rules::RulesNumber;
 use crate::state_machine::{Position, StateMachine};
 use crate::time::Span;
 use core::fmt;
+use promise::Promise;
 
 /// The configuration of a [`Custody`]. All members of a group must use the same, or their replicas would give
 /// different answers.
@@ -163,6 +179,18 @@ pub enum Command {
         /// The new number.
         to: RulesNumber,
     },
+    /// Like [`Migrate`](Self::Migrate), but only for the lease with this token. If the scope has none or another, the response is
+    /// [`NotHeld`](lease::Response::NotHeld), or the present state if the new holder has the scope. It needs rules 2.
+    MigrateHeld {
+        /// The scope.
+        scope: Name,
+        /// The token of the lease that moves.
+        token: Token,
+        /// The new holder.
+        to: Name,
+        /// The duration of the new lease.
+        duration: Span,
+    },
 }
 
 impl Codec for Command {
@@ -182,6 +210,13 @@ impl Codec for Command {
                 2_u8.encode(sink)?;
                 to.encode(sink)
             }
+            Self::MigrateHeld { scope, token, to, duration } => {
+                3_u8.encode(sink)?;
+                scope.encode(sink)?;
+                token.encode(sink)?;
+                to.encode(sink)?;
+                duration.as_micros().encode(sink)
+            }
         }
     }
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
@@ -193,6 +228,12 @@ impl Codec for Command {
                 duration: u64::decode(bytes).map(Span::micros)?,
             },
             2 => Self::RaiseRules { to: Codec::decode(bytes)? },
+            3 => Self::MigrateHeld {
+                scope: Name::decode(bytes)?,
+                token: Token::decode(bytes)?,
+                to: Name::decode(bytes)?,
+                duration: u64::decode(bytes).map(Span::micros)?,
+            },
             _ => return Err(Malformed),
         })
     }
@@ -317,10 +358,11 @@ pub struct Custody {
     table: Table,
     // By scope. There are never more than leases, so there is always room.
     migrations: Map<Name, Progress, { MOST.leases }>,
+    promises: Map<Name, Promise, { MOST.leases }>,
     rules: RulesNumber,
 }
 
-/// Begins a snapshot that has a rules number, which follows. With rules 1 the count of the migrations stands there. The number
+/// Begins a snapshot that has a rules number, which follows with the promises. With rules 1 the count of the migrations stands there. The number
 /// cannot end the snapshot, because the table reads to its end.
 const NUMBERED: [u8; 4] = [0xff; 4];
 
@@ -332,7 +374,13 @@ impl Custody {
     pub fn with_rules(config: Config, limits: Limits, rules: RulesNumber) -> Self {
         let Config { table, holders } = config;
         let limits = Limits { leases: limits.leases.min(MOST.leases), ..limits };
-        Self { holders, table: Table::new(table, limits), migrations: Map::new(), rules }
+        Self {
+            holders,
+            table: Table::new(table, limits),
+            migrations: Map::new(),
+            promises: Map::new(),
+            rules,
+        }
     }
 
     /// Creates an empty table with rules 1.
@@ -370,22 +418,54 @@ impl Custody {
     fn execute(&mut self, client: Option<ClientId>, at: Position, command: &Command) -> Response {
         self.table.advance(at.stamp);
         match *command {
-            Command::Lease(command) => Response::Lease(self.execute_lease(at, command)),
+            Command::Lease(command) => Response::Lease(self.keep_promise(client, at, command)),
             Command::RaiseRules { to } => {
                 self.rules = self.rules.max(to);
                 Response::RulesRaised
             }
-            Command::Migrate { .. } if !at.is_certified() => Response::NotCertified,
             Command::Migrate { scope, to, duration } => {
-                let speaks_for = client.and_then(|client| self.holders.get(&client)).copied();
-                match (speaks_for, self.table.allowed(duration)) {
-                    (None, _) => Response::NotListed,
-                    (_, Err(refusal)) => Response::Lease(refusal),
-                    (Some(speaks_for), Ok(duration)) => {
-                        self.migrate(at.entry.index, speaks_for, scope, to, duration)
-                    }
-                }
+                self.try_migration(client, at, (scope, None), to, duration)
             }
+            Command::MigrateHeld { scope, token, to, duration } => {
+                self.try_migration(client, at, (scope, Some(token)), to, duration)
+            }
+        }
+    }
+
+    fn speaks_for(&self, client: Option<ClientId>) -> Option<Name> {
+        self.holders.get(&client?).copied()
+    }
+
+    /// Executes a migration, if it is critical, its client is listed, and the scope has the lease that it names.
+    fn try_migration(
+        &mut self,
+        client: Option<ClientId>,
+        at: Position,
+        (scope, token): (Name, Option<Token>),
+        to: Name,
+        duration: Span,
+    ) -> Response {
+        if !at.is_certified() {
+            return Response::NotCertified;
+        }
+        let Some(speaks_for) = self.speaks_for(client) else { return Response::NotListed };
+        let duration = match self.table.allowed(duration) {
+            Ok(duration) => duration,
+            Err(refusal) => return Response::Lease(refusal),
+        };
+        self.end_if_free(at.entry.index, scope);
+        let is_meant = |it: &Lease| {
+            Some(it.token) == token || (it.holder == to && it.is_live(self.table.now()))
+        };
+        if token.is_some() && !self.table.lease(&scope).is_some_and(is_meant) {
+            return Response::Lease(lease::Response::NotHeld);
+        }
+        // A lease that the request does not name stays as it is, also if it waits to migrate.
+        match self.table.lease(&scope).filter(|it| token.is_some_and(|token| token != it.token)) {
+            Some(&Lease { token, duration, expires_at, .. }) => {
+                Response::Migrated { token, duration, expires_at }
+            }
+            None => self.migrate(at.entry.index, speaks_for, scope, to, duration),
         }
     }
 
@@ -446,6 +526,7 @@ impl Custody {
             return false;
         }
         self.table.end(index, scope, Change::Expired);
+        self.promises.remove(&scope);
         let Some(Progress::Waiting { to, duration }) = self.migrations.remove(&scope) else {
             return false;
         };
@@ -458,6 +539,7 @@ impl Custody {
         match self.table.grant(index, scope, to, duration) {
             lease::Response::Granted { token, duration, expires_at } => {
                 let _ = self.migrations.insert(scope, Progress::Unclaimed);
+                self.promise_migration(scope, token, expires_at);
                 Response::Migrated { token, duration, expires_at }
             }
             refusal => Response::Lease(refusal),
@@ -473,7 +555,6 @@ impl Custody {
         to: Name,
         duration: Span,
     ) -> Response {
-        self.end_if_free(index, scope);
         let Some(lease) = self.table.lease(&scope).copied() else {
             return self.grant(index, scope, to, duration);
         };
@@ -499,27 +580,33 @@ impl Custody {
         }
         if is_by_holder {
             self.table.end(index, scope, Change::Released);
+            self.promises.remove(&scope);
             self.grant(index, scope, to, duration)
         } else {
             Response::Waiting { free_at }
         }
     }
+}
 
-    /// Decodes the migrations at the front of a snapshot.
-    fn read_migrations(
-        bytes: &mut &[u8],
-    ) -> Result<Map<Name, Progress, { MOST.leases }>, Malformed> {
-        let (mut migrations, mut before) = (Map::new(), None);
-        for _ in 0..u32::decode(bytes)? {
-            let (scope, progress) = (Name::decode(bytes)?, Progress::decode(bytes)?);
-            if before >= Some(scope) {
-                return Err(Malformed);
-            }
-            before = Some(scope);
-            migrations.insert(scope, progress).map_err(|_| Malformed)?;
+fn write_by_scope<T: Codec, S: Sink + ?Sized>(
+    all: &Map<Name, T, { MOST.leases }>,
+    sink: &mut S,
+) -> Result<(), NoRoom> {
+    u32::try_from(all.len()).map_err(|_| NoRoom)?.encode(sink)?;
+    all.iter().try_for_each(|(scope, it)| scope.encode(sink).and_then(|()| it.encode(sink)))
+}
+
+fn read_by_scope<T: Codec>(bytes: &mut &[u8]) -> Result<Map<Name, T, { MOST.leases }>, Malformed> {
+    let (mut all, mut before) = (Map::new(), None);
+    for _ in 0..u32::decode(bytes)? {
+        let (scope, it) = (Name::decode(bytes)?, T::decode(bytes)?);
+        if before >= Some(scope) {
+            return Err(Malformed);
         }
-        Ok(migrations)
+        before = Some(scope);
+        all.insert(scope, it).map_err(|_| Malformed)?;
     }
+    Ok(all)
 }
 
 impl StateMachine for Custody {
@@ -565,36 +652,44 @@ impl StateMachine for Custody {
         if let Command::RaiseRules { to } = command { Some(*to) } else { None }
     }
 
+    fn rules_needed_by(command: &Self::Command) -> RulesNumber {
+        if matches!(command, Command::MigrateHeld { .. }) {
+            RulesNumber::SECOND
+        } else {
+            RulesNumber::FIRST
+        }
+    }
+
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         if self.rules > RulesNumber::FIRST {
             sink.put(&NUMBERED)?;
             self.rules.encode(sink)?;
+            write_by_scope(&self.promises, sink)?;
         }
-        u32::try_from(self.migrations.len()).map_err(|_| NoRoom)?.encode(sink)?;
-        for (scope, progress) in self.migrations.iter() {
-            scope.encode(sink)?;
-            progress.encode(sink)?;
-        }
+        write_by_scope(&self.migrations, sink)?;
         self.table.snapshot(sink)
     }
 
     fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
-        let mut rules = RulesNumber::FIRST;
+        let (mut rules, mut promises) = (RulesNumber::FIRST, Map::new());
         if let Some(rest) = bytes.strip_prefix(&NUMBERED) {
             bytes = rest;
             rules = RulesNumber::decode_at_end(take(&mut bytes, 1)?)?;
+            promises = read_by_scope::<Promise>(&mut bytes)?;
         }
-        let migrations = Self::read_migrations(&mut bytes)?;
+        let migrations = read_by_scope::<Progress>(&mut bytes)?;
         let mut possible = 0_usize;
         self.table.check(bytes, |scope, lease| {
             let is_possible = migrations.get(&scope).is_some_and(|it| it.is_possible(&lease));
-            possible = possible.saturating_add(usize::from(is_possible));
+            let is_promised = promises.get(&scope).is_some_and(|it| it.token == lease.token);
+            possible =
+                possible.saturating_add(is_possible.into()).saturating_add(is_promised.into());
         })?;
-        if possible != migrations.len() {
+        if possible != migrations.len().saturating_add(promises.len()) {
             return Err(Malformed);
         }
         self.table.restore(bytes)?;
-        (self.migrations, self.rules) = (migrations, rules);
+        (self.migrations, self.promises, self.rules) = (migrations, promises, rules);
         Ok(())
     }
 }

@@ -7,6 +7,7 @@ mod client;
 mod compaction;
 mod configurations;
 mod council;
+mod custody;
 mod detector;
 mod errors;
 mod gossip;

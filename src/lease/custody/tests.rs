@@ -458,7 +458,9 @@ fn commands_and_responses_have_one_encoding_each() {
         assert_eq!(T::decode(&mut unknown.as_slice()), Err(Malformed));
     }
     let raise = Command::RaiseRules { to: RulesNumber::NEWEST };
-    check(&[Command::Lease(Order::Expire), migrate("door", "bob"), raise]);
+    let (scope, token, to) = (name("door"), Token::new(Index::new(3)), name("bob"));
+    let held = Command::MigrateHeld { scope, token, to, duration: Span::secs(1) };
+    check(&[Command::Lease(Order::Expire), migrate("door", "bob"), raise, held]);
     let free_at = at_millis(7);
     check(&[
         Response::Lease(Answer::NotHeld),

@@ -18,6 +18,7 @@ pub(super) enum FlatCommand {
     Expire,
     Migrate { scope: Name, to: Name, duration: Span },
     RaiseRules { to: RulesNumber },
+    MigrateHeld { scope: Name, token: Token, to: Name, duration: Span },
 }
 
 impl From<Command> for FlatCommand {
@@ -32,6 +33,9 @@ impl From<Command> for FlatCommand {
             Command::Lease(Of::Expire) => Self::Expire,
             Command::Migrate { scope, to, duration } => Self::Migrate { scope, to, duration },
             Command::RaiseRules { to } => Self::RaiseRules { to },
+            Command::MigrateHeld { scope, token, to, duration } => {
+                Self::MigrateHeld { scope, token, to, duration }
+            }
         }
     }
 }
@@ -50,6 +54,9 @@ impl From<FlatCommand> for Command {
                 return Self::Migrate { scope, to, duration };
             }
             FlatCommand::RaiseRules { to } => return Self::RaiseRules { to },
+            FlatCommand::MigrateHeld { scope, token, to, duration } => {
+                return Self::MigrateHeld { scope, token, to, duration };
+            }
         })
     }
 }
