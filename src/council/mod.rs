@@ -318,6 +318,11 @@ impl<S: StateMachine> Council<S> {
         self.machine.council().is_some_and(|it| it != self.pbft.config().members)
     }
 
+    /// Ends the turn of the primary, if its view has begun. A tick is due at once, and in it this member leaves the view.
+    pub fn end_turn(&mut self) {
+        self.pbft.end_turn();
+    }
+
     /// Whether more positions can be executed. Then the next step is due at once.
     #[must_use]
     pub const fn has_more(&self) -> bool {
@@ -666,7 +671,7 @@ impl<S: StateMachine> Council<S> {
                 self.at = next_position(self.at, stamp);
                 let response = match work {
                     Work::Command(command) => {
-                        Some(self.machine.apply_for(client, self.at, command))
+                        Some(self.machine.apply_request((client, sequence), self.at, command))
                     }
                     Work::Read => None,
                 };

@@ -12,11 +12,13 @@ use crate::state_machine::StateMachine;
 use crate::time::Now;
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
-    /// That point of this member's log, and all after it.
-    pub(super) fn points(&self, from: Point) -> impl Iterator<Item = Point> + '_ {
+    /// The points of this member's log, from the nearest known one that is not after this index.
+    pub(super) fn points(&self, index: Index) -> impl Iterator<Item = Point> + '_ {
         let log = self.replica.raft().log();
-        let mut entries = self.replica.entries(from.entry.index.next(), log.last().index);
-        let mut next = Some(from);
+        let known = [self.hashed, self.certified].into_iter().flatten();
+        let mut next = known.filter(|it| it.entry.index <= index).max_by_key(|it| it.entry.index);
+        let after = next.map_or(log.last().index, |it| it.entry.index);
+        let mut entries = self.replica.entries(after.next(), log.last().index);
         core::iter::from_fn(move || {
             let point = next?;
             next = entries.next().and_then(|entry| {
@@ -27,13 +29,20 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         })
     }
 
-    /// Whether the log has this point, judged from the last certified one.
+    fn point_at(&self, index: Index) -> Option<Point> {
+        let is_in_log = index <= self.replica.raft().log().last().index;
+        self.points(index).take_while(|_| is_in_log).find(|it| it.entry.index == index)
+    }
+
+    /// Computes the digest of what is committed and durable, so that the end of an epoch costs the same however long the epoch was.
+    pub(super) fn hash_log(&mut self) {
+        let raft = self.replica.raft();
+        self.hashed = self.point_at(raft.commit().min(raft.durable()));
+    }
+
+    /// Whether this member's own log has the point (C15).
     pub(super) fn has_point(&self, point: &Point) -> bool {
-        let Some(certified) = self.certified else { return false };
-        let (index, last) = (point.entry.index, self.replica.raft().log().last().index);
-        index >= certified.entry.index
-            && index <= last
-            && self.points(certified).find(|it| it.entry.index == index).as_ref() == Some(point)
+        self.point_at(point.entry.index).as_ref() == Some(point)
     }
 
     /// Continues the log from the opening's base with the opening's entries, or fetches what it lacks for that.
@@ -109,7 +118,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     ) -> Result<(), Refused> {
         (self.certified, self.fetching) = (Some(end), None);
         if end == self.opening.end {
-            (self.opened_at, self.stuck) = (now.mono, None);
+            (self.opened_at, self.stuck, self.asked) = (now.mono, None, self.first_leader());
             if self.first_leader() == self.me() && self.opening.epoch > 0 {
                 // Give the others the time to install the opening too: they ignore candidates until then.
                 self.campaign_at = Some(now.mono.after(self.replica.raft().config().heartbeat));
@@ -132,6 +141,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         last: Index,
         out: &mut GroupOutbox<'_, X>,
     ) {
+        self.hashed = None;
         if self.replica.roll_back(last, &self.founded).is_err() {
             self.replica.stop_corrupt(out);
         }

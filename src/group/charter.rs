@@ -2,7 +2,8 @@
 //! from which entry the next one continues, and which critical commands stand at its beginning.
 
 use super::opening::{
-    COMMANDS, Checkpoint, Critical, OPERATOR, Opening, decode_list, encode_list, member_of,
+    COMMANDS, Checkpoint, Critical, OPERATOR, Opening, decode_list, encode_list, is_client,
+    member_of,
 };
 use super::point::{HashFunction, Point};
 use crate::bounded::{List, Map};
@@ -42,7 +43,7 @@ pub enum Decree<C> {
         /// The epoch.
         epoch: u32,
     },
-    /// From a member that takes no part in the epoch any more.
+    /// From a member that takes no part in the epoch any more, and knows that the epoch is closing.
     Report(Report),
     /// From the operator: the next epoch has these members.
     Change {
@@ -55,6 +56,14 @@ pub enum Decree<C> {
         to: RulesNumber,
         /// The command that raises the number of the replicas, if they have one. It becomes a critical command.
         command: Option<C>,
+    },
+    /// From a member that has left the epoch because a critical request arrived. It counts as a report if that request has closed the
+    /// epoch, and otherwise as a wish. It needs rules 2.
+    EarlyReport {
+        /// The client of the request, and the number that the client gave it.
+        request: (ClientId, u64),
+        /// The report.
+        report: Report,
     },
 }
 
@@ -179,9 +188,11 @@ pub struct Charter<C, H> {
     /// The critical commands that wait.
     queue: List<Critical<C>, REQUESTS>,
     /// How many of them the next opening may contain: those that were accepted while the epoch was open and no member had
-    /// reported. The members report their time after that. So the timestamp of a command is not before its client has
+    /// reported. A report counts only if its member knew of them (C16). So the timestamp of a command is not before its client has
     /// sent it, and a lease that it grants does not run out early.
     due: usize,
+    /// The request that has closed the epoch, if one has.
+    cause: Option<(ClientId, u64)>,
     /// The members that wish the epoch to end.
     wishes: Members,
     /// What the members have reported for this epoch. Only a member's first report counts.
@@ -210,6 +221,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             checkpoints: [Checkpoint::FIRST; 2],
             queue: List::new(),
             due: 0,
+            cause: None,
             wishes: Members::NONE,
             reports: Map::new(),
             rules,
@@ -354,11 +366,11 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         }
         let epoch = self.opening.epoch.saturating_add(1);
         self.opening = Opening::new::<H>(epoch, base, time, commands, is_checkpoint);
-        (self.wishes, self.reports) = (Members::NONE, Map::new());
+        (self.wishes, self.reports, self.cause) = (Members::NONE, Map::new(), None);
         self.queue_raise(at);
         self.due = self.queue.len();
         self.former = self.members;
-        if let Some(members) = self.change.take() {
+        if let Some(members) = self.change.take().filter(|it| *it != self.members) {
             self.members = members;
             self.generation = self.generation.saturating_add(1);
         }
@@ -375,8 +387,30 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         {
             return Answer::TooManyNew;
         }
-        self.change = Some(members).filter(|it| *it != self.members);
+        // Members may have reported for a change that is taken back, so the epoch still ends (C16).
+        let is_closing = self.change.is_some() && self.rules >= RulesNumber::SECOND;
+        self.change = Some(members).filter(|it| *it != self.members || is_closing);
         Answer::Noted
+    }
+
+    fn take_wish(&mut self, member: Slot, epoch: u32) -> Answer {
+        if epoch == self.opening.epoch {
+            self.wishes = self.wishes.with(member);
+        }
+        Answer::Noted
+    }
+
+    fn take_report(&mut self, member: Slot, report: &Report) -> Answer {
+        let is_first = self.reports.get(&member).is_none();
+        if report.epoch == self.opening.epoch && is_first && report.is_well_formed() {
+            let _ = self.reports.insert(member, report.clone());
+        }
+        Answer::Noted
+    }
+
+    /// Whether no member can have fixed its time for a command that is accepted now.
+    fn is_open(&self) -> bool {
+        !self.is_closing() && self.reports.is_empty()
     }
 
     fn queue_critical(&mut self, client: ClientId, at: Position, command: &C) -> Answer {
@@ -410,25 +444,20 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
 
     fn apply_for(&mut self, client: ClientId, at: Position, decree: &Decree<C>) -> Answer {
         let member = member_of(client).filter(|it| self.members.contains(*it));
-        let was_open = !self.is_closing() && self.reports.is_empty();
+        let was_open = self.is_open();
         let answer = match (decree, member) {
-            (Decree::Critical(command), None)
-                if member_of(client).is_none() && client != OPERATOR =>
-            {
+            (Decree::Critical(command), None) if is_client(client) => {
                 self.queue_critical(client, at, command)
             }
-            (Decree::Wish { epoch }, Some(member)) => {
-                if *epoch == self.opening.epoch {
-                    self.wishes = self.wishes.with(member);
-                }
-                Answer::Noted
+            (Decree::Wish { epoch }, Some(member)) => self.take_wish(member, *epoch),
+            (Decree::Report(report), Some(member)) => self.take_report(member, report),
+            (Decree::EarlyReport { request, report }, Some(member))
+                if self.cause == Some(*request) =>
+            {
+                self.take_report(member, report)
             }
-            (Decree::Report(report), Some(member)) => {
-                let is_first = self.reports.get(&member).is_none();
-                if report.epoch == self.opening.epoch && is_first && report.is_well_formed() {
-                    let _ = self.reports.insert(member, report.clone());
-                }
-                Answer::Noted
+            (Decree::EarlyReport { report, .. }, Some(member)) => {
+                self.take_wish(member, report.epoch)
             }
             (Decree::Change { members }, None) if client == OPERATOR => self.plan_change(*members),
             (Decree::RaiseRules { to, command }, None) if client == RAISER => {
@@ -445,6 +474,20 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         }
         if self.is_closing() && self.reports.len() >= quorum::correct(self.members.len()) {
             self.open(at);
+        }
+        answer
+    }
+
+    fn apply_request(
+        &mut self,
+        request: (ClientId, u64),
+        at: Position,
+        decree: &Decree<C>,
+    ) -> Answer {
+        let was_open = self.is_open();
+        let answer = self.apply_for(request.0, at, decree);
+        if was_open && answer == Answer::Accepted && self.rules >= RulesNumber::SECOND {
+            self.cause = Some(request);
         }
         answer
     }
@@ -470,6 +513,15 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         if let Decree::RaiseRules { to, .. } = decree { Some(*to) } else { None }
     }
 
+    /// The charter does not know which rules a critical command needs. Ask the state machine of the replicas too.
+    fn rules_needed_by(decree: &Decree<C>) -> RulesNumber {
+        if matches!(decree, Decree::EarlyReport { .. }) {
+            RulesNumber::SECOND
+        } else {
+            RulesNumber::FIRST
+        }
+    }
+
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.members.encode(sink)?;
         self.generation.encode(sink)?;
@@ -484,6 +536,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         self.reports.iter().try_for_each(|(_, report)| report.encode(sink))?;
         if self.rules > RulesNumber::FIRST {
             self.raise.encode(sink)?;
+            self.cause.encode(sink)?;
         }
         self.rules.encode_at_end(sink)
     }
@@ -503,12 +556,12 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             reports.insert(slot, Report::decode(bytes)?).map_err(|_| Malformed)?;
         }
         let is_numbered = !bytes.is_empty();
-        let raise = if is_numbered { Option::decode(bytes)? } else { None };
+        let (raise, cause) = if is_numbered { Codec::decode(bytes)? } else { (None, None) };
         let rules = RulesNumber::decode_at_end(bytes)?;
         if is_numbered != (rules > RulesNumber::FIRST) || due > queue.len() {
             return Err(Malformed);
         }
-        (self.rules, self.raise) = (rules, raise);
+        (self.rules, self.raise, self.cause) = (rules, raise, cause);
         (self.members, self.generation, self.change) = (members, generation, change);
         self.former = former;
         (self.opening, self.checkpoints) = (opening, checkpoints);

@@ -32,11 +32,16 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         &mut self,
         out: &mut GroupOutbox<'_, X>,
     ) {
+        let applied = self.replica.applied().entry.index;
         if !self.lacks_checkpoint() {
+            // Normal commands may have made the state smaller before the log was full.
+            if self.too_large_at.is_some_and(|at| at != applied) && self.uses_log(1) {
+                self.too_large_at = (!self.replica.fits_snapshot()).then_some(applied);
+            }
             return;
         }
         let snapshot = self.replica.take_checkpoint(out);
-        self.is_state_too_large = snapshot.is_none();
+        self.too_large_at = snapshot.is_none().then_some(applied);
         if let Some(snapshot) = snapshot {
             let state = digest_of::<H>(self.replica.bytes_of(&snapshot));
             self.taken = Some(Taken { snapshot, state, is_stored: false });
@@ -49,6 +54,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             && self.certified == Some(end)
             && self.replica.applied().entry == end.entry
             && !self.taken.is_some_and(|it| it.is_at(&end))
+            && self.too_large_at != Some(end.entry.index)
     }
 
     /// Lets the log begin at a state that is certified and durable (C10).
@@ -62,8 +68,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             return Ok(());
         };
         if taken.state != newest.state {
-            self.taken = None;
-            self.certified = None;
+            (self.taken, self.certified, self.hashed) = (None, None, None);
             self.fetch_state(now, out);
             return Ok(());
         }

@@ -21,10 +21,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     #[must_use]
     pub fn decree(&self, sequence: u64) -> Decree<S::Command> {
         let epoch = self.opening.epoch;
-        if sequence == report_number(epoch) {
-            Decree::Report(self.report())
-        } else {
-            Decree::Wish { epoch }
+        match self.expected.filter(|_| self.mode() == Mode::Closed) {
+            _ if sequence == report_number(epoch) => Decree::Report(self.report()),
+            Some(request) => Decree::EarlyReport { request, report: self.report() },
+            None => Decree::Wish { epoch },
         }
     }
 
@@ -35,7 +35,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let oldest = Index::new(durable.number().saturating_sub(self.window() as u64));
         let first = raft.commit().min(durable).max(end.entry.index).max(oldest);
         let mut points = List::new();
-        for point in self.points(end).take_while(|it| it.entry.index <= durable) {
+        for point in self.points(first).take_while(|it| it.entry.index <= durable) {
             if point.entry.index >= first {
                 let _ = points.push(point);
             }
@@ -56,7 +56,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         match self.mode() {
             // The report leaves only when this member cannot return to the epoch, not even by a restart (C4).
             Mode::Closed if !self.has_reported && raft.has_durable_ballot() => {
-                Some(report_number(epoch))
+                // A plain report counts for every command that is due, so it waits until the charter has fixed these (C16).
+                let is_early = self.expected.is_some() || !self.is_closing;
+                let wish = (is_early && !self.has_wished).then(|| wish_number(epoch));
+                wish.or(self.is_closing.then(|| report_number(epoch)))
             }
             Mode::Open if !self.is_closing && !self.has_wished && self.wishes_to_close() => {
                 Some(wish_number(epoch))
@@ -70,10 +73,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         now: Now,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        if now.mono < self.decree_at {
-            return;
-        }
-        if let Some(sequence) = self.next_decree() {
+        let is_due = |sequence: &u64| *sequence != self.decreed || now.mono >= self.decree_at;
+        if let Some(sequence) = self.next_decree().filter(is_due) {
+            self.decreed = sequence;
             self.left_at = self.left_at.max(self.replica.time(now));
             self.decree_at = now.mono.after(self.replica.raft().config().election_timeout);
             out.out.push(Output::Decree { sequence });

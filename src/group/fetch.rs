@@ -5,12 +5,12 @@
 //!
 //! - A turn has a fixed length, however slowly its member answers.
 //! - If a turn has brought entries, the next member goes on after them.
-//! - If it has brought none, or the digest is wrong, the next member begins again. When that gives up entries, turns become twice as
-//!   long. So in the end one correct member has the time to send everything.
+//! - If it has brought none, or the digest is wrong, the member begins again. Each attempt begins with another member, and when one
+//!   gives up entries, turns become twice as long. So in the end one correct member has the time to send everything.
 //!
 //! If the log begins before all that the others still have, the member fetches a certified state.
 
-use super::forged::raises_above;
+use super::forged::is_too_new;
 use super::outbox::GroupOutbox;
 use super::point::{HashFunction, Point, digest_of};
 use super::{Checkpoint, Command, Group, Output, Taken};
@@ -80,6 +80,8 @@ impl Fetching {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct Transfer {
     goal: Point,
+    /// The member whose turn it is.
+    from: Slot,
     /// The last entry that the member has, and whether any was sent to it.
     after: EntryId,
     has_entries: bool,
@@ -120,6 +122,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.members.and(self.former).without(self.me())
     }
 
+    fn source_after(&self, member: Slot) -> Slot {
+        let sources = self.sources();
+        sources.iter().find(|it| *it > member).or(sources.iter().next()).unwrap_or(member)
+    }
+
     /// What this member is fetching. It begins now if it was not fetching.
     fn fetching(&mut self, now: Now) -> &mut Fetching {
         let log = self.replica.raft().log();
@@ -148,8 +155,16 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             return self.fetch_state(now, out);
         }
         self.fetching(now).attempts = fetching.attempts.saturating_add(1);
-        let transfer =
-            Transfer { goal, after, has_entries: false, turn_ends: now.mono, is_answered: false };
+        let from = self.asked;
+        self.asked = self.source_after(from);
+        let transfer = Transfer {
+            goal,
+            from,
+            after,
+            has_entries: false,
+            turn_ends: now.mono,
+            is_answered: false,
+        };
         self.next_turn(now, transfer, out);
     }
 
@@ -175,12 +190,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         transfer: Transfer,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let sources = self.sources();
-        let next = sources.iter().find(|it| *it > self.asked).or(sources.iter().next());
-        self.asked = next.unwrap_or(self.asked);
+        let from = self.source_after(transfer.from);
         let timeout = self.replica.raft().config().election_timeout;
         let turn_ends = now.mono.after(timeout.times(self.fetching(now).turn));
-        self.ask(now, Transfer { turn_ends, is_answered: false, ..transfer }, out);
+        self.ask(now, Transfer { from, turn_ends, is_answered: false, ..transfer }, out);
     }
 
     fn ask<X: Outbox<Output> + ?Sized>(
@@ -194,7 +207,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         fetching.retry_at = now.mono.after(timeout).min(transfer.turn_ends);
         fetching.transfer = Some(transfer);
         let request = Fetch { epoch: self.opening.epoch, after: transfer.after };
-        out.out.push(Output::Fetch { to: self.asked, request });
+        out.out.push(Output::Fetch { to: transfer.from, request });
     }
 
     /// No answer has come in time, or the turn is over.
@@ -281,16 +294,15 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     ) -> Result<(), Refused> {
         let Some(transfer) = self.fetching.and_then(|it| it.transfer) else { return Ok(()) };
         let goal = transfer.goal;
-        let is_wanted = from == self.asked
+        let is_wanted = from == transfer.from
             && segment.after == transfer.after
             && segment.count as usize == entries.len()
             && !entries.is_empty()
             && segment.last() <= goal.entry.index
             && (segment.after.term..=goal.entry.term).contains(&segment.term)
-            // An older program could not read the log any more.
-            && !entries.iter().any(|it| raises_above::<S>(it, self.rules))
-            // Timestamps rise along the log. A higher one would stop this member's clock.
-            && entries.iter().all(|it| it.stamp <= goal.stamp);
+            && !entries.iter().any(|it| is_too_new::<S>(it, self.rules))
+            // A timestamp far ahead would stop this member's clock. A liar can make timestamps fall along the log.
+            && entries.iter().all(|it| it.stamp <= goal.stamp || self.replica.clock().check(now, it.stamp).is_ok());
         if !is_wanted {
             return Ok(());
         }
@@ -327,8 +339,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if !is_wanted || digest_of::<H>(bytes) != checkpoint.state {
             return;
         }
-        // What this member has committed may contradict the state.
-        self.roll_back(self.replica.raft().log().start().index, out);
+        // What this member has committed may contradict the state. Its log stays: it may have acknowledged entries after the state.
+        self.roll_back(self.replica.raft().log().last().index, out);
         self.certified = None;
         if let Some(snapshot) = self.replica.receive_certified(bytes, out) {
             let state = checkpoint.state;

@@ -10,10 +10,17 @@ use crate::replica::{Body, Entry, Header, Request, client_behind};
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 
-/// Whether only an opening may contain this request.
-pub(super) fn is_reserved_request<S: StateMachine>(request: &Request<S::Command>) -> bool {
+/// Whether no leader may append this request while the charter has these rules.
+pub(super) fn is_reserved_request<S: StateMachine>(
+    request: &Request<S::Command>,
+    rules: RulesNumber,
+) -> bool {
     has_critical_session(request)
-        || matches!(request, Request::Command { command, .. } if S::rules_raised_by(command).is_some())
+        || matches!(request, Request::Command { command, .. } if is_reserved::<S>(command, rules))
+}
+
+fn is_reserved<S: StateMachine>(command: &S::Command, rules: RulesNumber) -> bool {
+    S::rules_raised_by(command).is_some() || S::rules_needed_by(command) > rules
 }
 
 /// Whether a request belongs to a session for critical commands.
@@ -26,14 +33,14 @@ fn has_critical_session<C>(request: &Request<C>) -> bool {
 pub(super) fn is_forged<S: StateMachine>(
     header: &Header,
     entries: &[Entry<S::Command>],
-    end: Index,
+    (end, rules): (Index, RulesNumber),
 ) -> bool {
     match header.message {
         Message::Append { term, prev, entries: of, count, .. } => {
             let is_above = count > 0 && prev.index.plus(u64::from(count)) > end;
+            let is_false = |it| is_forbidden::<S>(it, rules);
             // Copies of certified entries do no harm: this member holds the real ones, and keeps them.
-            term.is_certified()
-                || (is_above && (of.is_certified() || entries.iter().any(is_forbidden::<S>)))
+            term.is_certified() || (is_above && (of.is_certified() || entries.iter().any(is_false)))
         }
         Message::Configure { .. } | Message::Chunk { .. } => true,
         Message::Rest { term, .. } | Message::Campaign { term, .. } => term.is_certified(),
@@ -41,22 +48,22 @@ pub(super) fn is_forged<S: StateMachine>(
     }
 }
 
-/// Whether an entry raises the rules number above this one. A correct log has none above that of the charter.
-pub(super) fn raises_above<S: StateMachine>(entry: &Entry<S::Command>, rules: RulesNumber) -> bool {
+/// Whether a program that knows only these rules could not read the entry. A correct log has none above the rules of the charter.
+pub(super) fn is_too_new<S: StateMachine>(entry: &Entry<S::Command>, rules: RulesNumber) -> bool {
     match &entry.body {
         Body::Due(command) | Body::Request(Request::Command { command, .. }) => {
-            S::rules_raised_by(command) > Some(rules)
+            S::rules_raised_by(command) > Some(rules) || S::rules_needed_by(command) > rules
         }
         _ => false,
     }
 }
 
 /// Whether a leader may not append this entry.
-fn is_forbidden<S: StateMachine>(entry: &Entry<S::Command>) -> bool {
+fn is_forbidden<S: StateMachine>(entry: &Entry<S::Command>, rules: RulesNumber) -> bool {
     match &entry.body {
         Body::Barrier => false,
-        Body::Due(command) => S::rules_raised_by(command).is_some(),
+        Body::Due(command) => is_reserved::<S>(command, rules),
         Body::Change | Body::Roster(_) => true,
-        Body::Request(request) => is_reserved_request::<S>(request),
+        Body::Request(request) => is_reserved_request::<S>(request, rules),
     }
 }

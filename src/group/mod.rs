@@ -30,7 +30,7 @@
 //!   `Group::next_decree`.
 //! - **C5** The council makes a checkpoint at every position: [`council_interval`].
 //! - **C6** A leader accepts commands only while fewer than half of [`WINDOW`] entries are uncommitted, so that a report
-//!   shows all of them: `Group::check_room`.
+//!   shows all of them: [`Group::room_for_requests`].
 //! - **C7** What an opening certified stays committed, also after a restart: `Group::certify`.
 //! - **C8** Critical commands have sessions of their own: [`session_of`].
 //! - **C9** No leader can send entries of an epoch's first term, which PBFT orders, or raise the rules number: `forged`.
@@ -40,6 +40,10 @@
 //! - **C13** A quorum of an epoch's members were members before: `Charter::plan_change`.
 //! - **C14** A member reports a state only once it is on its disk: `Group::must_leave`.
 //! - **C15** Entries are certified only by the digest of the member's own log, whoever has sent them: `Group::has_point`.
+//! - **C16** A report counts only if its member knew of the commands that are due, so none is stamped before it was sent:
+//!   `Group::next_decree`, [`Decree::EarlyReport`].
+//! - **C17** Only openings use the last part of the log, so a state can always be certified: `Raft::last_index_with_room`.
+//! - **C18** A member that has reported and gets no opening asks for another view of the council: `Group::watch_council`.
 //!
 //! **Changing the members** ends an epoch, and the opening of the next one puts the new members into force. The council
 //! ends there too ([`Council::has_ended`](crate::council::Council::has_ended)). The next council has the new members, and
@@ -75,6 +79,7 @@ use crate::hlc::Stamp;
 use crate::id::{ClientId, EntryId, Index, Members, Slot};
 use crate::limits::{Limit, MOST};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
+use crate::raft::RESERVED;
 use crate::replica::{self, Entry, Outcome, Replica};
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
@@ -84,6 +89,7 @@ use core::fmt;
 use core::marker::PhantomData;
 use fetch::Fetching;
 use forged::{is_forged, is_reserved_request};
+use opening::is_client;
 use outbox::GroupOutbox;
 use point::digest_of;
 use watch::Steady;
@@ -92,8 +98,6 @@ use watch::Steady;
 const SHORTEST: Span = Span::millis(100);
 /// How many replica steps one step of the group takes at most.
 const SUBSTEPS: usize = 8;
-/// For how many openings the log always has room.
-const RESERVED: usize = 4;
 
 /// The interval of checkpoints that the council of a group must use (C5). A restarted member could otherwise execute
 /// the reports of an epoch without the entries that it had reported.
@@ -127,8 +131,8 @@ pub enum Input<'a, C, H> {
     /// The charter, as the council has it now. Give it after every step of the council that executed something, and
     /// once after a restart.
     Charter(&'a Charter<C, H>),
-    /// A client's critical request has arrived, and its signature is valid. The member leaves the epoch without waiting
-    /// until the council has ordered the request, which saves three message delays.
+    /// Does nothing, because it does not say which request has arrived. Give [`Input::Request`].
+    #[doc(hidden)]
     Critical,
     /// Another member lacks entries.
     Fetch {
@@ -148,6 +152,14 @@ pub enum Input<'a, C, H> {
     },
     /// The state that [`Output::State`] asked for. The group checks its digest.
     State(&'a [u8]),
+    /// A client's critical request has arrived, its signature is valid, and the council has not executed it. With rules 2 the member
+    /// leaves the epoch without waiting until the council has ordered the request, which saves three message delays.
+    Request {
+        /// The client.
+        client: ClientId,
+        /// The number that the client gave the request.
+        sequence: u64,
+    },
 }
 
 /// What a host must do.
@@ -180,6 +192,9 @@ pub enum Output {
     /// Fetch the state of this checkpoint from any member, which has it from [`Group::state_at`], and give
     /// [`Input::State`].
     State(Checkpoint),
+    /// Call [`Council::end_turn`](crate::council::Council::end_turn). The epoch does not end although this
+    /// member has reported. A correct member may be alone in a later view, and learn nothing until the others follow.
+    EndTurn,
 }
 
 /// Why a replica cannot belong to a group whose members may lie.
@@ -231,15 +246,17 @@ pub struct Group<S: StateMachine, H> {
     is_closing: bool,
     /// The rules number of the charter.
     rules: RulesNumber,
-    /// A critical request has arrived that will end the epoch.
-    is_expected: bool,
+    /// The critical request that arrived first in this epoch, if the epoch was not closing yet.
+    expected: Option<(ClientId, u64)>,
     has_wished: bool,
     has_reported: bool,
     /// The last point of this member's log that is known to be certified.
     certified: Option<Point>,
+    /// A point of this member's log that is committed. The digests of later ones follow from it.
+    hashed: Option<Point>,
     /// What this member lacks and asks others for.
     fetching: Option<Fetching>,
-    /// The member that it has asked last.
+    /// The next attempt to fetch entries begins with the member after this one.
     asked: Slot,
     taken: Option<Taken>,
     now: Instant,
@@ -249,18 +266,21 @@ pub struct Group<S: StateMachine, H> {
     campaign_at: Option<Instant>,
     /// The time of the group when this member left the epoch.
     left_at: Stamp,
-    /// When the last decree is sent again.
+    /// The number of the last decree, and when it is sent again.
+    decreed: u64,
     decree_at: Instant,
     /// If entries wait: the commit, and since when it has not changed.
     stuck: Option<(Index, Instant)>,
+    /// If this member has reported: when it suspects the council's primary, and how often it has.
+    suspects: Option<(Instant, usize)>,
     steady: Option<Steady>,
     /// When this member itself has something to do, and whether its replica takes part in Raft.
     wakes_at: Option<Instant>,
     has_ticks: bool,
     /// A leader has contradicted what is committed.
     is_contradicted: bool,
-    /// The last checkpoint was larger than a snapshot may be. The log fills up, and then leaders refuse requests.
-    is_state_too_large: bool,
+    /// The last entry after which the state was found larger than a snapshot may be. The log fills up, and then leaders refuse requests.
+    too_large_at: Option<Index>,
     hash: PhantomData<fn() -> H>,
 }
 
@@ -295,10 +315,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             checkpoints: [Checkpoint::FIRST; 2],
             is_closing: false,
             rules: RulesNumber::FIRST,
-            is_expected: false,
+            expected: None,
             has_wished: false,
             has_reported: false,
             certified: None,
+            hashed: None,
             fetching: None,
             asked: me,
             taken: None,
@@ -306,13 +327,15 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             opened_at: Instant::ORIGIN,
             campaign_at: None,
             left_at: Stamp::ZERO,
+            decreed: 0,
             decree_at: Instant::ORIGIN,
             stuck: None,
+            suspects: None,
             steady: None,
             wakes_at: None,
             has_ticks: false,
             is_contradicted: false,
-            is_state_too_large: false,
+            too_large_at: None,
             hash: PhantomData,
         })
     }
@@ -439,7 +462,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
         let out = &mut GroupOutbox { out, is_silent: mode != Mode::Open };
         match (&input, mode) {
             (Input::Charter(charter), _) => self.learn(charter),
-            (Input::Critical, _) => self.is_expected = true,
+            (&Input::Request { client, sequence }, _) => self.expect(client, sequence),
             (&Input::Fetch { from, request }, _) => self.send_segment(from, request, out),
             (&Input::Segment { from, segment, entries }, Mode::Behind) => {
                 self.receive_segment(now, from, (segment, entries), out)?;
@@ -453,7 +476,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
             }
             // Not needed any more, or nothing to do: the rest of the step looks at the time.
             (
-                Input::Segment { .. }
+                Input::Critical
+                | Input::Segment { .. }
                 | Input::State(_)
                 | Input::Tick
                 | Input::Replica(replica::Input::Tick),
@@ -477,7 +501,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
     }
 
     fn max_outputs(&self) -> usize {
-        self.replica.max_outputs().saturating_mul(SUBSTEPS).saturating_add(4)
+        self.replica.max_outputs().saturating_mul(SUBSTEPS).saturating_add(5)
     }
 }
 
@@ -489,8 +513,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if charter.opening().epoch != self.opening.epoch {
             self.opening = charter.opening().clone();
             self.campaign_at = None;
-            self.decree_at = Instant::ORIGIN;
-            (self.is_contradicted, self.is_expected) = (false, false);
+            (self.is_contradicted, self.expected, self.suspects) = (false, None, None);
         }
         (self.members, self.former) = (charter.members(), charter.former());
         if self.checkpoints != *charter.checkpoints() {
@@ -501,6 +524,14 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.is_closing = charter.is_closing();
         self.has_wished = charter.wishes().contains(me);
         self.has_reported = charter.reported().contains(me);
+    }
+
+    /// Notes a request that will end the epoch. The charter refuses those of members and of the operator.
+    fn expect(&mut self, client: ClientId, sequence: u64) {
+        let is_first = self.expected.is_none() && !self.is_closing && self.mode() != Mode::Closed;
+        if is_first && self.rules >= RulesNumber::SECOND && is_client(client) {
+            self.expected = Some((client, sequence));
+        }
     }
 
     /// Passes an input to the replica. Only the disk is heard in all modes (C2).
@@ -522,7 +553,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                 Ok(())
             }
             In::Message { from, ref header, entries, .. } => {
-                if is_forged::<S>(header, entries, self.opening.end.entry.index) {
+                if is_forged::<S>(header, entries, (self.opening.end.entry.index, self.rules)) {
                     out.event(Event::Ignored { from, why: Ignored::Impossible });
                 } else if !entries.is_empty() && self.steady.is_none() && !self.has_room() {
                     out.event(Event::Ignored { from, why: Ignored::NoRoom });
@@ -532,7 +563,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                 Ok(())
             }
             In::Admit { .. } | In::Dismiss(_) | In::Reconfigure(_) => Err(Refused::Meaningless),
-            In::Submit { requests } if requests.iter().any(is_reserved_request::<S>) => {
+            In::Submit { requests }
+                if requests.iter().any(|it| is_reserved_request::<S>(it, self.rules)) =>
+            {
                 Err(Refused::Meaningless)
             }
             _ if mode != Mode::Open => Err(Refused::NotLeader { leader: None }),
@@ -549,13 +582,17 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         WINDOW.min(self.replica.raft().config().limits.entries / 8)
     }
 
-    /// Refuses requests if a report could not show all uncommitted entries (C6).
-    fn check_room(&self, count: usize) -> Result<(), Refused> {
+    /// How many more requests this member takes before it has committed some, because a report must show all uncommitted entries
+    /// (C6). None unless it leads. A host lets the other requests wait.
+    #[must_use]
+    pub fn room_for_requests(&self) -> Option<usize> {
         let raft = self.replica.raft();
-        let uncommitted = raft.log().last().index.above(raft.commit());
-        let most = (self.window() / 2) as u64;
-        let is_full =
-            raft.leads() && uncommitted.saturating_add(count as u64) > most || !self.has_room();
+        let uncommitted = usize::try_from(raft.log().last().index.above(raft.commit())).ok()?;
+        raft.leads().then(|| (self.window() / 2).saturating_sub(uncommitted))
+    }
+
+    fn check_room(&self, count: usize) -> Result<(), Refused> {
+        let is_full = self.room_for_requests().is_some_and(|room| count > room) || !self.has_room();
         if is_full { Err(Refused::Full(Limit::Entries)) } else { Ok(()) }
     }
 
@@ -580,9 +617,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             }
         }
         self.take_checkpoint(out);
+        self.hash_log();
         self.close(now, out)?;
         self.campaign(now, out)?;
         self.watch_progress();
+        self.watch_council(out);
         self.send_decree(now, out);
         self.look_ahead(now);
         Ok(())
@@ -591,7 +630,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Whether the epoch ends, or will end because of a request that has arrived. A member first waits until the state at
     /// the opening is on its disk: a correct member must have each certified state (C14).
     fn must_leave(&self) -> bool {
-        (self.is_closing || self.is_expected) && self.taken.is_none_or(|it| it.is_stored)
+        (self.is_closing || self.expected.is_some()) && self.taken.is_none_or(|it| it.is_stored)
     }
 
     /// Leaves the epoch if the charter ends it. A member that lacks the epoch's opening stays: all others that have it
@@ -607,6 +646,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
         out.event(Event::EpochLeft { epoch: self.opening.epoch });
         self.campaign_at = None;
+        self.expected.take_if(|_| self.is_closing);
         self.replica.enter_epoch(now, self.opening.epoch.saturating_add(1), out)
     }
 

@@ -29,6 +29,11 @@ pub(super) fn member_of(client: ClientId) -> Option<crate::id::Slot> {
     u8::try_from(slot).ok().map(crate::id::Slot::new)
 }
 
+/// Whether a client of the council may send critical commands.
+pub(super) fn is_client(client: ClientId) -> bool {
+    member_of(client).is_none() && client != OPERATOR
+}
+
 /// A critical command that PBFT has ordered.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]

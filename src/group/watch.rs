@@ -1,13 +1,17 @@
-//! What an open member watches: whether the epoch should end although no critical command waits.
+//! What a member watches: whether the epoch should end although no critical command waits, and whether it does end.
 
-use super::{Command, Group, HashFunction, Input, Mode, SHORTEST};
+use super::outbox::GroupOutbox;
+use super::{Command, Group, HashFunction, Input, Mode, Output, SHORTEST};
 use crate::id::{Index, Term};
+use crate::machine::Outbox;
 use crate::replica;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now};
 
 /// After how many election timeouts without a commit a member wishes the epoch to end.
 const PATIENCE: u64 = 10;
+/// After how many election timeouts without an opening a member suspects the council's primary: the first time, the second, and so on.
+const SUSPICIONS: [u64; 4] = [20, 40, 80, 160];
 
 /// Until when a member only passes inputs on to its replica. It looks at everything else again once the time has come, the
 /// term has changed, or its log is longer.
@@ -60,10 +64,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let fetches_at = self.fetching.map(|it| it.retry_at);
         let decree_at = decree.map(|_| self.decree_at);
         let wishes_at = self.impatient_at().filter(|at| *at > self.now);
-        self.wakes_at = [closes_at, fetches_at, decree_at, wishes_at, self.campaign_at]
-            .into_iter()
-            .flatten()
-            .min();
+        let suspects_at = self.suspects.map(|it| it.0);
+        self.wakes_at =
+            [closes_at, fetches_at, decree_at, wishes_at, suspects_at, self.campaign_at]
+                .into_iter()
+                .flatten()
+                .min();
     }
 
     /// Records whether Raft commits what waits.
@@ -72,6 +78,26 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.is_contradicted |= self.replica.take_contradiction();
         let stuck = self.stuck.filter(|it| it.0 == commit);
         self.stuck = self.waits().then(|| stuck.unwrap_or((commit, now)));
+    }
+
+    /// PBFT promises only that `f + 1` members execute a request, and an opening needs the reports of all correct ones. Nothing else
+    /// makes the council change its view when no request waits (C18).
+    pub(super) fn watch_council<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        out: &mut GroupOutbox<'_, X>,
+    ) {
+        let count = match self.suspects {
+            _ if !(self.has_reported && self.is_closing) => return self.suspects = None,
+            Some((at, _)) if self.now < at => return,
+            Some((_, count)) => {
+                out.out.push(Output::EndTurn);
+                count.saturating_add(1)
+            }
+            None => 0,
+        };
+        let timeouts = SUSPICIONS.get(count).or(SUSPICIONS.last()).copied().unwrap_or(PATIENCE);
+        let wait = self.replica.raft().config().election_timeout.times(timeouts);
+        self.suspects = Some((self.now.after(wait), count));
     }
 
     /// Whether entries wait to be committed, or no leader is known.
@@ -87,20 +113,25 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.stuck.map(|it| it.1.after(timeout.times(PATIENCE)))
     }
 
-    /// Whether this member wishes the epoch to end. A long log is no reason if the next epoch could not shorten it.
+    /// Whether this member wishes the epoch to end. If the state is too large, the next epoch cannot shorten the log. A long log is
+    /// no reason then, and the room for openings is left to critical commands.
     pub(super) fn wishes_to_close(&self) -> bool {
-        (self.uses_log(2) && !self.is_state_too_large)
+        let is_too_large = self.too_large_at.is_some();
+        if is_too_large && self.uses_log(1) {
+            return false;
+        }
+        (self.uses_log(2) && !is_too_large)
             || self.is_contradicted
             || self.has_many_failed_leaders()
             || self.impatient_at().is_some_and(|at| self.now >= at)
     }
 
     /// Whether so many leaders in a row have committed nothing that the next one might leave more entries than a report
-    /// shows. Each has left one entry.
+    /// shows. Each has left one entry. The last leader that committed may have left half a window of requests, and a command of its own.
     pub(super) fn has_many_failed_leaders(&self) -> bool {
         let runs = self.replica.raft().log().runs();
         let commit = self.replica.raft().commit();
         let failed = runs.iter().rev().take_while(|it| it.first == it.last && it.first > commit);
-        failed.count() >= self.window() / 2
+        failed.count() >= (self.window() / 2).saturating_sub(1).max(1)
     }
 }

@@ -405,6 +405,13 @@ impl Pbft {
         if self.must_send_new_view() { claimants.map(|it| it.0).collect() } else { Members::NONE }
     }
 
+    /// Lets the primary's turn be over now.
+    pub(crate) fn end_turn(&mut self) {
+        if self.is_active() {
+            self.turn_ends = Some(self.now);
+        }
+    }
+
     /// All members but this one.
     fn others(&self) -> Members {
         self.config.members.without(self.config.me)

@@ -10,6 +10,10 @@ use crate::quorum::{self, Vote, majority};
 
 use super::follower::Following;
 
+/// For how many openings the log always has room. A liar can make one epoch end before the members know that the log is long. The
+/// next opening is a checkpoint, and the third certifies its state.
+pub(crate) const RESERVED: usize = 4;
+
 /// The quorums of a member: those of its configuration, or `n - f` voters where members may lie. A group whose
 /// members may lie has no joint configurations.
 #[derive(Clone, Copy)]
@@ -81,6 +85,12 @@ impl Raft {
 
     pub(crate) const fn has_liars(&self) -> bool {
         matches!(self.liars, Liars::Some { .. })
+    }
+
+    /// For how many openings entries of this term must leave room. No leader has the first term of an epoch, so older entries that
+    /// arrive in it are fetched ones.
+    pub(super) fn openings_reserved(&self, term: Term) -> usize {
+        if term.is_certified() || term.max(self.term).is_certified() { 0 } else { RESERVED }
     }
 
     /// The quorums of the configuration in use.

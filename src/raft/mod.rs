@@ -53,6 +53,7 @@ pub use configuration::{Change, Configuration, Unchangeable};
 pub use durability::{Receipt, Write};
 pub use input::Input;
 pub use leadership::{Pace, Peer};
+pub(crate) use liars::RESERVED;
 pub use log::{Configured, Log, Run};
 pub use message::{Base, Message, Snapshot};
 pub use output::Output;
@@ -483,6 +484,8 @@ impl Raft {
     /// room for another run also has room for its first entry. Otherwise a member with a full log could
     /// neither campaign nor compact after a restart, because it does not know then which entries are
     /// committed.
+    ///
+    /// Where members may lie, the entries of leaders also leave room for openings (C17).
     #[cfg_attr(feature = "alloc", inline(always))]
     fn last_index_with_room(
         &self,
@@ -495,7 +498,15 @@ impl Raft {
             return before;
         }
         let future_runs = runs.saturating_sub(self.log.runs_with(before, term));
-        let end = self.log.start().index.plus(entries.saturating_sub(future_runs) as u64);
+        let mut entries = entries.saturating_sub(future_runs);
+        if self.has_liars() {
+            let openings = self.openings_reserved(term);
+            if future_runs < openings {
+                return before;
+            }
+            entries = entries.saturating_sub(self.config.limits.batch.saturating_mul(openings));
+        }
+        let end = self.log.start().index.plus(entries as u64);
         end.min(message::LAST_POSITION).max(before)
     }
 

@@ -1007,6 +1007,10 @@ impl<S: StateMachine> Replica<S> {
             return None;
         }
         let (stamp, _) = self.state.due()?;
+        // A leader that commits nothing leaves one entry, as a group counts (C6).
+        if self.raft.has_liars() && self.applied.entry.term != self.raft.term() {
+            return None;
+        }
         // Without a timestamp the command cannot be proposed. The next heartbeat tries again.
         let here = self.clock.clone().stamp(self.pace.steady(now)).ok()?;
         let wait = if stamp < here { Span::ZERO } else { stamp.since(here).plus(Span::millis(1)) };

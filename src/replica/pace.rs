@@ -18,7 +18,7 @@
 //!   is appended.
 //! - *A suspended machine:* the host's monotonic clock must count that time.
 //! - *A leader without a civil clock,* or with one that is far behind: its new entries name a time long past. A
-//!   member that leads after it goes on from that time.
+//!   member that leads after it goes on from that time. Where members may lie, no member follows such entries.
 
 use crate::hlc::Stamp;
 use crate::time::{Instant, Now, Span, Wall};

@@ -13,7 +13,7 @@ use crate::time::Now;
 pub(super) enum Source<'a, C> {
     /// There are none. Raft itself only appends no-op entries and configuration changes.
     Nothing,
-    /// A leader's message: its entries, the index of the first, and the leader's commit index.
+    /// A leader's message: its entries, the index of the first, and the last index whose timestamp may be long past.
     Entries(Index, &'a [Entry<C>], Index),
     /// Clients' requests: the timestamp and the index of the first, and the requests.
     Requests(Stamp, Index, &'a [Request<C>]),

@@ -48,7 +48,10 @@ impl<S: StateMachine> Replica<S> {
                     out.event(Event::Ignored { from, why: Ignored::Malformed });
                     return Ok(());
                 }
-                source = Source::Entries(prev.index.next(), entries, commit);
+                // A liar could set the group's time back with a new entry, and forward again once a lease is granted.
+                let is_trusted = !(S::MEASURES_TIME && self.raft.has_liars());
+                let old = if is_trusted { commit } else { Index::new(u64::MAX) };
+                source = Source::Entries(prev.index.next(), entries, old);
                 let taken =
                     self.acceptable_entries(self.monotonic(now), term, prev, commit, entries, out);
                 if taken < count {

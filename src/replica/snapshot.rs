@@ -6,7 +6,7 @@
 
 use super::{Header, Output, RecoverError, Replica, Sessions, Source, Window};
 use crate::bounded::List;
-use crate::codec::{Codec, Malformed, NoRoom, Sink, digest};
+use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, digest};
 use crate::hlc::Stamp;
 use crate::id::EntryId;
 use crate::limits;
@@ -160,6 +160,15 @@ impl<S: StateMachine> Replica<S> {
         held.snapshot = snapshot;
         out.push(Output::Store { snapshot });
         Some(snapshot)
+    }
+
+    /// Whether a snapshot of the present state would be within the limit.
+    pub(crate) fn fits_snapshot(&self) -> bool {
+        let configuration = self.raft.log().configuration_at(self.applied.entry.index);
+        let (parts, mut count) =
+            ((self.applied, configuration, &self.sessions, &self.roster), Count::default());
+        encode(parts, &self.state, &mut count).is_ok()
+            && count.0 <= self.raft.config().limits.snapshot
     }
 
     fn should_compact(&self) -> bool {

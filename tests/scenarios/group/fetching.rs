@@ -1,4 +1,4 @@
-//! A member that lacks a part of the certified log. It is member 0, which asks the members 1, 2 and 3 in this order.
+//! A member that lacks a part of the certified log. It is member 0, which asks member 2 first after it has held epoch 1.
 
 use super::states::{ANN, BOB, Size, acquire, custody, is_granted, name};
 use super::world::{Packet, SMALL, World};
@@ -12,7 +12,7 @@ use quorate::time::Span;
 use std::cell::Cell;
 use std::rc::Rc;
 
-const LIAR: usize = 1;
+const LIAR: usize = 2;
 
 /// Member 0 gets no more messages of Raft.
 fn leave_behind<S: StateMachine<Command: Command>>(world: &mut World<S>) {
@@ -60,7 +60,7 @@ fn a_liar_cannot_slip_a_false_command_into_an_opening() {
     world.run(3_000);
 
     assert!(has_lied.get());
-    let responses = [0, 2].map(|at| world.response(at, BOB, second));
+    let responses = [0, 1].map(|at| world.response(at, BOB, second));
     assert!(
         responses[1].is_some() && !is_granted(responses[1]),
         "Ann holds the lease for ten minutes"
@@ -93,7 +93,7 @@ fn a_slow_liar_does_not_keep_a_member_behind() {
     (world.is_heard[0], world.is_heard[LIAR]) = (true, false);
     let sequence = world.critical(BOB, 4);
     world.run(1_000);
-    assert_eq!(world.response(2, BOB, sequence), Some(4), "{:?}", world.modes());
+    assert_eq!(world.response(1, BOB, sequence), Some(4), "{:?}", world.modes());
 }
 
 /// Member 0 misses so many epochs, and returns while one more begins every 120 ms. Returns after how many milliseconds it takes
@@ -138,7 +138,7 @@ fn a_member_catches_up_although_answers_are_lost_and_a_liar_spoils_each_of_its_t
         sent.get() % 50 != 0
     });
     time_to_catch_up(&mut world, 100);
-    assert!(world.groups[0].replica().state() == world.groups[2].replica().state());
+    assert!(world.groups[0].replica().state() == world.groups[1].replica().state());
 }
 
 /// The member asks all others for a state, and its disk needs two seconds for one.

@@ -8,16 +8,25 @@ use quorate::group::{
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, Digest, EntryId, Index, Members, Slot, Term};
 use quorate::limits::{Limits, SERVER};
-use quorate::raft;
-use quorate::replica::{self, Entry, Header, Outcome, Replica, Request};
+use quorate::raft::{self, Message};
+use quorate::replica::{self, Body, Entry, Header, Outcome, Replica, Request};
 use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now, Wall};
 use quorate::{Machine, Position, StateMachine};
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hasher};
 
 /// The limits of the simulator's runs.
 pub(super) const SMALL: Limits = Limits { entries: 256, runs: 32, batch: 8, ..SERVER };
+
+/// The member that lies, unless a test names another.
+pub(super) const LIAR: usize = 3;
+
+thread_local! {
+    /// How many digests were computed.
+    pub(super) static DIGESTS: Cell<usize> = const { Cell::new(0) };
+}
 
 /// No test looks for collisions.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -36,6 +45,7 @@ impl Sink for Sipping {
 impl HashFunction for Sip {
     type Hasher = Sipping;
     fn finish(hasher: Sipping) -> Digest {
+        DIGESTS.set(DIGESTS.get() + 1);
         let mut bytes = [1; 32];
         bytes[..8].copy_from_slice(&hasher.0.finish().to_le_bytes());
         Digest::new(bytes)
@@ -72,6 +82,7 @@ pub(super) struct World<S: StateMachine> {
     pub(super) segment_delay: [u64; 4],
     pub(super) store_delay: [u64; 4],
     pub(super) stores: [usize; 4],
+    pub(super) turns_ended: [usize; 4],
     pub(super) sequence: u64,
 }
 
@@ -100,6 +111,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
             segment_delay: [0; 4],
             store_delay: [0; 4],
             stores: [0; 4],
+            turns_ended: [0; 4],
             sequence: 0,
         };
         world.tell_charter();
@@ -111,6 +123,23 @@ impl<S: StateMachine<Command: Command>> World<S> {
     pub(super) fn now(&self) -> Now {
         let wall = Wall::from_micros((1_766_000_000_000 + self.millis) * 1_000);
         Now::both(Instant::from_micros(self.millis * 1_000), wall)
+    }
+
+    pub(super) fn stamp(&self) -> Stamp {
+        Stamp::at_millis(self.now().wall.unwrap().as_millis())
+    }
+
+    /// The liar sends the other members entries of the next term, with timestamps from this one on.
+    pub(super) fn forge(&mut self, bodies: Vec<Body<S::Command>>, stamp: Stamp) {
+        let raft = self.groups[0].replica().raft();
+        let (term, prev, count) =
+            (raft.term().next().unwrap(), raft.log().last(), bodies.len() as u32);
+        let entry = |(body, nth)| Entry { stamp: stamp.plus(nth), body };
+        let entries: Vec<_> = bodies.into_iter().zip(0..).map(entry).collect();
+        let message =
+            Message::Append { term, prev, entries: term, count, commit: Index::ZERO, round: 0 };
+        let header = Header { message, early: false, bare: false };
+        (0..LIAR).for_each(|to| self.deliver(LIAR, to, Packet::Raft(header, entries.clone())));
     }
 
     pub(super) fn leader(&self) -> Option<usize> {
@@ -145,16 +174,16 @@ impl<S: StateMachine<Command: Command>> World<S> {
 
     /// A critical request arrives at all members, and the council orders it.
     pub(super) fn critical(&mut self, client: ClientId, command: S::Command) -> Index {
-        (0..4).for_each(|at| self.step(at, Input::Critical));
+        let sequence = self.position + 1;
+        (0..4).for_each(|at| self.step(at, Input::Request { client, sequence }));
         self.order(client, &Decree::Critical(command))
     }
 
     pub(super) fn order(&mut self, client: ClientId, decree: &Decree<S::Command>) -> Index {
         self.position += 1;
         let index = Index::new(self.position);
-        let stamp = Stamp::at_millis(self.now().wall.unwrap().as_millis());
-        let at = Position { entry: EntryId::new(Term::new(1), index), stamp };
-        self.charter.apply_for(client, at, decree);
+        let at = Position { entry: EntryId::new(Term::new(1), index), stamp: self.stamp() };
+        self.charter.apply_request((client, self.position), at, decree);
         self.tell_charter();
         index
     }
@@ -262,6 +291,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
                         self.send(at, to, Packet::NeedState(checkpoint));
                     }
                 }
+                Output::EndTurn => self.turns_ended[at] += 1,
                 _ => {}
             }
         }

@@ -1,0 +1,112 @@
+//! The room in the log: for openings, and for the entries that a report must show.
+
+use super::states::{ANN, BOB, Size, acquire, custody, is_granted, name};
+use super::world::{LIAR, Packet, SMALL, World};
+use quorate::group::Group;
+use quorate::id::ClientId;
+use quorate::lease::Custody;
+use quorate::limits::Limits;
+use quorate::raft::Message;
+use quorate::replica::{Body, Header, Outcome};
+
+/// Without an opening no state is certified, and no log is shortened.
+#[test]
+fn one_long_append_does_not_stop_the_group() {
+    let mut world = World::new(SMALL, custody);
+    world.forge(vec![Body::Barrier; SMALL.entries], world.stamp());
+    world.is_up[LIAR] = false;
+    assert_answers_for_long(&mut world);
+}
+
+#[test]
+fn many_short_terms_do_not_stop_the_group() {
+    let mut world = World::new(SMALL, custody);
+    for _ in 0..SMALL.runs {
+        world.run(1);
+        world.forge(vec![Body::Barrier; 2], world.stamp());
+    }
+    world.is_up[LIAR] = false;
+    assert_answers_for_long(&mut world);
+}
+
+/// More epochs begin than room is reserved for.
+fn assert_answers_for_long(world: &mut World<Custody>) {
+    for nth in 0..8 {
+        let sequence = world.critical(ANN, acquire(&format!("door{nth}"), "ann", 600));
+        world.run(1_000);
+        assert!(is_granted(world.response(0, ANN, sequence)), "{nth}: {:?}", world.modes());
+    }
+}
+
+/// No leader can commit in the full log. Each epoch that the members wished for would use up room for openings.
+#[test]
+fn a_state_that_is_too_large_can_be_made_smaller_later() {
+    let mut world = World::new(Limits { snapshot: 4_096, ..SMALL }, Size::default);
+    for _ in 0..1_000 {
+        world.submit(10_000);
+        world.run(5);
+    }
+    world.critical(BOB, 10_001);
+    world.run(120_000);
+    let epoch = world.charter.opening().epoch;
+    let sequence = world.critical(ANN, 10);
+    world.run(30_000);
+    let modes = world.modes();
+    assert_eq!(world.response(0, ANN, sequence), Some(10), "{epoch} idle epochs, then {modes:?}");
+}
+
+/// A member is elected again and again, its appends are lost, and the council is stalled. If each term left `Expire` beside its no-op
+/// entry, the member's report would not reach down to the last committed entry.
+#[test]
+fn leaders_that_fail_while_a_lease_is_due_lose_no_answered_command() {
+    let mut world = World::new(SMALL, custody);
+    let leader = world.leader().unwrap();
+    let [first, second, lagging] = [1, 2, 3].map(|nth| (leader + nth) % 4);
+    assert!(world.submit(acquire("short", "ann", 1)));
+    world.run(100);
+    world.passes = Box::new(move |_, to, _| to != lagging);
+    assert!(world.submit(acquire("door", "ann", 3_600)));
+    world.run(100);
+    let holder = |world: &World<Custody>, at: usize| {
+        world.groups[at].replica().state().table().lease(&name("door")).map(|it| it.holder)
+    };
+    assert_eq!(holder(&world, leader), Some(name("ann")), "committed, applied and answered");
+
+    (world.is_up[leader], world.is_ordering) = (false, false);
+    world.passes = Box::new(move |from, _, packet| match packet {
+        Packet::Raft(Header { message: Message::Append { .. }, .. }, _) => false,
+        Packet::Raft(Header { message: Message::PreVote { .. }, .. }, _) => from == first,
+        _ => true,
+    });
+    world.run(200_000);
+    world.passes = Box::new(|_, _, _| true);
+    world.critical(BOB, acquire("other", "bob", 1));
+    world.order_what_waits();
+    world.run(5_000);
+    assert_eq!(holder(&world, second), Some(name("ann")));
+}
+
+/// The state is too large at one checkpoint, and the next normal command makes it small.
+#[test]
+fn a_state_that_a_normal_command_has_made_smaller_does_not_stop_normal_commands() {
+    let mut world = World::new(Limits { snapshot: 4_096, ..SMALL }, Size::default);
+    while !world.charter.opening().is_checkpoint {
+        world.submit(10_000);
+        world.run(5);
+    }
+    world.run(500);
+    let is_answered = |world: &mut World<Size>| {
+        world.submit(10);
+        world.run(10);
+        let outcome = |it: &Group<Size, _>| {
+            it.replica().outcome(ClientId::new(100), world.sequence) == Outcome::Done(&10)
+        };
+        world.groups.iter().any(outcome)
+    };
+    assert!(is_answered(&mut world), "the state is small again");
+    for _ in 0..200 {
+        is_answered(&mut world);
+    }
+    world.run(5_000);
+    assert!(is_answered(&mut world), "epoch {}", world.charter.opening().epoch);
+}
