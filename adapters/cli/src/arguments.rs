@@ -337,6 +337,9 @@ pub(crate) enum Lease {
         /// The name of the lease.
         #[arg(value_parser = name)]
         scope: Name,
+        /// The token of the lease that moves. Without it, a request that arrives late moves whatever lease the holder has then.
+        #[arg(long)]
+        token: Option<u64>,
         /// The new holder. It can use the lease once it has acquired it.
         #[arg(long, value_name = "NAME", value_parser = name)]
         to: Name,

@@ -36,7 +36,17 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
         LeaseCommand::Release { scope, token, group, json } => {
             release(&mut LeaseClient::connect(&group)?, scope, Token::new(Index::new(token)), json)
         }
-        LeaseCommand::Migrate { scope, to, duration, council, key, identity, timeout, json } => {
+        LeaseCommand::Migrate {
+            scope,
+            token,
+            to,
+            duration,
+            council,
+            key,
+            identity,
+            timeout,
+            json,
+        } => {
             let config = hybrid::Config::load(&council);
             let config = config.map_err(|error| Failure::Usage(error.to_string()))?;
             let Some(config) = config else {
@@ -51,9 +61,18 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
             let mut client = asking::connect(&members, asker.identity(), &key, timeout)?;
             let duration = Span::from(duration);
             let _waiting = Waiting::show("waiting for an answer");
-            let command = custody::Command::Migrate { scope, to, duration };
-            let response = asking::decide(&mut client, command)?;
-            migrated(scope, to, &response, json)
+            let token = token.map(Index::new).map(Token::new);
+            let command = match token {
+                Some(token) => custody::Command::MigrateHeld { scope, token, to, duration },
+                None => custody::Command::Migrate { scope, to, duration },
+            };
+            let response = asking::decide(&mut client, command).map_err(|failure| match failure {
+                Failure::NoAnswer(line) if token.is_some() => Failure::NoAnswer(format!(
+                    "{line}; a group takes --token only when `quorate status` shows rules 2 or higher"
+                )),
+                other => other,
+            })?;
+            migrated((scope, token), to, &response, json)
         }
         LeaseCommand::List { prefix, group, json } => {
             list(&mut LeaseClient::connect(&group)?, prefix, json)
@@ -189,6 +208,11 @@ fn release(client: &mut LeaseClient, scope: Name, token: Token, json: bool) -> V
     match client.command(Command::Release { scope, token })? {
         Response::Released if json => show_json(&ReleasedObject { scope, token, released: true }),
         Response::Released => show(&format!("{} is released", plain(scope.as_str()))),
+        Response::Held { holder, .. } => Err(Failure::Refused(format!(
+            "a critical command has granted {} to {}; release it with --council and that holder's --key, or let it run out",
+            plain(scope.as_str()),
+            plain(holder.as_str())
+        ))),
         other => Err(refusal(scope, Some(token), &other)),
     }
 }
@@ -251,7 +275,12 @@ fn watch(client: &mut LeaseClient, after: Index, for_events: Option<u64>, json: 
 }
 
 /// Prints the result of a migration.
-fn migrated(scope: Name, to: Name, response: &custody::Response, json: bool) -> Verdict {
+fn migrated(
+    (scope, token): (Name, Option<Token>),
+    to: Name,
+    response: &custody::Response,
+    json: bool,
+) -> Verdict {
     let (name, holder) = (plain(scope.as_str()), plain(to.as_str()));
     Err(Failure::Refused(match response {
         custody::Response::Migrated { token, expires_at, .. } if json => {
@@ -272,7 +301,7 @@ fn migrated(scope: Name, to: Name, response: &custody::Response, json: bool) -> 
                 readable(time_until(*free_at))
             ));
         }
-        custody::Response::Lease(response) => return Err(refusal(scope, None, response)),
+        custody::Response::Lease(response) => return Err(refusal(scope, token, response)),
         custody::Response::Reserved { to, free_at } => format!(
             "{name} is already moving to {}; try again in {}",
             plain(to.as_str()),

@@ -168,6 +168,13 @@ impl<L: StateMachine> StateMachine for Beside<L> {
         }
     }
 
+    fn rules_needed_by(command: &Self::Command) -> RulesNumber {
+        match command {
+            Extended::First(command) => L::rules_needed_by(command),
+            Extended::Second(command) => Data::rules_needed_by(command),
+        }
+    }
+
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.first.snapshot(sink)?;
         if self.data == NO_DATA {

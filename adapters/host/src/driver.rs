@@ -34,6 +34,7 @@ use crate::short::{self, Readers};
 use crate::store::{self, Done, Task};
 use crate::trouble;
 use quorate::id::{ClientId, GroupId, Incarnation, Index, NodeId, Slot, Term};
+use quorate::limits::Limit;
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use quorate::raft::{Message, Read, Write};
@@ -139,6 +140,12 @@ pub trait Core<S: Service>: Send {
     /// When the machine next needs a tick.
     fn deadline(&self) -> Option<Instant>;
 
+    /// How many requests the machine takes before it has committed some, if it has such a limit.
+    #[doc(hidden)]
+    fn room_for_requests(&self) -> Option<usize> {
+        None
+    }
+
     /// The answer to a request under one of the numbers in [`trouble`], if the machine has one.
     fn answer(&self, _: u64) -> Option<String> {
         None
@@ -204,9 +211,21 @@ impl<S: Service> Core<S> for Replica<S> {
     }
 }
 
+/// A client's request, with its connection and its number there.
+type Asked<S> = (replica::Request<<S as quorate::StateMachine>::Command>, (u64, u64));
+
 /// Why a node refuses a request, whichever member leads.
-fn refused<S: Service>(ask: &Ask<S::Command, S::Query>, has_boards: bool) -> Option<&'static str> {
+fn refused<S: Service>(
+    state: &S,
+    ask: &Ask<S::Command, S::Query>,
+    has_boards: bool,
+) -> Option<&'static str> {
     match ask {
+        Ask::Submit(replica::Request::Command { command, .. })
+            if rules::is_too_new(state, command) =>
+        {
+            Some(rules::TOO_NEW)
+        }
         Ask::Submit(request) if rules::is_reserved::<S>(request) => Some(rules::NOT_FOR_CLIENTS),
         _ if !has_boards => None,
         Ask::Submit(replica::Request::Command { command, .. }) if !S::is_for_boards(command) => {
@@ -261,6 +280,8 @@ pub struct Driver<S: Service, M = Replica<S>> {
     /// Client requests that will be submitted together, and the connection and number of each.
     batch: Vec<replica::Request<S::Command>>,
     batch_from: Vec<(u64, u64)>,
+    /// The requests that wait until the machine has room.
+    held: VecDeque<Asked<S>>,
     /// Clients that wait for an entry to be applied, in log order.
     waiting: VecDeque<Waiter>,
     /// Reads that will begin together, with the connection and number of each.
@@ -302,6 +323,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             outbox: Vec::new(),
             batch: Vec::new(),
             batch_from: Vec::new(),
+            held: VecDeque::new(),
             waiting: VecDeque::new(),
             queries: Vec::new(),
             reading: VecDeque::new(),
@@ -428,7 +450,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         for event in events {
             let event = match event {
                 Event::Request(connection, request) => {
-                    if let Some(why) = refused::<S>(&request.ask, self.has_boards) {
+                    if let Some(why) =
+                        refused(self.core.replica().state(), &request.ask, self.has_boards)
+                    {
                         let body = ReplyBody::Rejected(why.to_owned());
                         self.reply(connection, request.number, body, io);
                         continue;
@@ -782,8 +806,23 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         }
     }
 
+    /// Lets the requests for which the machine has no room wait for its next commit, up to one batch of them.
+    fn hold_back(&mut self, room: usize, io: &mut impl Io) {
+        self.held.extend(self.batch.drain(..).zip(self.batch_from.drain(..)));
+        (self.batch, self.batch_from) = self.held.drain(..room.min(self.held.len())).unzip();
+        while self.held.len() > self.core.replica().raft().config().limits.batch
+            && let Some((_, (connection, number))) = self.held.pop_back()
+        {
+            self.reply(connection, number, self.refusal(Refused::Full(Limit::Entries)), io);
+        }
+    }
+
     /// Submits the client requests that were collected.
     fn submit(&mut self, now: Now, io: &mut impl Io) {
+        let room = self.core.room_for_requests().unwrap_or(usize::MAX);
+        if room < self.batch.len() || !self.held.is_empty() {
+            self.hold_back(room, io);
+        }
         if self.batch.is_empty() {
             return;
         }

@@ -316,9 +316,6 @@ pub(crate) struct AmongLiars<S: Service> {
     pub(crate) newest: Option<Vec<u8>>,
 }
 
-/// The largest state of a group whose members may lie.
-const MOST_STATE: usize = crate::frame::MOST - 4_096;
-
 /// Like [`open`], for a group whose members may lie. Such a node has snapshots that are not certified yet. It recovers
 /// from the one at which its log begins.
 pub(crate) fn open_among_liars<S: Service>(
@@ -327,9 +324,7 @@ pub(crate) fn open_among_liars<S: Service>(
     now: Now,
 ) -> Result<AmongLiars<S>, OpenError> {
     let disks = disks_of(config, None)?;
-    let (mut limits, seed) = (disks.limits, disks.seed);
-    // Members send a state in one frame.
-    limits.snapshot = limits.snapshot.min(MOST_STATE);
+    let (limits, seed) = (disks.limits, disks.seed);
     let (mut store, mut contents) = Store::read::<LogWrite<S::Command>>(config, disks)?;
     store.has_uncertified = true;
     let newest = contents.snapshot.take();

@@ -2,9 +2,11 @@
 //! used and when it is renewed. A task sends the requests for it until the [`Lease`] is dropped.
 
 use crate::handle::Handle;
+use crate::hybrid::CriticalHandle;
 use quorate::Machine;
 use quorate::id::Index;
-use quorate::lease::holder::{Holder, Input, Output, Request};
+use quorate::lease::custody::{self, Custody};
+use quorate::lease::holder::{Config, Holder, Input, Output, Request};
 use quorate::lease::{Command, Name, Response, Table, Token};
 use quorate::time::{Instant, Span};
 use quorate_host::asking::Failure;
@@ -82,9 +84,80 @@ impl Handle<Table> {
         holder: Name,
         duration: Duration,
     ) -> Result<Lease, NotHeld> {
+        Keeper::start(Route::Normal(self.clone()), self.holder, (scope, holder), duration).await
+    }
+
+    /// The changes of leases after this entry of the log. [`Index::ZERO`] begins with the oldest change that
+    /// the group still has.
+    #[must_use]
+    pub fn watch(&self, after: Index) -> Watch {
+        Watch { handle: self.clone(), following: Following::new(after) }
+    }
+}
+
+impl CriticalHandle<Custody> {
+    /// The same handle for a computer whose monotonic clock loses more: see [`Handle::with_clock_drift`].
+    #[must_use]
+    pub const fn with_clock_drift(mut self, per_million: u32) -> Self {
+        self.holder = self.holder.with_drift(per_million);
+        self
+    }
+
+    /// Acquires or claims a lease, and keeps renewing it, all by critical commands. With [rules](quorate::rules) 2, lying members cannot
+    /// give it to another holder while [`Lease::left`] is above zero. Each renewal ends an epoch, so choose a long duration.
+    ///
+    /// # Errors
+    /// [`NotHeld`], for example if another holder has the lease.
+    pub async fn lease(
+        &self,
+        scope: Name,
+        holder: Name,
+        duration: Duration,
+    ) -> Result<Lease, NotHeld> {
+        Keeper::start(Route::Critical(self.clone()), self.holder, (scope, holder), duration).await
+    }
+}
+
+/// How the commands of a lease reach the group.
+enum Route {
+    Normal(Handle<Table>),
+    Critical(CriticalHandle<Custody>),
+}
+
+impl Route {
+    async fn propose(&self, command: Command) -> Result<Response, Failure> {
+        match self {
+            Self::Normal(handle) => handle.propose(command).await,
+            Self::Critical(handle) => match handle.propose(custody::Command::Lease(command)).await?
+            {
+                custody::Response::Lease(response) => Ok(response),
+                _ => Err(Failure::nonsense()),
+            },
+        }
+    }
+}
+
+/// What a [`Lease`] gets when it is granted: the fencing token, and until when the lease may be used.
+type Grant = (Token, watch::Receiver<Option<Instant>>);
+
+/// The task that acquires, renews and releases a lease.
+struct Keeper {
+    route: Route,
+    config: Config,
+    scope: Name,
+    clock: Arc<Wakeful>,
+}
+
+impl Keeper {
+    async fn start(
+        route: Route,
+        config: Config,
+        (scope, holder): (Name, Name),
+        duration: Duration,
+    ) -> Result<Lease, NotHeld> {
         let (granted, grant) = oneshot::channel();
         let clock = Arc::new(Wakeful::default());
-        let keeper = Keeper { handle: self.clone(), scope, clock: Arc::clone(&clock) };
+        let keeper = Self { route, config, scope, clock: Arc::clone(&clock) };
         let acquire = Command::Acquire { scope, holder, duration: Span::from(duration) };
         let keeping = tokio::spawn(keeper.keep(acquire, granted));
         match grant.await {
@@ -96,32 +169,13 @@ impl Handle<Table> {
         }
     }
 
-    /// The changes of leases after this entry of the log. [`Index::ZERO`] begins with the oldest change that
-    /// the group still has.
-    #[must_use]
-    pub fn watch(&self, after: Index) -> Watch {
-        Watch { handle: self.clone(), following: Following::new(after) }
-    }
-}
-
-/// What a [`Lease`] gets when it is granted: the fencing token, and until when the lease may be used.
-type Grant = (Token, watch::Receiver<Option<Instant>>);
-
-/// The task that acquires, renews and releases a lease.
-struct Keeper {
-    handle: Handle<Table>,
-    scope: Name,
-    clock: Arc<Wakeful>,
-}
-
-impl Keeper {
     async fn keep(self, acquire: Command, granted: oneshot::Sender<Grant>) -> Result<(), NotHeld> {
-        let mut machine = Holder::new(self.handle.holder);
+        let mut machine = Holder::new(self.config);
         let Some(Output::AcquireNow { request }) = self.step(&mut machine, Input::Acquire).pop()
         else {
             return Err(NotHeld::TooLate);
         };
-        let (token, duration) = match self.handle.propose(acquire).await {
+        let (token, duration) = match self.route.propose(acquire).await {
             Ok(Response::Granted { token, duration, .. }) => (token, duration),
             Ok(response) => return Err(NotHeld::Said(response)),
             Err(failure) => return Err(NotHeld::Failed(failure)),
@@ -135,7 +189,7 @@ impl Keeper {
         let is_lost = machine.held().is_none();
         held.send_replace(None);
         // A lost lease is released too, so that other holders need not wait until it expires in the table.
-        let released = self.handle.propose(Command::Release { scope: self.scope, token }).await;
+        let released = self.route.propose(Command::Release { scope: self.scope, token }).await;
         match released {
             Ok(Response::Released) if !is_lost => Ok(()),
             Ok(Response::Released) => Err(NotHeld::TooLate),
@@ -151,7 +205,7 @@ impl Keeper {
         token: Token,
         held: &watch::Sender<Option<Instant>>,
     ) {
-        let renew = || Box::pin(self.handle.propose(Command::Renew { scope: self.scope, token }));
+        let renew = || Box::pin(self.route.propose(Command::Renew { scope: self.scope, token }));
         let mut renewal = None;
         while let Some(deadline) = machine.deadline() {
             let wait = tokio::time::Instant::now() + self.clock.left(deadline);

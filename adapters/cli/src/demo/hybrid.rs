@@ -296,7 +296,10 @@ fn holder_of(
             thread::sleep(Duration::from_millis(30));
             // It stops using the lease before it signs the migration.
             seen.inside.fetch_sub(1, Ordering::SeqCst);
-            match decide(&mut council, custody::Command::Migrate { scope, to: other, duration }) {
+            match decide(
+                &mut council,
+                custody::Command::MigrateHeld { scope, token, to: other, duration },
+            ) {
                 Ok(custody::Response::Migrated { .. }) => {
                     seen.migrations.fetch_add(1, Ordering::SeqCst);
                 }

@@ -6,11 +6,14 @@ use crate::ports::free_addresses;
 use crate::program::{Ran, await_some, command, quorate};
 use quorate::data::Command;
 use quorate::id::GroupId;
-use quorate::lease::Table;
+use quorate::lease::{Custody, Name, Table};
 use quorate::rules::RulesNumber;
 use quorate_host::data::Beside;
 use quorate_host::extended::Extended;
+use quorate_host::hybrid::Config;
+use quorate_host::signing::Keys;
 use quorate_std::client::Client;
+use quorate_tokio::hybrid::CriticalHandle;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 use std::fs;
@@ -89,6 +92,9 @@ impl Nodes {
         }
         if matches!(self.kind, Kind::Hybrid | Kind::Council) {
             write!(text, "[[client]]\nid = 7\nkey = \"{}\"\n", key("client").trim()).unwrap();
+        }
+        if self.kind == Kind::Hybrid {
+            text += "holder = \"ann\"\n";
         }
         text
     }
@@ -244,4 +250,45 @@ fn a_client_cannot_raise_the_number() {
         assert!(refused.contains("only the members raise the rules number"), "{refused}");
         nodes.await_all("rules", |_| json!(1));
     }
+}
+
+#[test]
+fn with_rules_2_only_the_holder_frees_a_critical_lease_and_a_migration_names_its_token() {
+    let mut nodes = Nodes::start(Kind::Hybrid);
+    let (file, key) = (nodes.path("0.toml"), nodes.path("client"));
+    let migrate = |token: &str, within: &str| {
+        quorate(&format!(
+            "lease migrate n0 --token {token} --to bob --for 1h --council {file} --key {key} --timeout {within}"
+        ))
+    };
+    let refused = migrate("1", "3s");
+    assert!(
+        refused.err.contains("rules 2") || refused.err.contains("who the members are"),
+        "{}",
+        refused.err
+    );
+    (0..4).for_each(|at| nodes.restart(at, ""));
+    nodes.await_all("rules", |_| json!(NEWEST));
+
+    assert!(migrate("1", "50s").err.contains("there is no lease of n0 with token 1"));
+    let listed: Value =
+        serde_json::from_str(&nodes.ask("lease list --json --timeout 50s").done()).unwrap();
+    assert!(migrate(&listed["token"].to_string(), "50s").done().contains("n0 belongs to bob"));
+
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let (config, keys) =
+            (Config::load(file.as_ref()).unwrap().unwrap(), Keys::open(key.as_ref()).unwrap());
+        let handle =
+            CriticalHandle::<Custody>::new(&config, keys, Duration::from_secs(50)).unwrap();
+        let [door, ann] = ["door", "ann"].map(|it| Name::new(it).unwrap());
+        let lease = handle.lease(door, ann, Duration::from_secs(3_600)).await.unwrap();
+        let refused =
+            nodes.ask(&format!("lease release door --token {} --timeout 50s", lease.token()));
+        assert!(
+            refused.err.contains("a critical command has granted door to ann"),
+            "{}",
+            refused.err
+        );
+        assert_eq!(lease.release().await, Ok(()));
+    });
 }

@@ -169,6 +169,10 @@ impl<S: Service + Mergeable, M: Core<S>> Core<S> for DegradedCore<S, M> {
         self.inner.deadline().into_iter().chain(self.degraded.deadline()).min()
     }
 
+    fn room_for_requests(&self) -> Option<usize> {
+        self.inner_core().room_for_requests()
+    }
+
     fn answer(&self, request: u64) -> Option<String> {
         if request == trouble::DEGRADED {
             return self.degraded.is_degraded().then(|| {

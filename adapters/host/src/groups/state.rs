@@ -126,6 +126,13 @@ impl<S: Service> StateMachine for State<S> {
         }
     }
 
+    fn rules_needed_by(command: &Self::Command) -> RulesNumber {
+        match command {
+            OneOf::Directory(command) => Directory::rules_needed_by(command),
+            OneOf::Service(command) => S::rules_needed_by(command),
+        }
+    }
+
     fn snapshot<K: Sink + ?Sized>(&self, sink: &mut K) -> Result<(), NoRoom> {
         match self {
             Self::Directory(state) => state.snapshot(sink),

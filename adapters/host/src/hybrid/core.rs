@@ -26,6 +26,8 @@ pub(super) enum Errand<C> {
     Segment(Slot, Segment, Vec<Entry<C>>),
     /// Fetch a state of the log.
     State(Checkpoint),
+    /// Ask the council for its next view.
+    EndTurn,
 }
 
 /// A group, for a [`Driver`](crate::driver::Driver).
@@ -148,6 +150,7 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
                     Errand::Segment(to, segment, entries)
                 }
                 Output::State(checkpoint) => Errand::State(checkpoint),
+                Output::EndTurn => Errand::EndTurn,
                 _ => continue,
             });
         }
@@ -186,6 +189,10 @@ impl<S: Service<Command: Codec>> Core<S> for GroupCore<S> {
 
     fn deadline(&self) -> Option<Instant> {
         self.group.deadline()
+    }
+
+    fn room_for_requests(&self) -> Option<usize> {
+        self.group.room_for_requests()
     }
 
     fn answer(&self, request: u64) -> Option<String> {

@@ -1,5 +1,6 @@
 //! The member: a node with its log, and beside it a member of the council that governs the log.
 
+use super::chunks::{self, Copies, Message, Next, Place};
 use super::core::{CouncilView, Errand, GroupCore, GroupHolder};
 use super::generation::Generation;
 use super::pauses::Pauses;
@@ -17,7 +18,7 @@ use quorate::group::{Answer, Checkpoint, Decree, Fetch, Group, Input, Mode, Segm
 use quorate::id::{ClientId, GroupId, Index, Members, Slot};
 use quorate::replica::{Entry, Outcome};
 use quorate::state_machine::Position;
-use quorate::time::{Instant, Now};
+use quorate::time::{Instant, Now, Span};
 use quorate::{Event, pbft};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -71,6 +72,15 @@ pub enum Effect<C> {
     Event(Event),
 }
 
+/// The least time between two answers to one member: with entries, with a state, and with a chunk of one.
+const BETWEEN_SEGMENTS: Span = Span::micros(200);
+const BETWEEN_STATES: Span = Span::millis(100);
+const BETWEEN_CHUNKS: Span = Span::millis(1);
+
+fn send_state<C>(to: Slot, bytes: Option<Vec<u8>>) -> Option<Effect<C>> {
+    bytes.map(|it| Effect::Send(Members::only(to), Packet::State(it)))
+}
+
 /// A critical command that the council has accepted and that has not taken effect here.
 struct Accepted {
     /// The council's reply, which says only that the command was accepted, and the name of the request.
@@ -88,7 +98,11 @@ pub struct Member<S: Service<Command: Codec>, M = GroupCore<S>> {
     accepted: BTreeMap<ClientId, Accepted>,
     /// The last position of the council that the group knows.
     followed: Option<Index>,
-    pauses: Pauses,
+    /// The requests of other members: for entries, for a state, and for a chunk of one.
+    segments: Pauses<Fetch>,
+    states: Pauses<Checkpoint>,
+    chunks: Pauses<Place>,
+    copies: Copies,
 }
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
@@ -105,7 +119,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
             node,
             accepted: BTreeMap::new(),
             followed: None,
-            pauses: Pauses::default(),
+            segments: Pauses::new(BETWEEN_SEGMENTS),
+            states: Pauses::new(BETWEEN_STATES),
+            chunks: Pauses::new(BETWEEN_CHUNKS),
+            copies: Copies::default(),
         }
     }
 
@@ -169,10 +186,15 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
     /// When to call [`turn`](Self::turn) even if nothing happens.
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
-        [self.node.deadline(), self.council.deadline(), self.pauses.deadline()]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            self.node.deadline(),
+            self.council.deadline(),
+            self.segments.deadline(),
+            self.chunks.deadline(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// Handles a checked packet of the council, or a client's critical request.
@@ -191,9 +213,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
                 .answer(request.request.client)
                 .is_none_or(|last| last.sequence < request.request.sequence)
         {
-            self.node.step_observed(now, |core, out| {
-                core.inner_mut().feed(now, Input::Critical, out);
-            });
+            let (client, sequence) = (request.request.client, request.request.sequence);
+            self.feed(now, Input::Request { client, sequence });
         }
         let mut all = Vec::new();
         self.council.hear(now, from, heard, &mut all);
@@ -208,36 +229,54 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
         packet: Packet<S::Command>,
         effects: &mut Vec<Effect<S::Command>>,
     ) -> Option<work::Event<S>> {
-        let may_serve = match packet {
-            Packet::Fetch(request) => self.pauses.may_send_entries(now.mono, from, request),
-            Packet::NeedState(_) => self.pauses.may_send_state(now.mono, from),
-            _ => true,
-        };
-        if !may_serve {
-            return None;
-        }
-        let mut feed = |input: Input<'_, S::Command, LogHash>| {
-            self.node.step_observed(now, |core, out| core.inner_mut().feed(now, input, out));
-        };
         match packet {
             Packet::Council(_) => {}
             Packet::Log(frame) => {
                 let message = MemberMessage::of_frame(&frame, self.group).ok()?;
                 return Some(work::Event::Driver(driver::Event::Member(from, message)));
             }
-            Packet::Fetch(request) => feed(Input::Fetch { from, request }),
+            Packet::Fetch(request) => {
+                let request = self.segments.admit(now.mono, from, request)?;
+                self.feed(now, Input::Fetch { from, request });
+            }
             Packet::Segment(segment, entries) => {
-                feed(Input::Segment { from, segment, entries: &entries });
+                self.feed(now, Input::Segment { from, segment, entries: &entries })
             }
             Packet::NeedState(checkpoint) => {
-                let state = self.group().state_at(&checkpoint).map(<[u8]>::to_vec);
-                let to = Members::only(from);
-                effects.extend(state.map(|it| Effect::Send(to, Packet::State(it))));
+                let checkpoint = self.states.admit(now.mono, from, checkpoint)?;
+                let state = self.group().state_at(&checkpoint);
+                effects
+                    .extend(send_state(from, state.and_then(|it| chunks::begin(checkpoint, it))));
             }
-            Packet::State(bytes) => feed(Input::State(&bytes)),
+            Packet::State(bytes) => match Message::from_bytes(&bytes) {
+                Some(Message::Want(place)) => self.send_chunk(now, from, place, effects),
+                Some(Message::Chunk(place, length, chunk)) => {
+                    match self.copies.take(from, place, length, chunk)? {
+                        Next::Ask(request) => effects.extend(send_state(from, Some(request))),
+                        Next::Whole(state) => self.feed(now, Input::State(&state)),
+                    }
+                }
+                None => self.feed(now, Input::State(&bytes)),
+            },
         }
         self.go_on(now, Vec::new(), effects);
         None
+    }
+
+    fn feed(&mut self, now: Now, input: Input<'_, S::Command, LogHash>) {
+        self.node.step_observed(now, |core, out| core.inner_mut().feed(now, input, out));
+    }
+
+    fn send_chunk(
+        &mut self,
+        now: Now,
+        to: Slot,
+        place: Place,
+        effects: &mut Vec<Effect<S::Command>>,
+    ) {
+        let Some(place) = self.chunks.admit(now.mono, to, place) else { return };
+        let state = self.group().state_at(&place.checkpoint);
+        effects.extend(send_state(to, state.and_then(|it| chunks::chunk(place, it))));
     }
 
     /// Reports what the council's disk has made durable.
@@ -264,8 +303,11 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
         events: impl Iterator<Item = work::Event<S>>,
         effects: &mut Vec<Effect<S::Command>>,
     ) -> Result<bool, Stopped> {
-        while let Some((from, request)) = self.pauses.take_due(now.mono) {
+        while let Some((from, request)) = self.segments.take_due(now.mono) {
             self.receive(now, from, Packet::Fetch(request), effects);
+        }
+        while let Some((from, place)) = self.chunks.take_due(now.mono) {
+            self.send_chunk(now, from, place, effects);
         }
         let goes_on = self.node.turn(now, events)?;
         let mut all = Vec::new();
@@ -319,12 +361,17 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
                         let packet = Packet::Segment(segment, entries);
                         effects.push(Effect::Send(Members::only(to), packet));
                     }
+                    Errand::EndTurn => self.council.end_turn(),
                     Errand::State(checkpoint) => {
+                        self.copies.want(Some(checkpoint));
                         // All are asked, because some may lie and others may not have it.
                         effects.push(Effect::Send(self.others, Packet::NeedState(checkpoint)));
                     }
                 }
             }
+        }
+        if self.group().mode() != Mode::Behind {
+            self.copies.want(None);
         }
         self.answer_accepted(effects);
         let (council, pbft) = (self.council.council(), self.council.council().pbft());

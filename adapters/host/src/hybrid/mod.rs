@@ -15,6 +15,7 @@
 //!
 //! [`EventLoop`] does the last three steps, except for the sockets, timers and threads, which are the runtime's.
 
+mod chunks;
 mod config;
 mod core;
 mod event_loop;

@@ -123,6 +123,15 @@ impl<S: Service<Command: Codec>> StateMachine for Rules<S> {
         Decided::Said(self.0.apply_for(client, at, decree))
     }
 
+    fn apply_request(
+        &mut self,
+        request: (ClientId, u64),
+        at: Position,
+        decree: &Self::Command,
+    ) -> Self::Response {
+        Decided::Said(self.0.apply_request(request, at, decree))
+    }
+
     fn council(&self) -> Option<Members> {
         self.0.council()
     }
@@ -144,6 +153,13 @@ impl<S: Service<Command: Codec>> StateMachine for Rules<S> {
         match decree {
             Decree::Critical(command) => S::rules_raised_by(command),
             _ => Charter::<_, LogHash>::rules_raised_by(decree),
+        }
+    }
+
+    fn rules_needed_by(decree: &Self::Command) -> RulesNumber {
+        match decree {
+            Decree::Critical(command) => S::rules_needed_by(command),
+            _ => Charter::<_, LogHash>::rules_needed_by(decree),
         }
     }
 

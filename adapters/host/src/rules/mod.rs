@@ -39,6 +39,14 @@ pub enum Policy {
 pub(crate) const NOT_FOR_CLIENTS: &str =
     "only the members raise the rules number; they do so when all their programs know newer rules";
 
+/// Why a node refuses a client's command that [is too new](is_too_new).
+pub(crate) const TOO_NEW: &str = "the command needs newer rules than the group has; `quorate status` shows which member holds them back";
+
+/// Whether a member's program may be unable to read a command.
+pub(crate) fn is_too_new<S: StateMachine>(state: &S, command: &S::Command) -> bool {
+    S::rules_needed_by(command) > state.rules_number().unwrap_or_default()
+}
+
 /// The state with which a node begins a log.
 pub(crate) fn at_first<S: StateMachine>(mut state: S) -> S {
     state.set_rules_number(RulesNumber::FIRST);

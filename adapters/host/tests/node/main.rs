@@ -9,3 +9,4 @@ mod long_states;
 mod recording;
 mod rules;
 mod store;
+mod waiting;

@@ -24,6 +24,11 @@ use std::collections::VecDeque;
 
 const CLIENT: ClientId = ClientId::new(7);
 const RAISE: Command = Command::RaiseRules { to: RulesNumber::NEWEST };
+/// A command that programs with rules 1 cannot read.
+fn too_new() -> Command {
+    let (scope, token) = (Name::new("door").unwrap(), lease::Token::new(Index::new(1)));
+    Command::MigrateHeld { scope, token, to: scope, duration: Span::secs(1) }
+}
 const NEW: u8 = RulesNumber::NEWEST.number();
 
 /// How a message about the rules number begins, and the byte that follows for each kind.
@@ -280,8 +285,22 @@ fn a_request_without_enough_decrees_is_not_taken() {
 }
 
 #[test]
+fn a_command_that_needs_newer_rules_is_taken_only_after_the_raise() {
+    for (policy, is_taken) in [(Keep, false), (Raise, true)] {
+        let mut council = Council::new([policy; 4], |_, _, _| false);
+        council.pass(8_000);
+        let request = council.signed(CLIENT, too_new());
+        (0..4).for_each(|slot| council.deliver(slot, slot, forwarded(&request)));
+        council.pass(5_000);
+        assert_eq!(council.member(1).council().answer(CLIENT).is_some(), is_taken);
+        assert_eq!(council.each("view"), [0; 4]);
+    }
+}
+
+#[test]
 fn a_lying_primary_gets_no_raise_into_a_payload() {
-    let (mut council, requests) = forgeries();
+    let (mut council, mut requests) = forgeries();
+    requests.push(("a command that needs rules 2", council.signed(CLIENT, too_new())));
     let liar = council.hosts[0].take().unwrap().0.signer();
     let honest = council.signed(CLIENT, acquire(0));
     let propose = |council: &mut Council, index: u64, requests: &[Request]| {
@@ -298,11 +317,12 @@ fn a_lying_primary_gets_no_raise_into_a_payload() {
         }
         council.pass(10);
     };
+    let last = requests.len() as u64;
     for ((case, request), index) in requests.into_iter().zip(1..) {
         propose(&mut council, index, &[honest.clone(), request]);
         council.assert_untouched(case);
     }
-    propose(&mut council, 10, &[honest]);
+    propose(&mut council, last + 1, &[honest]);
     assert_eq!(council.member(1).held()[0], 1, "a payload without a raise is taken");
     council.work(8_000);
     assert!(council.member(1).council().answer(CLIENT).is_some(), "the next primary goes on");
@@ -699,6 +719,7 @@ fn assert_leader_cannot_append(body: fn(Command) -> Body<Command>) {
         let prev = EntryId::new(log.term_at(index).unwrap(), index);
         hybrid.append(prev, count, vec![open(), body(RAISE)]);
         assert_eq!((hybrid.logged, hybrid.rules()), (Members::NONE, [1; 4]), "{back} {count}");
+        assert!(!hybrid.append(last, 2, vec![open(), body(too_new())]));
         assert!(back > 0 || hybrid.append(last, 2, vec![open(), body(acquire(2))]));
     }
 }

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-fn configs(folder: &Path) -> Vec<Config> {
+pub(crate) fn configs(folder: &Path) -> Vec<Config> {
     let addresses = free_addresses(8);
     let mut group = String::from("[consensus_group]\nid = 9\ntolerates = \"byzantine\"\n");
     for id in 1..=4 {

@@ -5,6 +5,7 @@ mod alone;
 mod client;
 mod hybrid;
 mod identity;
+mod long_state;
 mod members;
 mod without_quorum;
 

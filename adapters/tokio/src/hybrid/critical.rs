@@ -6,6 +6,7 @@ use quorate::client::broadcast::Kind;
 use quorate::codec::Codec;
 use quorate::group::{Answer, Decree};
 use quorate::id::ClientId;
+use quorate::lease::holder;
 use quorate_host::asking::Failure;
 use quorate_host::council::{Answered, Asked, Caller, NoAnswer};
 use quorate_host::hybrid::{Config, Decided, Epoch, Rules};
@@ -31,6 +32,7 @@ pub struct CriticalHandle<S: Service> {
     client: ClientId,
     within: Duration,
     commands: mpsc::Sender<Command>,
+    pub(crate) holder: holder::Config,
     service: PhantomData<fn() -> S>,
 }
 
@@ -44,7 +46,7 @@ struct Command {
 impl<S: Service> Clone for CriticalHandle<S> {
     fn clone(&self) -> Self {
         let (commands, service) = (self.commands.clone(), self.service);
-        Self { client: self.client, within: self.within, commands, service }
+        Self { client: self.client, within: self.within, commands, holder: self.holder, service }
     }
 }
 
@@ -88,7 +90,13 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
         let sender = Sender::start(&config.council, identity, caller, &[], within);
         let (commands, waiting) = mpsc::channel(WAITING);
         tokio::spawn(boxed(run::<S>(sender, waiting)));
-        Ok(Self { client, within, commands, service: PhantomData })
+        Ok(Self {
+            client,
+            within,
+            commands,
+            holder: holder::Config::default(),
+            service: PhantomData,
+        })
     }
 
     /// Sends a critical command, which the group applies at most once, and returns the response. Lying members cannot

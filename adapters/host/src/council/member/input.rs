@@ -9,8 +9,9 @@ use crate::council::store::{Entry, Task};
 use crate::council::wire::{Heard, MOST_PAYLOAD, Packet, Payload, Understood, recall};
 use crate::council::{Answered, Asked};
 use crate::protocol::Service;
+use crate::rules::is_too_new;
 use crate::signing::{Kept, payload_digest};
-use quorate::council::Input;
+use quorate::council::{Input, Work};
 use quorate::id::{ClientId, Digest, Index, Members, Slot};
 use quorate::limits::MOST;
 use quorate::pbft::{self, Message, Phase, Vote};
@@ -65,7 +66,9 @@ impl<S: Service> Member<S> {
                 if self.vault.keep(&message) == Kept::Refused {
                     return;
                 }
-                let payload = payload.filter(|_| self.is_proposal(from, &message.what));
+                let payload = payload.filter(|it| {
+                    self.is_proposal(from, &message.what) && !self.has_too_new(&it.requests)
+                });
                 self.message(now, message.verified(), payload, effects);
             }
             Heard::ViewChange(change) => {
@@ -107,6 +110,19 @@ impl<S: Service> Member<S> {
                 self.restore(now, checkpoint, bytes, effects);
             }
         }
+    }
+
+    /// Makes the next tick leave the view.
+    pub(crate) fn end_turn(&mut self) {
+        self.council.end_turn();
+    }
+
+    /// Whether one of these requests needs newer rules than the state has. An older program could not execute it.
+    fn has_too_new(&self, requests: &[Understood<S>]) -> bool {
+        requests.iter().any(|it| match &it.request.work {
+            Work::Command(command) => is_too_new(self.council.state(), command),
+            Work::Read => false,
+        })
     }
 
     /// Whether a message is a proposal that the machine may accept. Only then is the payload that comes with
@@ -155,7 +171,7 @@ impl<S: Service> Member<S> {
     fn payload(&mut self, now: Now, payload: Payload<S>, effects: &mut Vec<Effect>) {
         let Payload { digest, bytes, requests, is_signed } = payload;
         let pbft = self.council.pbft();
-        if !is_signed && !pbft.is_vouched_for(digest) {
+        if (!is_signed || self.has_too_new(&requests)) && !pbft.is_vouched_for(digest) {
             return;
         }
         let claimed = Some(pbft.high()).filter(|_| !pbft.claimants(digest).is_empty());
@@ -298,6 +314,10 @@ impl<S: Service> Member<S> {
             Fate::Void | Fate::Unknown => {
                 return self.refuse(now, &it, fate == Fate::Void, effects);
             }
+        }
+        if self.has_too_new(std::slice::from_ref(&it)) {
+            // The client asks again until the number has risen. It must not be told that the request is void: others may have it.
+            return;
         }
         let input = Input::Request { digest: it.name, request: &it.request };
         let is_taken = self.step(now, input, effects).is_ok();
