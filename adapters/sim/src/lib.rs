@@ -38,6 +38,8 @@ pub mod history;
 #[cfg(feature = "swarm")]
 pub mod hybrid;
 #[cfg(feature = "swarm")]
+mod mutation;
+#[cfg(feature = "swarm")]
 pub mod nodes;
 #[cfg(feature = "swarm")]
 pub mod partition;

@@ -12,6 +12,8 @@ use std::rc::Rc;
 
 /// After what time a client sends a normal command again, in microseconds.
 const PATIENCE: u64 = 300_000;
+/// A client of critical commands that keeps to no rule.
+const FAULTY: ClientId = ClientId::new(9);
 
 /// A client of normal commands. It has one request at a time.
 #[derive(Debug)]
@@ -158,6 +160,7 @@ impl Site {
             caller.command = CRITICAL + self.clients.count;
             (caller.waits, caller.answered) = (true, Members::NONE);
         }
+        self.oracle.is_sent(caller.command, self.now);
         let work = Work::Command(Decree::Critical(caller.command));
         let request = Request { client: Clients::key(client), sequence: caller.sequence, work };
         let packet = Rc::new(Packet::Request(request));
@@ -165,6 +168,24 @@ impl Site {
             // It comes from outside, so it takes as long as a packet of another member.
             let from = self.members.without(to).iter().next().unwrap_or(to);
             self.send(from, to, Rc::clone(&packet));
+        }
+    }
+
+    /// A faulty client sends a critical request to some members only, and another one under the same number to others.
+    pub(super) fn call_faultily(&mut self) {
+        self.clients.count += 2;
+        let sequence = self.clients.count;
+        for to in self.members.iter() {
+            let command = CRITICAL + sequence - self.rng.below(2);
+            if self.rng.below(2) == 0 {
+                self.oracle.is_sent(command, self.now);
+                let work = Work::Command(Decree::Critical(command));
+                self.send(
+                    to,
+                    to,
+                    Rc::new(Packet::Request(Request { client: FAULTY, sequence, work })),
+                );
+            }
         }
     }
 

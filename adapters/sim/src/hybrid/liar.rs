@@ -3,9 +3,10 @@
 
 use super::ledger::FORGED;
 use super::marks::Mark;
-use super::member::Packet;
+use super::member::{Packet, Request};
 use super::site::Site;
 use super::step::digest_of;
+use super::unscripted::Overheard;
 use crate::swarm::oracle::Verdict;
 use quorate::council;
 use quorate::group::{Point, Report};
@@ -19,6 +20,9 @@ use quorate::time::Span;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+/// How long a slow liar takes to answer, in microseconds: just less than an election timeout.
+const SLOWLY: u64 = 140_000;
+
 /// How the liars of a run lie.
 #[derive(Default, Debug)]
 pub(super) struct Lies {
@@ -28,6 +32,13 @@ pub(super) struct Lies {
     pub(super) are_over: bool,
     /// As primaries they propose nothing.
     pub(super) is_silent: bool,
+    /// They answer a member that lacks entries with one true entry, just before its timeout.
+    pub(super) are_slow: bool,
+    /// They vote in the council, but send no checkpoint and no decree.
+    pub(super) withhold: bool,
+    /// As primaries they propose nothing before this time.
+    pauses_until: u64,
+    pub(super) overheard: Overheard,
     /// The payloads that lying primaries proposed to some members, each with the one that the others got.
     equivocations: BTreeMap<Digest, Digest>,
     count: u64,
@@ -54,9 +65,20 @@ pub(super) fn false_report(report: &mut Report, rng: &mut Rng) {
 }
 
 impl Site {
-    /// Whether a liar that is the council's primary proposes nothing at present.
-    pub(super) fn is_silent_primary(&self, at: usize) -> bool {
-        !self.is_correct(at) && !self.lies.are_over && self.lies.is_silent
+    /// A liar that is the council's primary proposes the requests that wait in any order, or waits, or proposes nothing.
+    pub(super) fn choose_order(&mut self, at: usize, requests: &mut Vec<Request>) {
+        if self.is_correct(at) || self.lies.are_over || requests.is_empty() {
+            return;
+        }
+        if self.now >= self.lies.pauses_until && self.rng.below(8) == 0 {
+            self.lies.pauses_until = self.now + self.rng.below(1_000_000);
+        }
+        for last in 1..requests.len() {
+            requests.swap(last, self.rng.below(last as u64 + 1) as usize);
+        }
+        if self.lies.is_silent || self.now < self.lies.pauses_until {
+            requests.clear();
+        }
     }
 
     /// A liar sends what its machine says, or something else, or nothing.
@@ -65,10 +87,33 @@ impl Site {
         if let Some(packet) = self.equivocate(at, to, &packet) {
             return self.send(from, to, Rc::new(packet));
         }
+        if let Packet::Segment(segment, entries) = &*packet
+            && self.lies.are_slow
+            && !self.lies.are_over
+        {
+            let mut segment = *segment;
+            segment.count = 1;
+            let packet = Packet::Segment(segment, entries[..1].to_vec());
+            return self.send_late(from, to, SLOWLY, Rc::new(packet));
+        }
+        let is_needed = matches!(
+            *packet,
+            Packet::Vote(pbft::Message::Checkpoint(_), _) | Packet::Stable(_) | Packet::Request(_)
+        );
+        if self.lies.withhold && !matches!(*packet, Packet::Raft(..)) {
+            if !is_needed {
+                self.send(from, to, packet);
+            }
+            return;
+        }
         let is_honest = !self.lies.are_constant && self.rng.below(3) > 0;
         let is_true = self.lies.are_over || from == to || is_honest;
         let mut lie = match &*packet {
             _ if is_true => return self.send(from, to, packet),
+            _ if self.rng.below(3) == 0 => {
+                let lie = self.falsified(from, &packet);
+                return lie.into_iter().for_each(|it| self.send(from, to, Rc::new(it)));
+            }
             Packet::Segment(..) | Packet::Raft(..) | Packet::State(_) => (*packet).clone(),
             _ => return,
         };
@@ -149,6 +194,7 @@ impl Site {
         if count == 0 || self.lies.are_over {
             return;
         }
+        (0..self.rng.below(8)).for_each(|_| self.invent());
         let nth = self.rng.below(count) as usize;
         let to = self.rng.below(self.all.len() as u64) as usize;
         let process = self.all[to].process.as_ref().filter(|_| self.is_correct(to));
@@ -176,6 +222,7 @@ impl Site {
         let last = EntryId::new(now, log.last().index.next());
         let of = if self.rng.below(8) == 0 { Term::of_epoch(now.epoch()) } else { term };
         let council = Term::of_epoch(now.epoch());
+        let count = if self.rng.below(16) == 0 { self.rng.below(400) as u32 } else { 1 };
         let message = match self.rng.below(14) {
             0 => Message::VoteReply { term, granted: true },
             1 => Message::Vote { term: now.next().unwrap_or(now), last, asked_to: true },
@@ -188,15 +235,21 @@ impl Site {
                 let (entries, round) = (of, 0);
                 Message::Append { term: council, prev, entries, count: 1, commit, round }
             }
-            _ => Message::Append { term, prev, entries: of, count: 1, commit, round: 0 },
+            _ => Message::Append { term, prev, entries: of, count, commit, round: 0 },
         };
-        let is_append = matches!(message, Message::Append { .. });
+        let count = if let Message::Append { count, .. } = message { count } else { 0 };
         // Some stamps are centuries ahead.
         let is_early = self.rng.below(8) == 0;
         let stamp = if is_early { before.after(Span::millis(1 << 36)) } else { before.plus(1) };
-        let entries = if is_append { vec![Entry { stamp, body }] } else { Vec::new() };
+        let entries = (0..count)
+            .map(|nth| Entry { stamp: stamp.plus(nth.into()), body: body.clone() })
+            .collect();
         let header = Header { message, early: false, bare: false };
         self.marks.hit(Mark::Lied);
-        self.send(from, Slot::new(to as u8), Rc::new(Packet::Raft(header, entries)));
+        let lie = Packet::Raft(header, entries);
+        if self.rng.below(2) == 0 {
+            return self.spread(from, &lie);
+        }
+        self.send(from, Slot::new(to as u8), Rc::new(lie));
     }
 }

@@ -127,6 +127,8 @@ pub(super) struct Process {
     pub(super) reads: VecDeque<(raft::Read, Moment)>,
     /// Critical commands that the council has accepted, until they have taken effect here.
     pub(super) accepted: BTreeMap<ClientId, (u64, Index)>,
+    /// The last snapshot that it has given to its disk.
+    pub(super) stored: Option<Snapshot>,
 }
 
 impl Process {
@@ -138,9 +140,9 @@ impl Process {
         boot: u64,
         disk: &Disk,
         states: &BTreeMap<Digest, Vec<u8>>,
-        largest_state: usize,
+        (largest_state, rules): (usize, RulesNumber),
     ) -> Self {
-        let council = start_council(me, founding, boot, disk, states);
+        let council = start_council(me, founding, boot, disk, (states, rules));
         let mut raft = raft::Config::lan(me, council.state().members(), boot);
         raft.seed = boot.wrapping_mul(64) + u64::from(me.number());
         raft.limits = quorate::limits::Limits { snapshot: largest_state, ..limits() };
@@ -153,7 +155,7 @@ impl Process {
         let snapshot = disk.snapshots.iter().find(|(it, _)| Some(it.boundary) == base);
         let snapshot = snapshot.map(|(snapshot, bytes)| (*snapshot, &**bytes));
         let mut replica =
-            Replica::recover(config, Ledger::default(), snapshot).expect("the snapshot is whole");
+            Replica::recover(config, Ledger::new(rules), snapshot).expect("the snapshot is whole");
         for (write, entries) in &disk.log {
             replica.replay(write, entries).expect("the log is whole");
         }
@@ -168,6 +170,7 @@ impl Process {
             submitted: VecDeque::new(),
             reads: VecDeque::new(),
             accepted: BTreeMap::new(),
+            stored: None,
         }
     }
 }
@@ -178,7 +181,7 @@ pub(super) fn start_council(
     founding: Founding,
     boot: u64,
     disk: &Disk,
-    states: &BTreeMap<Digest, Vec<u8>>,
+    (states, rules): (&BTreeMap<Digest, Vec<u8>>, RulesNumber),
 ) -> Council<Rules> {
     let Founding { generation, members, floor } = founding;
     let mut pbft = pbft::Config::lan(me, members, boot);
@@ -188,7 +191,7 @@ pub(super) fn start_council(
     }
     let clock = hlc::Config { max_offset: pbft.max_offset, reserve: None };
     let config = council::Config { pbft, clock, epoch: generation, depth: 8 };
-    let charter = Charter::with_rules(members, &limits(), RulesNumber::FIRST);
+    let charter = Charter::with_rules(members, &limits(), rules);
     let mut council = Council::new(config, charter).expect("the configuration is valid");
     disk.council.iter().for_each(|write| council.replay(write));
     if let Some(checkpoint) = disk.council_state {
@@ -229,5 +232,6 @@ pub(super) enum Effect {
     AnswerCritical {
         client: ClientId,
         sequence: u64,
+        response: (u64, bool),
     },
 }

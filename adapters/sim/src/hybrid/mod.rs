@@ -18,15 +18,24 @@ mod step;
 mod succession;
 #[cfg(test)]
 mod tests;
+mod unscripted;
 
 use crate::swarm::oracle::{Verdict, Violation, ensure};
 use marks::{Mark, Marks};
+use member::Member;
+use quorate::group::{Group, Mode};
 use quorate::id::Slot;
 use quorate::quorum;
+use quorate::rules::RulesNumber;
 use site::Site;
 
 /// How long the group may take to recover, in simulated microseconds.
 const PROGRESS_LIMIT: u64 = 300_000_000;
+/// How long a group that has recovered may take to answer a critical command while liars go on. Each lying primary doubles the
+/// council's timeout of one second.
+const CRITICAL_LIMIT: u64 = 120_000_000;
+/// How long a member may take for each member that it may ask, to fetch the newest opening once a correct member holds it and the faults have ended.
+const FETCH_LIMIT: u64 = 750_000;
 
 /// The result of a run.
 #[derive(Clone, Debug)]
@@ -61,6 +70,9 @@ pub fn run(seed: u64, liars: Option<usize>, with_story: bool) -> Report {
     let liars = liars.unwrap_or(if (seed / 5).is_multiple_of(2) { 0 } else { tolerated });
     let liars = liars.min(usize::from(members) - 1);
     let mut site = Site::new(seed, members, liars, with_story);
+    if (seed / 10) % 4 == 3 {
+        site.rules = RulesNumber::FIRST;
+    }
     let violation = begin(&mut site)
         .and_then(|()| inject_faults(&mut site))
         .and_then(|()| require_progress(&mut site))
@@ -74,7 +86,9 @@ fn begin(site: &mut Site) -> Verdict {
     for at in 0..site.all.len() {
         site.start(at)?;
     }
-    let span = site.rng.below(1_000_000);
+    // Some groups are idle at first, so that their last timestamp is old.
+    let is_idle = !site.liars.is_empty() && site.rng.below(8) == 0;
+    let span = site.rng.below(1_000_000) + if is_idle { 11_000_000 } else { 0 };
     site.run(span)
 }
 
@@ -85,7 +99,17 @@ fn inject_faults(site: &mut Site) -> Verdict {
     let changes = site.rng.below(2) * site.rng.below(5);
     site.lies.is_silent = site.rng.below(3) == 0;
     site.lies.are_constant = site.rng.below(4) == 0;
-    for _ in 0..400 {
+    site.lies.withhold = site.rng.below(5) == 0;
+    site.lies.are_slow = site.rng.below(3) == 0;
+    if site.rng.below(4) == 0 {
+        (site.delays.packet, site.delays.jitter) = (5, 20);
+    }
+    // In some runs one member is away from some time on.
+    let (absent, leaves) = (site.rng.below(site.all.len() as u64) as usize, site.rng.below(800));
+    for round in 0..400 {
+        if round >= leaves && site.is_correct(absent) {
+            site.crash(absent);
+        }
         let any = site.rng.below(site.all.len() as u64) as usize;
         let [one, other] = [(); 2].map(|()| Slot::new(site.rng.below(site.all.len() as u64) as u8));
         let mut roll = site.rng.below(200);
@@ -115,9 +139,11 @@ fn inject_faults(site: &mut Site) -> Verdict {
             site.call_critical(client);
         } else if happens(20) {
             site.cuts.clear();
-            for at in 0..site.all.len() {
+            for at in (0..site.all.len()).filter(|it| *it != absent || round < leaves) {
                 site.start(at)?;
             }
+        } else if happens(u64::from(!site.liars.is_empty())) {
+            site.call_faultily();
         } else if happens(15) {
             site.read()?;
         } else if happens(rates[7]) {
@@ -156,9 +182,9 @@ fn require_progress(site: &mut Site) -> Verdict {
         }
     }
     // Critical commands are answered while liars go on.
-    for _ in 0..2 {
+    for limit in [PROGRESS_LIMIT, CRITICAL_LIMIT] {
         site.call_critical(0);
-        wait(site, "critical commands are not answered", |site| {
+        wait_within(site, limit, "critical commands are not answered", |site| {
             !site.clients.waits_for_critical()
         })?;
     }
@@ -188,9 +214,39 @@ fn are_equal(site: &Site) -> bool {
 }
 
 fn wait(site: &mut Site, missing: &str, is_done: impl Fn(&Site) -> bool) -> Verdict {
+    wait_within(site, PROGRESS_LIMIT, missing, is_done)
+}
+
+fn wait_within(
+    site: &mut Site,
+    limit: u64,
+    missing: &str,
+    is_done: impl Fn(&Site) -> bool,
+) -> Verdict {
     let start = site.now;
+    let mut kept_up_at = vec![start; site.all.len()];
     while !is_done(site) {
         site.run(20_000)?;
+        // Lies are costly to make, and a long wait is one for timeouts.
+        if site.now - start < 3_000_000 || site.rng.below(25) == 0 {
+            site.lie();
+        }
+        let mode = |member: &Member| {
+            let group = member.process.as_ref().map(|it| &it.group);
+            let is_correct = site.members.minus(site.liars).contains(member.slot);
+            group
+                .filter(|it| is_correct && it.opening().epoch == site.oracle.epoch())
+                .map(Group::mode)
+        };
+        let is_offered = site.all.iter().any(|it| mode(it).is_some_and(|it| it != Mode::Behind));
+        for (member, at) in site.all.iter().zip(&mut kept_up_at) {
+            if !is_offered || mode(member) != Some(Mode::Behind) {
+                *at = site.now;
+            }
+            ensure(site.now < *at + FETCH_LIMIT * site.members.len() as u64, "G4", || {
+                format!("n{} does not catch up", member.slot)
+            })?;
+        }
         for client in 0..3 {
             site.call(client)?;
         }
@@ -202,7 +258,7 @@ fn wait(site: &mut Site, missing: &str, is_done: impl Fn(&Site) -> bool) -> Verd
                 .into_iter()
                 .for_each(|it| site.call_critical(it));
         }
-        ensure(site.now < start + PROGRESS_LIMIT, "G4", || {
+        ensure(site.now < start + limit, "G4", || {
             let members = site.all.iter().map(|it| {
                 let state = it.process.as_ref().map(|it| {
                     let (group, charter) = (&it.group, it.council.state());

@@ -7,14 +7,19 @@
 //! | G2 | without liars, all members commit the same entries, and every later opening contains them |
 //! | G3 | a member that has reported for an epoch does not speak in it again |
 //! | G4 | after the faults, all correct members reach the same state, and critical commands are answered |
-//! | G5 | each critical command takes effect once, and only PBFT orders it |
+//! | G5 | each critical command takes effect once, with the same response at all correct members; PBFT orders only what clients have sent |
 //! | G6 | a read shows all commands that were answered before it began; no leader serves one that began after the next epoch was decided |
+//! | G7 | the timestamp of a critical command is not before its client sent it, by the slowest clock |
+//! | G8 | no two clients hold the lease at once, each counting from when it sent its critical command |
+//! | G9 | a member stores a state once |
 
-use super::ledger::{CRITICAL, FORGED};
+use super::ledger::{CRITICAL, LEASE};
 use super::member::{Machine, Member, Packet, Rules};
+use super::site::EPOCH;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
 use quorate::group::{Mode, Opening};
-use quorate::id::{EntryId, Index, Members, Slot};
+use quorate::id::{ClientId, EntryId, Index, Members, Slot};
+use quorate::lease::holder;
 use quorate::replica::Entry;
 use std::collections::BTreeMap;
 
@@ -24,6 +29,9 @@ pub(super) struct Moment {
     answered: usize,
     epoch: u32,
 }
+
+/// How far a member's civil clock is behind at most, in microseconds.
+const SLOWEST: u64 = 50_000;
 
 type Entries = BTreeMap<Index, (EntryId, Entry<u64>)>;
 
@@ -38,6 +46,12 @@ pub(super) struct Oracle {
     committed: Entries,
     /// The commands that were answered, in order.
     pub(super) answered: Vec<u64>,
+    /// When each critical command was first sent.
+    sent: BTreeMap<u64, u64>,
+    /// The responses to critical commands, by client and sequence number.
+    responses: BTreeMap<(ClientId, u64), (u64, bool)>,
+    /// The client that holds the lease by its own count, and until when.
+    holder: Option<(ClientId, u64)>,
 }
 
 /// The entries of a member's log in a range.
@@ -76,6 +90,9 @@ impl Oracle {
             certified: BTreeMap::new(),
             committed: BTreeMap::new(),
             answered: Vec::new(),
+            sent: BTreeMap::new(),
+            responses: BTreeMap::new(),
+            holder: None,
         }
     }
 
@@ -144,13 +161,56 @@ impl Oracle {
                 merge(&mut self.committed, entries, member.slot, "G2")?;
             }
         }
-        if let Some((command, is_certified)) = group.replica().state().commands.last() {
-            let is_critical = (CRITICAL..FORGED).contains(command);
-            ensure(is_critical == *is_certified, "G5", || {
-                format!("n{} applies {command} with is_certified={is_certified}", member.slot)
+        for applied in
+            group.replica().state().commands.iter().rev().take(4).filter(|it| it.is_certified)
+        {
+            let (slot, command) = (member.slot, applied.command);
+            let Some(sent) = self.sent.get(&command) else {
+                return Err(Violation {
+                    oracle: "G5",
+                    what: format!("n{slot} applies {command}, which no client has sent"),
+                });
+            };
+            let early = ((EPOCH + sent - SLOWEST) / 1_000).saturating_sub(applied.stamp.millis());
+            ensure(early == 0, "G7", || {
+                format!("n{slot} applies {command} with a timestamp that is {early} ms too early")
             })?;
         }
         Ok(())
+    }
+
+    /// A client sends a critical command, for the first time or again.
+    pub(super) fn is_sent(&mut self, command: u64, now: u64) {
+        self.sent.entry(command).or_insert(now);
+    }
+
+    /// A correct member answers a critical command.
+    pub(super) fn responds(
+        &mut self,
+        slot: Slot,
+        to: (ClientId, u64),
+        response: (u64, bool),
+    ) -> Verdict {
+        let known = *self.responses.entry(to).or_insert(response);
+        ensure(known == response, "G5", || {
+            format!("n{slot} answers {to:?} with {response:?}, and another member with {known:?}")
+        })
+    }
+
+    /// A client learns that its critical command has granted or renewed the lease.
+    pub(super) fn holds(&mut self, client: ClientId, command: u64, now: u64) -> Verdict {
+        let until = self.sent[&command] + holder::Config::default().usable(LEASE).as_micros();
+        let Some((other, theirs)) =
+            (until > now).then(|| self.holder.replace((client, until))).flatten()
+        else {
+            return Ok(());
+        };
+        ensure(other == client || theirs <= now, "G8", || {
+            format!(
+                "{client:?} has the lease, and {other:?} may use it for {} µs more",
+                theirs - now
+            )
+        })
     }
 
     /// A correct member sends a packet.

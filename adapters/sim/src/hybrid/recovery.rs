@@ -146,3 +146,14 @@ fn a_group_survives_a_power_failure_while_its_members_store_states_slowly() {
     (0..4).for_each(|at| site.start(at).unwrap());
     assert!(answers_critical(&mut site), "n0 is {:?}", mode(&site, 0));
 }
+
+/// The council goes on without that member, and no checkpoint becomes stable from which it could learn the openings.
+#[test]
+fn a_member_that_is_alone_in_a_later_view_does_not_stop_the_group() {
+    let mut site = started(1, 1);
+    site.all[CUT].process.as_mut().unwrap().council.end_turn();
+    site.run(100_000).unwrap();
+    site.lies.withhold = true;
+    assert!((0..3).all(|_| answers_critical(&mut site)), "n{CUT} is {:?}", mode(&site, CUT));
+    assert!(site.now < 15_000_000, "the group has waited for the end of the primary's turn");
+}

@@ -10,6 +10,7 @@ use quorate::id::{Digest, Members, Slot, View};
 use quorate::limits::SERVER;
 use quorate::pbft::ViewChange;
 use quorate::rng::Rng;
+use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now, Wall};
 use quorate::{Event, Machine, Outbox};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -17,7 +18,7 @@ use std::fmt::Write as _;
 use std::rc::Rc;
 
 /// The civil time when a run begins: an arbitrary day in 2026.
-const EPOCH: u64 = 1_790_000_000_000_000;
+pub(super) const EPOCH: u64 = 1_790_000_000_000_000;
 /// The most ticks of one member at one moment. A machine whose deadline does not move would use more.
 const MOST_TICKS: u32 = 1_000;
 
@@ -63,6 +64,7 @@ pub(super) struct Site {
     pub(super) cuts: BTreeSet<(Slot, Slot)>,
     /// How many bytes the state of the log may have.
     pub(super) largest_state: usize,
+    pub(super) rules: RulesNumber,
     /// The payloads, view-change messages and states of the council. Its hosts would check their digests.
     pub(super) payloads: BTreeMap<Digest, Vec<Request>>,
     pub(super) requests: BTreeMap<Digest, Request>,
@@ -121,6 +123,7 @@ impl Site {
             delays: Delays { packet: 500, jitter: 1_000, disk: 1_000, snapshot: 0, lost: 0 },
             cuts: BTreeSet::new(),
             largest_state: SERVER.snapshot,
+            rules: RulesNumber::NEWEST,
             payloads: BTreeMap::new(),
             requests: BTreeMap::new(),
             views: BTreeMap::new(),
@@ -179,7 +182,7 @@ impl Site {
             return Ok(());
         }
         member.boot += 1;
-        let (disk, largest) = (&member.disk, self.largest_state);
+        let (disk, largest) = (&member.disk, (self.largest_state, self.rules));
         let process =
             Process::start(member.slot, founding, member.boot, disk, &self.states, largest);
         member.process = Some(process);
@@ -215,9 +218,18 @@ impl Site {
     }
 
     pub(super) fn send(&mut self, from: Slot, to: Slot, packet: Rc<Packet>) {
-        let sender = self.all[from.position()].process.as_ref();
-        let generation = sender.map_or(0, |it| it.founding.generation);
-        self.send_as(from, to, generation, packet);
+        self.send_as(from, to, self.generation_of(from), packet);
+    }
+
+    /// Sends a packet that arrives after this time, whatever the network does.
+    pub(super) fn send_late(&mut self, from: Slot, to: Slot, delay: u64, packet: Rc<Packet>) {
+        self.sent += 1;
+        let flight = Flight { from, to, generation: self.generation_of(from), packet };
+        self.flights.insert((self.now + delay, self.sent), flight);
+    }
+
+    fn generation_of(&self, member: Slot) -> u32 {
+        self.all[member.position()].process.as_ref().map_or(0, |it| it.founding.generation)
     }
 
     /// Sends a packet of a certain generation of the council.
@@ -259,6 +271,7 @@ impl Site {
                 Effect::Send(to, packet) if !self.is_correct(at) => self.send_lie(at, to, packet),
                 Effect::Send(to, packet) => {
                     self.oracle.sends(&self.all[at], &packet)?;
+                    self.overhear(&packet);
                     self.send(slot, to, packet);
                 }
                 Effect::Answer { client, sequence } => {
@@ -266,13 +279,18 @@ impl Site {
                     let command = self.clients.answered(client, sequence);
                     command.into_iter().for_each(|it| self.oracle.answered.push(it));
                 }
-                Effect::AnswerCritical { client, sequence } => {
+                Effect::AnswerCritical { client, sequence, response } => {
                     if self.is_correct(at) {
+                        self.oracle.responds(slot, (client, sequence), response)?;
                         let weak = self.weak();
                         let answer = self.clients.answered_critical(client, sequence, slot, weak);
                         if let Some(command) = answer {
                             self.marks.hit(Mark::AnsweredCritical);
                             self.oracle.answered.push(command);
+                            // With rules 1, a normal release frees every lease.
+                            if response.1 && self.rules > RulesNumber::FIRST {
+                                self.oracle.holds(client, command, self.now)?;
+                            }
                         }
                     }
                 }

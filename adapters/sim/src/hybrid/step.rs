@@ -136,7 +136,8 @@ impl Site {
                     self.all[at].process.as_ref().and_then(|it| it.council.answer(request.client));
                 let is_new = answers.is_none_or(|it| it.sequence < request.sequence);
                 if is_new && matches!(request.work, Work::Command(Decree::Critical(_))) {
-                    self.step_group(at, Input::Critical)?.ok();
+                    let Request { client, sequence, .. } = *request;
+                    self.step_group(at, Input::Request { client, sequence })?.ok();
                 }
                 self.step_council(at, council::Input::Request { digest, request })?;
                 self.suspect_primary(at)
@@ -271,6 +272,11 @@ impl Site {
                         effects.extend(to.iter().map(|to| Effect::Send(to, Rc::clone(&packet))));
                     }
                     replica::Output::Store { snapshot } => {
+                        ensure(
+                            is_liar || process.stored.replace(snapshot) != Some(snapshot),
+                            "G9",
+                            || format!("n{slot} stores the state at {} again", snapshot.boundary),
+                        )?;
                         let bytes = group.replica().bytes_of(&snapshot).to_vec();
                         effects.push(Effect::Disk(Task::Snapshot(snapshot, bytes)));
                     }
@@ -317,9 +323,10 @@ impl Site {
                 Output::Decree { sequence } => {
                     let members = process.founding.members;
                     let mut decree = group.decree(sequence);
-                    if let Decree::Report(report) = &mut decree {
+                    if let Decree::Report(report) | Decree::EarlyReport { report, .. } = &mut decree
+                    {
                         self.marks.hit(Mark::Reported);
-                        if is_liar {
+                        if is_liar && self.rng.below(4) > 0 {
                             false_report(report, &mut self.rng);
                         }
                         let epoch = group.opening().epoch;
@@ -332,6 +339,7 @@ impl Site {
                     let packet = Rc::new(Packet::Request(request));
                     effects.extend(members.iter().map(|to| Effect::Send(to, Rc::clone(&packet))));
                 }
+                Output::EndTurn => process.council.end_turn(),
                 Output::Fetch { to, request } => {
                     effects.push(Effect::Send(to, Rc::new(Packet::Fetch(request))));
                 }
@@ -360,11 +368,9 @@ impl Site {
         let Some(process) = &mut self.all[at].process else { return };
         let group = &process.group;
         process.accepted.retain(|client, (sequence, index)| {
-            let is_done = matches!(group.outcome(*client, *index), Outcome::Done(_));
-            if is_done {
-                effects.push(Effect::AnswerCritical { client: *client, sequence: *sequence });
-            }
-            !is_done
+            let Outcome::Done(&response) = group.outcome(*client, *index) else { return true };
+            effects.push(Effect::AnswerCritical { client: *client, sequence: *sequence, response });
+            false
         });
     }
 
@@ -382,13 +388,23 @@ impl Site {
                 self.step_council_once(at, council::Input::Tick)?;
                 continue;
             }
-            let requests: Vec<_> = process.council.to_propose().map(|it| it.1.clone()).collect();
-            if requests.is_empty() || self.is_silent_primary(at) {
+            let mut requests: Vec<_> =
+                process.council.to_propose().map(|it| it.1.clone()).collect();
+            let proposed = process.council.pbft().proposed();
+            self.choose_order(at, &mut requests);
+            if requests.is_empty() {
                 return Ok(());
             }
             let digest = digest_of(&requests);
             self.payloads.insert(digest, requests.clone());
             self.step_council_once(at, council::Input::Propose { digest, requests: &requests })?;
+            if self.all[at]
+                .process
+                .as_ref()
+                .is_some_and(|it| it.council.pbft().proposed() == proposed)
+            {
+                return Ok(()); // It was refused.
+            }
         }
     }
 
@@ -397,9 +413,14 @@ impl Site {
         let Some(process) = &mut self.all[at].process else { return Ok(()) };
         let before = process.council.executed();
         let mut out = Outputs::default();
-        if process.council.step(now, input, &mut out).is_err() {
+        if let Err(refused) = process.council.step(now, input, &mut out) {
+            self.log(|| format!("n{at} refuses an input for its council: {refused}"));
             return Ok(());
         }
+        for event in std::mem::take(&mut out.events) {
+            self.log(|| format!("n{at} council {event:?}"));
+        }
+        let Some(process) = &self.all[at].process else { return Ok(()) };
         let has_executed = process.council.executed() != before;
         let effects = self.encode_council(at, &out.outputs);
         self.perform(at, effects)?;

@@ -109,14 +109,15 @@ impl Site {
         let member = &mut self.all[at];
         match &mut member.process {
             Some(process) => {
-                process.council = start_council(slot, founding, member.boot, &disk, &self.states);
+                process.council =
+                    start_council(slot, founding, member.boot, &disk, (&self.states, self.rules));
                 process.founding = founding;
                 process.accepted.clear();
             }
             None => {
                 self.marks.hit(Mark::Joined);
                 member.boot += 1;
-                let largest = self.largest_state;
+                let largest = (self.largest_state, self.rules);
                 let process =
                     Process::start(slot, founding, member.boot, &disk, &self.states, largest);
                 member.process = Some(process);

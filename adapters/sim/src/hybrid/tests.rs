@@ -71,8 +71,8 @@ fn some_seeds_are_clean_and_reach_what_they_should() {
 
 #[test]
 fn with_one_liar_too_many_the_guarantees_break() {
-    let broken = (0..40).filter(|seed| run(*seed, Some(2), false).violation.is_some()).count();
-    assert!(broken > 5, "{broken} of 40 seeds");
+    let broken = (0..40).filter(|seed| run(*seed, Some(2), false).violation.is_some());
+    assert_eq!(broken.take(6).count(), 6, "of 40 seeds");
 }
 
 #[test]

@@ -353,9 +353,10 @@ impl Member {
                     effects.messages.extend(to.iter().map(envelope));
                 }
                 Output::Decree { sequence } => {
-                    let report = self.group.decree(sequence);
-                    assert!(matches!(report, Decree::Report(_)), "no time passes, so none wishes");
-                    (self.has_reported, effects.report) = (true, Some(report));
+                    // Only a member that has left the epoch and restarted wishes. The epoch is closing then, so that changes nothing.
+                    if let report @ Decree::Report(_) = self.group.decree(sequence) {
+                        (self.has_reported, effects.report) = (true, Some(report));
+                    }
                 }
                 Output::Fetch { to, request } => self.asks = Some((to, request)),
                 _ => {}

@@ -1,0 +1,141 @@
+//! Lies without a script: a liar sends any message that any member has sent, at any time, with any field changed.
+
+use super::marks::Mark;
+use super::member::{Packet, Request};
+use super::site::Site;
+use crate::mutation::mutated;
+use quorate::council::Work;
+use quorate::group::{Checkpoint, Decree, Fetch, Segment, client_of};
+use quorate::id::Slot;
+use quorate::pbft;
+use quorate::replica::{Entry, Header};
+use serde::{Deserialize, Serialize};
+use std::hash::Hash;
+use std::mem::discriminant;
+use std::rc::Rc;
+
+/// How many messages of each kind the liars remember.
+const REMEMBERED: usize = 6;
+
+/// What a member can say on its own authority. The other packets contain signatures of other members.
+#[derive(Clone, Serialize, Deserialize)]
+enum Claim {
+    Raft(Header, Vec<Entry<u64>>),
+    Fetch(Fetch),
+    Segment(Segment, Vec<Entry<u64>>),
+    StateWanted(Checkpoint),
+    State(Vec<u8>),
+    Vote(pbft::Message),
+    Decree(u64, Decree<u64>),
+}
+
+impl Claim {
+    fn of(packet: &Packet) -> Option<Self> {
+        Some(match packet.clone() {
+            Packet::Raft(header, entries) => Self::Raft(header, entries),
+            Packet::Fetch(it) => Self::Fetch(it),
+            Packet::Segment(it, entries) => Self::Segment(it, entries),
+            Packet::StateWanted(it) => Self::StateWanted(it),
+            Packet::State(it) => Self::State(it),
+            Packet::Vote(it, _) => Self::Vote(it),
+            Packet::Request(Request { sequence, work: Work::Command(it), .. }) => {
+                Self::Decree(sequence, it)
+            }
+            _ => return None,
+        })
+    }
+}
+
+/// The messages that the liars have overheard, by kind. The first of each kind is the newest.
+#[derive(Default, Debug)]
+pub(super) struct Overheard(Vec<(u64, Vec<Rc<Packet>>)>);
+
+/// A number for the kind of a packet. Liars choose a kind first, so that rare ones are as likely as heartbeats.
+fn kind_of(packet: &Packet) -> u64 {
+    let kind = |inner: &dyn Fn(u64) -> u64| inner(hash(0, &discriminant(packet)));
+    match packet {
+        Packet::Raft(header, entries) => {
+            kind(&|it| hash(it, &(discriminant(&header.message), entries.is_empty())))
+        }
+        Packet::Vote(message, _) => kind(&|it| hash(it, &discriminant(message))),
+        Packet::Request(Request { work: Work::Command(decree), .. }) => {
+            kind(&|it| hash(it, &discriminant(decree)))
+        }
+        _ => kind(&|it| it),
+    }
+}
+
+fn hash(before: u64, value: &impl Hash) -> u64 {
+    crate::swarm::hash::fold(before, value)
+}
+
+impl Site {
+    /// The liars learn of a packet that a correct member sends to anyone.
+    pub(super) fn overhear(&mut self, packet: &Rc<Packet>) {
+        if self.liars.is_empty() || self.lies.are_over {
+            return;
+        }
+        let (kind, all) = (kind_of(packet), &mut self.lies.overheard.0);
+        let Some((_, known)) = all.iter_mut().find(|it| it.0 == kind) else {
+            return all.push((kind, vec![Rc::clone(packet); REMEMBERED]));
+        };
+        // Each place is replaced a quarter as often as the one before, so some messages are old.
+        let places = 1 + self.rng.draw().trailing_zeros() as usize / 2;
+        known.iter_mut().take(places).for_each(|it| *it = Rc::clone(packet));
+    }
+
+    /// A packet that the liars remember: most often the newest of its kind.
+    fn remembered(&mut self, kind: Option<u64>) -> Option<Rc<Packet>> {
+        let all = &self.lies.overheard.0;
+        let any = all.get(self.rng.below(all.len().max(1) as u64) as usize);
+        let (_, known) = all.iter().find(|it| Some(it.0) == kind).or(any)?;
+        known.get((self.rng.below(2) * self.rng.below(REMEMBERED as u64)) as usize).cloned()
+    }
+
+    /// The packet in the name of a liar, most often with changes.
+    pub(super) fn falsified(&mut self, by: Slot, packet: &Packet) -> Option<Packet> {
+        let mut claim = Claim::of(packet)?;
+        if self.rng.below(8) > 0 {
+            let other = self.remembered(Some(kind_of(packet))).and_then(|it| Claim::of(&it));
+            claim = mutated(&claim, other.as_ref().unwrap_or(&claim), &mut self.rng)?;
+        }
+        self.marks.hit(Mark::Lied);
+        Some(match claim {
+            Claim::Raft(header, entries) => Packet::Raft(header, entries),
+            Claim::Fetch(it) => Packet::Fetch(it),
+            Claim::Segment(it, entries) => Packet::Segment(it, entries),
+            Claim::StateWanted(it) => Packet::StateWanted(it),
+            Claim::State(it) => Packet::State(it),
+            Claim::Vote(it @ pbft::Message::Vote(vote)) => {
+                Packet::Vote(it, self.payloads.get(&vote.value.digest).cloned())
+            }
+            Claim::Vote(it) => Packet::Vote(it, None),
+            Claim::Decree(sequence, it) => Packet::Request(Request {
+                client: client_of(by),
+                sequence,
+                work: Work::Command(it),
+            }),
+        })
+    }
+
+    /// A liar sends something that it has overheard.
+    pub(super) fn invent(&mut self) {
+        let nth = self.rng.below(self.liars.len().max(1) as u64) as usize;
+        let Some(from) = self.liars.iter().nth(nth).filter(|_| !self.lies.are_over) else { return };
+        if let Some(packet) = self.remembered(None) {
+            self.spread(from, &packet);
+        }
+    }
+
+    /// A liar changes a packet, and sends it to one member or to all.
+    pub(super) fn spread(&mut self, from: Slot, packet: &Packet) {
+        let Some(lie) = self.falsified(from, packet).map(Rc::new) else { return };
+        let others = self.members.without(from);
+        let only = self.rng.below(2 * others.len() as u64) as usize;
+        for (nth, to) in others.iter().enumerate() {
+            if nth == only || only >= others.len() {
+                self.send(from, to, Rc::clone(&lie));
+            }
+        }
+    }
+}
