@@ -70,6 +70,8 @@ pub struct ConnectionTable {
     most: usize,
     /// The most of them that are clients'.
     clients: usize,
+    /// Whether the members connect to another port, where they prove who they are.
+    is_beside_council: bool,
     refusals: Refusals,
 }
 
@@ -109,10 +111,16 @@ impl Default for ConnectionTable {
 }
 
 impl ConnectionTable {
-    /// A table for a node with a second port, for a [council](crate::council). Each has half of the files.
+    /// A table for a node with a second port, for a [council](crate::council). Each has half of the files. Members connect to
+    /// that port and sign their hello, so this one accepts only clients.
     #[must_use]
     pub fn beside_council() -> Self {
-        Self::with_files(files_for_connections() / 2)
+        Self { is_beside_council: true, ..Self::with_files(files_for_connections() / 2) }
+    }
+
+    /// Whether a peer may say on this port that it is a member.
+    pub(crate) const fn accepts_members(&self) -> bool {
+        !self.is_beside_council
     }
 
     /// A table whose connections use no more than so many files.
@@ -122,7 +130,7 @@ impl ConnectionTable {
         let members = (most / 8).max(MEMBERS.min(most / 2));
         let clients = most.saturating_sub(members);
         let connections = Mutex::new(Some(BTreeMap::new()));
-        Self { connections, most, clients, refusals: Refusals::default() }
+        Self { connections, most, clients, is_beside_council: false, refusals: Refusals::default() }
     }
 
     fn connections(&self) -> MutexGuard<'_, Option<Connections>> {

@@ -227,6 +227,9 @@ impl ServerContext {
         };
         let identified = match hello {
             Hello::Client => Ok((Peer::Client, None)),
+            Hello::Member { .. } if !self.door.accepts_members() => {
+                Err(Refusal::Hello(Welcome::NotAMember))
+            }
             Hello::Member { address, .. } => {
                 let received = record.receive(&book, &hello, description.as_ref());
                 received.map(|(slot, from)| (Peer::Member(slot, from), Some((from, address))))
@@ -318,6 +321,9 @@ impl ServerContext {
         let book = self.book.read();
         let (peer, introduced) = match *hello {
             Hello::Client => (Peer::Client, None),
+            Hello::Member { .. } if !self.door.accepts_members() => {
+                return Err(Welcome::NotAMember);
+            }
             Hello::Member { from, since, address, to, incarnation } => {
                 let slot = book.identify(from, since, (to, incarnation))?;
                 (Peer::Member(slot, from), Some((from, address)))

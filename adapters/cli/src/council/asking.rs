@@ -52,6 +52,7 @@ pub(crate) fn connect(
 
 /// Sends a critical command to a group that tolerates lying members, and returns the response.
 pub(crate) fn decide(client: &mut Client, command: Command) -> Result<Response, Failure> {
+    client.may_command().map_err(Failure::Refused)?;
     let asked = Asked::<_, ()>::Command(Decree::Critical(command));
     match client.ask::<Rules<Custody>>(&asked).map(|it| it.1) {
         Ok(Answered::Done(Decided::Done(response))) => Ok(response),
@@ -76,5 +77,8 @@ pub(crate) fn ask(
     client: &mut Client,
     asked: &Asked<quorate::lease::Command, Query>,
 ) -> Result<Answered<quorate::lease::Response, Answer>, Failure> {
+    if matches!(asked, Asked::Command(_)) {
+        client.may_command().map_err(Failure::Refused)?;
+    }
     client.ask::<Table>(asked).map(|it| it.1).map_err(|failure| failed(&failure))
 }

@@ -91,6 +91,7 @@ pub(crate) fn change(
     let began = Instant::now();
     let _waiting = Waiting::show("waiting until the new members take part");
     let mut client = connect(&council(&config, asker, timeout)?, asker.identity(), key, timeout)?;
+    client.may_command().map_err(Failure::Refused)?;
     let asked = Asked::<_, ()>::Command(Decree::Change { members });
     match client.ask::<Rules<Custody>>(&asked).map(|it| it.1) {
         Ok(Answered::Done(Decided::Said(Answer::Noted))) => {}

@@ -2,6 +2,14 @@
 
 use crate::ports::free_addresses;
 use crate::program::{Ran, await_some, command, quorate};
+use quorate::id::ClientId;
+use quorate::lease::{self, Name, Table};
+use quorate::time::Span;
+use quorate_host::council::Asked;
+use quorate_host::council::config::Config;
+use quorate_host::signing::Keys;
+use quorate_host::tls::Identity;
+use quorate_std::council::client::{Client, Failure};
 use serde_json::Value;
 use std::fmt::Write as _;
 use std::fs;
@@ -9,6 +17,7 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 use tempfile::TempDir;
 
 fn key(folder: &Path, file: &str) -> String {
@@ -116,7 +125,7 @@ fn a_byzantine_group_keeps_leases_and_refuses_unknown_clients() {
 }
 
 #[test]
-fn a_byzantine_group_with_certificates_refuses_clients_without_one() {
+fn a_byzantine_group_with_certificates_serves_those_whose_certificate_allows_it() {
     let folder = TempDir::new().unwrap();
     let folder = folder.path();
     let keys = folder.join("keys").display().to_string();
@@ -129,6 +138,21 @@ fn a_byzantine_group_with_certificates_refuses_clients_without_one() {
         let what = format!("acquire db --holder ann --for 10m --identity {keys}/ann.pem");
         (lease(folder, &what, "client").code == Some(0)).then_some(())
     });
+    // The role `read` lets a listed key read, and nothing more.
+    quorate(&format!("keys {keys} --client sue --role read")).done();
+    let sue = folder.join("keys/sue.pem");
+    let config = Config::load(&folder.join("member1.toml")).unwrap();
+    let (identity, key) = (Identity::load(&sue, None).unwrap(), Keys::open(&folder.join("client")));
+    let (id, within) = (ClientId::new(7), Duration::from_secs(2));
+    let mut client =
+        Client::secured(&config, Some(&identity), key.unwrap(), id, 1, within).unwrap();
+    let (scope, holder) = (Name::new("safe").unwrap(), Name::new("sue").unwrap());
+    let acquire = lease::Command::Acquire { scope, holder, duration: Span::secs(600) };
+    assert_eq!(client.ask::<Table>(&Asked::Command(acquire)).err(), Some(Failure::Unknown));
+    let as_sue = |what: &str| lease(folder, &format!("{what} --identity {keys}/sue.pem"), "client");
+    assert!(as_sue("list").done().ends_with("1 lease\n"));
+    assert!(as_sue("acquire safe --holder sue --for 10m").failed(1).contains("role `lease`"));
+
     let identified = format!("--json --identity {keys}/ann.pem");
     let answers =
         |options: &str| status(folder, options).1.iter().filter(|row| row["view"].is_u64()).count();

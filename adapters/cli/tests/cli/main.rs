@@ -8,6 +8,7 @@ mod files;
 mod floods;
 mod group;
 mod histories;
+mod hybrid;
 mod leases;
 mod members;
 mod node_log;

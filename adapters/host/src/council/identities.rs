@@ -35,6 +35,8 @@ pub enum NoAnswer {
     },
     /// The request took effect, and its answer cannot be read.
     Unreadable,
+    /// The client's certificate allows no commands. The text says why. The request had no effect.
+    Forbidden(String),
 }
 
 impl fmt::Display for NoAnswer {
@@ -45,6 +47,7 @@ impl fmt::Display for NoAnswer {
                 "{limit} requests are under way, and the client may have no more; wait for one of them, or list its key under \
                  more client ids"
             ),
+            Self::Forbidden(why) => f.write_str(why),
             Self::TooLong => f.write_str("the request is too long"),
             Self::Unknown { within } => write!(
                 f,

@@ -8,7 +8,7 @@ use crate::council::runtime::{
     Checking, Clients, LOST_DISK, Links, Logger, Reservation, SendQueue, line_of,
 };
 use crate::council::{self, Done, Heard};
-use crate::driver::Driver;
+use crate::driver::{self, Driver};
 use crate::lifecycle::{Clock, Stopped};
 use crate::observer::Durations;
 use crate::protocol::Service;
@@ -219,6 +219,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
     fn take(&mut self, clock: Clock, event: Event<S>) -> Option<work::Event<S>> {
         let (now, effects) = (clock.now(), &mut self.effects);
         match event {
+            // Members speak only on connections whose hello they have signed, whichever peers a runtime accepts.
+            Event::Node(work::Event::Driver(
+                driver::Event::Member(..) | driver::Event::Introduced(..),
+            )) => {}
             Event::Node(event) => return Some(event),
             Event::Packet(from, Packet::Council(packet), reservation) => {
                 self.check(Speaker::Member(from), packet, reservation);

@@ -96,10 +96,23 @@ impl Guest {
         }
     }
 
+    /// Whether the other end may be a member of a group.
+    pub(crate) fn is_node(&self, group: GroupId) -> bool {
+        self.is_called(&any_node(group))
+    }
+
+    /// The groups whose names the certificate seems to contain. Its bytes are searched, so this proves nothing.
+    pub(super) fn groups(&self) -> Vec<GroupId> {
+        let Self::Holder(certificate) = self else { return Vec::new() };
+        let text = String::from_utf8_lossy(certificate);
+        let number = |rest: &str| rest.split_once(".quorate.internal")?.0.parse().ok();
+        text.split(".group-").skip(1).filter_map(number).map(GroupId::new).collect()
+    }
+
     /// What the other end may do as a client of a group. `None`: nothing.
     #[must_use]
     pub fn role(&self, group: GroupId) -> Option<Role> {
-        if self.is_called(&any_node(group)) {
+        if self.is_node(group) {
             return Some(Role::Administer);
         }
         let mut roles = Role::ALL.into_iter().rev();

@@ -1,5 +1,6 @@
 //! The files of an identity, and the TLS settings that follow from them. Replaced files are noticed.
 
+use super::Guest;
 use crate::console::tell;
 use rustls::client::WebPkiServerVerifier;
 use rustls::crypto::{CryptoProvider, ring};
@@ -60,6 +61,7 @@ struct Settings {
     /// Also accepts clients without a certificate.
     open_server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
+    shown: Arc<Guest>,
 }
 
 impl fmt::Debug for Identity {
@@ -123,6 +125,11 @@ impl Identity {
     #[must_use]
     pub fn client(&self) -> Arc<ClientConfig> {
         self.settings().client
+    }
+
+    /// Who this side is for the other end of a connection.
+    pub(crate) fn as_guest(&self) -> Arc<Guest> {
+        self.settings().shown
     }
 
     /// Whether a connection begins with TLS, by its first three bytes. The first frame of a member or a client differs in the
@@ -214,6 +221,7 @@ fn read(identity: &Path, authority: &Path) -> Result<Settings, Error> {
         server: server(false).map_err(|error| wrong(identity, &error))?,
         open_server: server(true).map_err(|error| wrong(identity, &error))?,
         client,
+        shown: Arc::new(Guest::with(Some(&chain))),
     })
 }
 

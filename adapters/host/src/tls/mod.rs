@@ -34,6 +34,7 @@ pub use identity::{Error, Identity};
 pub use reason::{MARK, explain, is_of_tls};
 pub use rustls;
 
+use crate::hybrid::is_generation_of;
 use quorate::id::{GroupId, NodeId};
 use rustls::pki_types::ServerName;
 
@@ -41,6 +42,19 @@ use rustls::pki_types::ServerName;
 #[must_use]
 pub fn any_node(group: GroupId) -> ServerName<'static> {
     name("node", group)
+}
+
+/// The name that all members of a council have, for a peer with this identity.
+#[must_use]
+pub fn any_member(identity: Option<&Identity>, council: GroupId) -> ServerName<'static> {
+    any_node(group_of_council(identity, council))
+}
+
+/// The group that the certificates of a council name. The council of a [hybrid](crate::hybrid) group gets another number with
+/// each change of the members, and the certificates keep that of the group.
+pub(crate) fn group_of_council(identity: Option<&Identity>, council: GroupId) -> GroupId {
+    let mut named = identity.into_iter().flat_map(|it| it.as_guest().groups());
+    named.find(|group| is_generation_of(*group, council)).unwrap_or(council)
 }
 
 /// The name of one node of a group.

@@ -9,6 +9,7 @@ use quorate::client::broadcast::{Kind, Outcome};
 use quorate::id::{ClientId, GroupId};
 use quorate::state_machine::{Position, StateMachine};
 use quorate_host::council::config::Config;
+use quorate_host::council::runtime::Permit;
 use quorate_host::council::{Answered, Asked, Call, Caller, OpenError};
 use quorate_host::frame::{self, Kind as Frame};
 use quorate_host::lifecycle::Clock;
@@ -64,6 +65,7 @@ pub struct Client {
     /// Declared after `replies`, which is dropped first: then the threads of the links end.
     links: Links,
     clock: Clock,
+    may_command: Result<(), String>,
 }
 
 impl fmt::Debug for Client {
@@ -119,7 +121,16 @@ impl Client {
             replies,
             links: Links::start(config, identity, members, Frame::Request, &greet, &opened, None)?,
             clock: Clock::default(),
+            may_command: Permit::check_commands(identity, group, client),
         })
+    }
+
+    /// Checks that the role in the client's certificate allows commands. The members do not answer them otherwise.
+    ///
+    /// # Errors
+    /// Which role is needed, in one line.
+    pub fn may_command(&self) -> Result<(), String> {
+        self.may_command.clone()
     }
 
     /// Sends a request, and waits for the answer.

@@ -9,7 +9,7 @@ use quorate_host::council::runtime::{self, LinkHealth, PATIENCE, PAUSE, Waiting,
 use quorate_host::frame::{self, Kind};
 use quorate_host::server::break_when_cut;
 use quorate_host::signing::Hello;
-use quorate_host::tls::{Identity, any_node};
+use quorate_host::tls::{Identity, any_member};
 use quorate_host::work::FRAMES;
 use serde::Serialize;
 use std::io::{self, Write as _};
@@ -209,7 +209,7 @@ impl Link {
                     break_when_cut(&stream);
                     stream.set_write_timeout(Some(PATIENCE))?;
                     stream.set_read_timeout(Some(PATIENCE))?;
-                    let name = any_node(self.group);
+                    let name = any_member(self.identity.as_ref(), self.group);
                     let stream = Stream::connect(stream, self.identity.as_ref(), name)?;
                     let until = Instant::now() + PATIENCE;
                     let nonce = handshake::read(&stream, Kind::Hello, self.group, until)?;

@@ -8,7 +8,7 @@ use quorate_host::connections::AcceptLog;
 use quorate_host::council::Packet;
 use quorate_host::council::config::Config;
 use quorate_host::council::runtime::{
-    Access, BACKPRESSURE, Connections, PATIENCE, PAUSE, Quota, Reservation, SendQueue,
+    Access, BACKPRESSURE, Connections, PATIENCE, PAUSE, Permit, Quota, Reservation, SendQueue,
 };
 use quorate_host::frame::{self, Kind};
 use quorate_host::protocol::Service;
@@ -103,13 +103,14 @@ impl Open {
 fn identify(
     access: &Access,
     mut stream: &Stream,
+    permit: Permit,
     report: impl FnOnce(String),
 ) -> Option<(Speaker, Quota)> {
     let nonce = nonce()?;
     stream.write_all(&frame::encode(Kind::Hello, access.group(), &nonce).ok()?).ok()?;
     let hello =
         handshake::read(stream, Kind::Hello, access.group(), Instant::now() + PATIENCE).ok()?;
-    access.identify(&hello, nonce).map_err(|line| line.map(report)).ok()
+    access.identify_with(permit, &hello, nonce).map_err(|line| line.map(report)).ok()
 }
 
 /// The listener and its connections. Dropping it closes them and waits for their threads. The receiver of the
@@ -175,16 +176,16 @@ fn accept(
         let identity = identity.cloned();
         let serving = spawn("serve", move || {
             let report = |line| events.note(line);
-            let stream = secure(stream, identity.as_ref(), access.group()).map(Arc::new);
-            let identified = stream.as_ref().and_then(|it| identify(&access, it, report));
-            if let (Some(stream), Some((who, quota))) = (stream, identified) {
+            if let Some((stream, permit)) = secure(stream, identity.as_ref(), access.group())
+                && let Some((who, quota)) = identify(&access, &stream, permit, report)
+            {
                 all.lock().identify(number, who);
                 match who {
                     Speaker::Member(from) => {
                         read_member(&stream, from, access.group(), &quota, &events)
                     }
                     Speaker::Client(client) => {
-                        requests::serve(&stream, number, client, &access, &events)
+                        requests::serve(&stream, number, (client, permit), &access, &events)
                     }
                 }
             }
@@ -197,12 +198,16 @@ fn accept(
 }
 
 /// Opens TLS, if this member has an identity. The peer then needs a certificate of the group.
-fn secure(stream: Arc<TcpStream>, identity: Option<&Identity>, group: GroupId) -> Option<Stream> {
+fn secure(
+    stream: Arc<TcpStream>,
+    identity: Option<&Identity>,
+    group: GroupId,
+) -> Option<(Arc<Stream>, Permit)> {
     stream.set_nodelay(true).ok()?;
     stream.set_write_timeout(Some(PATIENCE)).ok()?;
     stream.set_read_timeout(Some(PATIENCE)).ok()?;
     let (stream, guest) = Stream::accept(stream, identity, PATIENCE).ok()?;
-    guest.role(group).map(|_| stream)
+    Some((Arc::new(stream), Permit::of(&guest, identity, group)?))
 }
 
 /// Reads a member's packets until the connection ends, a frame is invalid, or this member has ended.

@@ -6,7 +6,8 @@ use crate::outlet::{Backlog, Outlet, outlet};
 use crate::stream::Stream;
 use quorate::id::ClientId;
 use quorate_host::council::runtime::{
-    Access, BACKPRESSURE, Quota, Reservation, SHARERS, SendQueue, Waiting, quota_for_replies,
+    Access, BACKPRESSURE, Permit, Quota, Reservation, SHARERS, SendQueue, Waiting,
+    quota_for_replies,
 };
 use quorate_host::frame::{self, Kind};
 use quorate_host::signing::Request;
@@ -39,7 +40,7 @@ fn queues_into(replies: Outlet<Reply>) -> impl Fn() -> SendQueue {
 pub(super) fn serve(
     stream: &Arc<Stream>,
     number: u64,
-    proved: ClientId,
+    peer: (ClientId, Permit),
     access: &Access,
     events: &impl Inbox,
 ) {
@@ -47,7 +48,7 @@ pub(super) fn serve(
     let writer = Arc::clone(stream);
     let Ok(answering) = spawn("answer", move || write_replies(&writer, &waiting)) else { return };
     let (queue, mut sharers) = (queues_into(replies), BTreeSet::new());
-    read_requests(stream, proved, access, events, move |client| {
+    read_requests(stream, peer, access, events, move |client| {
         if !sharers.insert(client) {
             return true;
         }
@@ -61,7 +62,7 @@ pub(super) fn serve(
 /// returns `false` if it cannot.
 fn read_requests(
     stream: &Stream,
-    proved: ClientId,
+    (proved, permit): (ClientId, Permit),
     access: &Access,
     events: &impl Inbox,
     mut admit: impl FnMut(ClientId) -> bool,
@@ -73,6 +74,7 @@ fn read_requests(
     let (mut bytes, mut requests) = (Vec::new(), Vec::new());
     while let Ok(request) = frame::read::<Request>(&mut stream, &mut bytes, Kind::Request, group)
         && let Some(quota) = access.share(proved, request.client)
+        && access.allows(permit, &request)
         && admit(request.client)
     {
         let reservation = quota.take(bytes.len());

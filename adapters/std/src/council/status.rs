@@ -8,7 +8,7 @@ use quorate_host::council::runtime::{PATIENCE, StartError};
 use quorate_host::council::{MemberStatus, OpenError, StatusQuestion};
 use quorate_host::frame::{self, Kind};
 use quorate_host::signing::{Keys, Reply};
-use quorate_host::tls::{Identity, any_node};
+use quorate_host::tls::{Identity, any_member};
 use std::io::{self, Write as _};
 use std::net::{TcpStream, ToSocketAddrs as _};
 use std::sync::Arc;
@@ -40,7 +40,8 @@ pub fn ask(
         let ask = move || {
             let until = Instant::now() + within;
             let stream = connect(&address, until)?;
-            let stream = Stream::connect(stream, identity.as_ref(), any_node(group))?;
+            let name = any_member(identity.as_ref(), group);
+            let stream = Stream::connect(stream, identity.as_ref(), name)?;
             let nonce = handshake::read(&stream, Kind::Hello, group, until)?;
             (&stream).write_all(&frame::encode(Kind::Hello, group, &question.hello(to, nonce))?)?;
             (&stream).write_all(&frame::encode(Kind::Request, group, question.request())?)?;

@@ -31,7 +31,7 @@ use quorate::client::broadcast::Kind;
 use quorate::state_machine::Position;
 use quorate_host::asking::Failure;
 use quorate_host::council::config::Config;
-use quorate_host::council::runtime::SHARERS;
+use quorate_host::council::runtime::{Permit, SHARERS};
 use quorate_host::council::{Answered, Asked, Caller, identities};
 use quorate_host::protocol::Service;
 use quorate_host::signing::Keys;
@@ -61,6 +61,8 @@ pub struct Client<S: Service> {
     /// The identities that have no request under way.
     free: Free,
     within: Duration,
+    /// Why the client's certificate allows no commands, if it does not.
+    forbidden: Option<String>,
     service: PhantomData<fn() -> S>,
 }
 
@@ -78,7 +80,8 @@ struct Request {
 impl<S: Service> Clone for Client<S> {
     fn clone(&self) -> Self {
         let (requests, free) = (Arc::clone(&self.requests), Arc::clone(&self.free));
-        Self { requests, free, within: self.within, service: self.service }
+        let forbidden = self.forbidden.clone();
+        Self { requests, free, within: self.within, forbidden, service: self.service }
     }
 }
 
@@ -152,7 +155,8 @@ impl<S: Service> Client<S> {
             runtime.spawn(boxed(run::<S>(sender, waiting, (requests.len(), Arc::clone(&free)))));
             requests.extend(std::iter::repeat_n(queue, 1 + others.len()));
         }
-        Ok(Self { requests: requests.into(), free, within, service: PhantomData })
+        let forbidden = Permit::check_commands(identity, config.group, first).err();
+        Ok(Self { requests: requests.into(), free, within, forbidden, service: PhantomData })
     }
 
     /// The most requests that are under way at the same time.
@@ -196,6 +200,9 @@ impl<S: Service> Client<S> {
             Asked::Read(_) => Kind::Read,
             Asked::StaleRead(_) => Kind::StaleRead,
         };
+        if let (Kind::Command, Some(why)) = (kind, &self.forbidden) {
+            return Err(NoAnswer::Forbidden(why.clone()));
+        }
         let asked = asked.to_bytes().ok_or(NoAnswer::TooLong)?;
         let place = lock(&self.free).pop().ok_or(NoAnswer::Busy { limit: self.limit() })?;
         let (outcome, ended) = oneshot::channel();

@@ -8,8 +8,8 @@ use crate::task::boxed;
 use quorate::codec::Codec;
 use quorate_host::connections::AcceptLog;
 use quorate_host::council::runtime::{
-    Access, BACKPRESSURE, Connections, PATIENCE, PAUSE, Quota, Reservation, SendQueue, Waiting,
-    quota_for_replies,
+    Access, BACKPRESSURE, Connections, PATIENCE, PAUSE, Permit, Quota, Reservation, SendQueue,
+    Waiting, quota_for_replies,
 };
 use quorate_host::frame::Kind;
 use quorate_host::hybrid::Event;
@@ -101,7 +101,7 @@ async fn serve<S: Service<Command: Codec>>(
         identified = identify(&shared, stream) => identified,
         () = closing.notified() => None,
     };
-    let Some((stream, who, quota)) = identified else { return };
+    let Some((stream, who, quota, permit)) = identified else { return };
     shared.connections().identify(number, who);
     let (from, to) = split(stream);
     let client = match who {
@@ -125,7 +125,8 @@ async fn serve<S: Service<Command: Codec>>(
     }
     let requests = read_packets(&shared, Kind::Request, &quota, from, |request: Request, held| {
         // A client may send only its own requests.
-        (request.client == client).then(|| Event::Request(client, request, held))
+        let is_allowed = request.client == client && shared.access.allows(permit, &request);
+        is_allowed.then(|| Event::Request(client, request, held))
     });
     select! {
         () = requests => {}
@@ -139,21 +140,21 @@ async fn serve<S: Service<Command: Codec>>(
 async fn identify<S: Service<Command: Codec>>(
     shared: &Shared<S>,
     stream: TcpStream,
-) -> Option<(Stream, Speaker, Quota)> {
+) -> Option<(Stream, Speaker, Quota, Permit)> {
     let (nonce, group) = (nonce()?, shared.access.group());
     stream.set_nodelay(true).ok()?;
     let secured = Stream::accept(stream, shared.identity.as_ref());
     let (mut stream, guest) = within(PATIENCE, secured).await.ok()?;
     // With TLS, the peer needs a certificate of the group.
-    guest.role(group)?;
+    let permit = Permit::of(&guest, shared.identity.as_ref(), group)?;
     let connection = &mut stream;
     within(PATIENCE, write_hello(connection, group, &nonce)).await.ok()?;
     // Without a buffer, because packets follow at once.
     let mut bytes = Vec::new();
     let hello =
         within(PATIENCE, read_whole(connection, &mut bytes, Kind::Hello, group)).await.ok()?;
-    match shared.access.identify(&hello, nonce) {
-        Ok((who, quota)) => Some((stream, who, quota)),
+    match shared.access.identify_with(permit, &hello, nonce) {
+        Ok((who, quota)) => Some((stream, who, quota, permit)),
         Err(line) => {
             if let Some(line) = line {
                 let _ = shared.log.send(line).await;

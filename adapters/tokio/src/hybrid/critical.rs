@@ -8,6 +8,7 @@ use quorate::group::{Answer, Decree};
 use quorate::id::ClientId;
 use quorate::lease::holder;
 use quorate_host::asking::Failure;
+use quorate_host::council::runtime::Permit;
 use quorate_host::council::{Answered, Asked, Caller, NoAnswer};
 use quorate_host::hybrid::{Config, Decided, Epoch, Rules};
 use quorate_host::protocol::Service;
@@ -69,7 +70,7 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
     /// A handle as [`new`](Self::new) makes it, which connects over TLS if there is an identity.
     ///
     /// # Errors
-    /// As [`new`](Self::new).
+    /// As [`new`](Self::new), and if the role in the certificate allows no commands.
     pub fn secured(
         config: &Config,
         identity: Option<&Identity>,
@@ -83,6 +84,7 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
                 keys.public()
             ))
         })?;
+        Permit::check_commands(identity, config.council.group, client).map_err(Failure::Refused)?;
         let runtime = runtime::Handle::try_current().map_err(|error| refused(&error))?;
         let _entered = runtime.enter();
         let caller = Caller::start(&config.council, Arc::new(keys), client, within.into());

@@ -11,7 +11,7 @@ use quorate_host::frame::{self, Kind};
 use quorate_host::inbox::Inbox;
 use quorate_host::server::break_when_cut;
 use quorate_host::signing::{Hello, Reply};
-use quorate_host::tls::{Identity, any_node};
+use quorate_host::tls::{Identity, any_member};
 use std::sync::Arc;
 use std::{io, iter};
 use tokio::net::{TcpStream, lookup_host};
@@ -172,7 +172,8 @@ impl Link {
     async fn greet(&mut self, stream: TcpStream) -> Result<Stream, frame::Error> {
         stream.set_nodelay(true)?;
         break_when_cut(&stream);
-        let secured = Stream::connect(stream, self.identity.as_ref(), any_node(self.group));
+        let name = any_member(self.identity.as_ref(), self.group);
+        let secured = Stream::connect(stream, self.identity.as_ref(), name);
         let mut stream = within(PATIENCE, async { Ok(secured.await?) }).await?;
         self.inbox = Inbox::default();
         let nonce = read(&mut stream, &mut self.inbox, Kind::Hello, self.group);

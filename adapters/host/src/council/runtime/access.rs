@@ -1,8 +1,9 @@
 //! Who may connect, and how much each peer may send.
 
-use super::{PACKETS, Quota};
+use super::{PACKETS, Permit, Quota};
+use crate::console::tell;
 use crate::council::config::Config;
-use crate::signing::{Hello, Speaker, Verifier};
+use crate::signing::{Hello, Request, Speaker, Verifier};
 use quorate::id::{ClientId, GroupId, Slot};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,7 +18,7 @@ const FROM_CLIENT: usize = 64 << 10;
 const REQUESTS: usize = 4;
 /// How many bytes of replies may wait for a client. A longer reply waits alone.
 const REPLIES: usize = 1 << 20;
-/// How often a member whose proof fails is reported. Anybody can claim to be a member.
+/// How often a peer that is refused is reported. Anybody can claim to be a member.
 const REPORTED: Duration = Duration::from_secs(60);
 
 /// The most client IDs that send their requests on one connection.
@@ -36,8 +37,8 @@ pub struct Access {
     verifier: Arc<Verifier>,
     /// The quota of each member and client for packets that wait. A new connection does not reset it.
     quotas: BTreeMap<Speaker, Quota>,
-    /// When the log last said that the proof of a member has failed.
-    reported: Mutex<BTreeMap<Slot, Instant>>,
+    /// When the log last said that a peer was refused.
+    reported: Mutex<BTreeMap<Speaker, Instant>>,
 }
 
 impl fmt::Debug for Access {
@@ -78,6 +79,54 @@ impl Access {
         }
     }
 
+    /// As [`identify`](Self::identify), for a peer whose certificate has this permit.
+    ///
+    /// # Errors
+    /// As [`identify`](Self::identify), and if a member has not shown the certificate of a node.
+    pub fn identify_with(
+        &self,
+        permit: Permit,
+        hello: &Hello,
+        nonce: u64,
+    ) -> Result<(Speaker, Quota), Option<String>> {
+        match self.identify(hello, nonce)? {
+            (who @ Speaker::Member(from), _) if !permit.is_node() => {
+                Err(self.is_due(who).then(|| {
+                    format!(
+                        "member {from} is refused: its certificate is not that of a node; give it one that \
+                         `quorate keys --nodes` has made"
+                    )
+                }))
+            }
+            identified => Ok(identified),
+        }
+    }
+
+    /// Whether the certificate of a client allows a request. If not, the log says so; close the connection.
+    #[must_use]
+    pub fn allows(&self, permit: Permit, request: &Request) -> bool {
+        let Some(needed) = permit.lacks(request) else { return true };
+        if self.is_due(Speaker::Client(request.client)) {
+            tell(format_args!(
+                "a command of client {} is refused: it needs a certificate with the role `{}`",
+                request.client,
+                needed.word()
+            ));
+        }
+        false
+    }
+
+    /// Whether the log is to say now that a listed peer was refused.
+    fn is_due(&self, who: Speaker) -> bool {
+        let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_due = self.quotas.contains_key(&who)
+            && reported.get(&who).is_none_or(|at| at.elapsed() >= REPORTED);
+        if is_due {
+            reported.insert(who, Instant::now());
+        }
+        is_due
+    }
+
     /// The quota of `client`, if its requests may use a connection that `proved` has opened. They may if both IDs have the same
     /// key, because the peer could then prove either.
     #[must_use]
@@ -89,13 +138,9 @@ impl Access {
     /// Why the proof of a member fails.
     fn explain(&self, hello: &Hello, nonce: u64) -> Option<String> {
         let Speaker::Member(from) = hello.who else { return None };
-        self.quotas.get(&hello.who)?;
-        let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
-        if reported.get(&from).is_some_and(|at| at.elapsed() < REPORTED) {
+        if !self.is_due(hello.who) {
             return None;
         }
-        reported.insert(from, Instant::now());
-        drop(reported);
         let members = self.quotas.keys().filter_map(|it| match it {
             Speaker::Member(slot) => Some(*slot),
             Speaker::Client(_) => None,

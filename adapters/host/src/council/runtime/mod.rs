@@ -8,11 +8,12 @@
 //! 1. It registers the connection in [`Connections`], which may close older ones.
 //! 2. It sends a [`nonce`](crate::signing::nonce) in a frame of the kind [`Hello`](crate::frame::Kind::Hello), and reads
 //!    the peer's signed [`Hello`](crate::signing::Hello) within [`PATIENCE`].
-//! 3. [`Access::identify`] returns who the peer is, with its [`Quota`].
+//! 3. [`Access::identify_with`] returns who the peer is, with its [`Quota`], if the [`Permit`] of its certificate fits.
 //! 4. Every packet takes a [`Reservation`] from that quota, which is dropped when the packet was handled. If the quota is
 //!    full, the packet is dropped, and the next one is read after [`BACKPRESSURE`].
 //!
-//! Clients connect in the same way, and get their replies on that connection through a [`SendQueue`].
+//! Clients connect in the same way, and get their replies on that connection through a [`SendQueue`]. A connection ends
+//! with the first request that [`Access::allows`] refuses.
 
 mod access;
 mod checking;
@@ -20,6 +21,7 @@ mod clients;
 mod connections;
 mod links;
 mod monitor;
+mod permit;
 mod quota;
 
 pub use access::{Access, SHARERS, quota_for_replies};
@@ -28,6 +30,7 @@ pub use clients::Clients;
 pub use connections::{Connections, End};
 pub use links::{LinkHealth, Links};
 pub use monitor::{Monitor, TakeStatus};
+pub use permit::Permit;
 pub use quota::{Quota, Reservation, SendQueue, Waiting, join};
 
 use super::{Done, OpenError, Store, Task};

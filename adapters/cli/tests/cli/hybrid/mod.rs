@@ -1,0 +1,4 @@
+//! Groups with Raft and PBFT, each node in its own process. The ids of the nodes begin at 11, so that none is also a slot.
+
+mod nodes;
+mod speakers;
