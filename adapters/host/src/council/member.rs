@@ -6,12 +6,14 @@ mod input;
 mod joining;
 mod output;
 mod rules;
+mod seen;
 mod states;
 
 pub(super) use detection::detector;
 pub(super) use executed::{Executed, LastRequest};
 pub(super) use joining::QUESTION;
 pub(super) use rules::RULES;
+pub(super) use seen::Seen;
 pub(super) use states::Part;
 
 use super::store::Task;
@@ -100,6 +102,7 @@ pub struct Member<S: Service> {
     stale: BTreeMap<ClientId, Quota>,
     /// The newest vote of each other member.
     votes: Mutex<BTreeMap<Slot, Signed<Message>>>,
+    seen: Mutex<Seen>,
     /// Set until a member whose log was empty takes part.
     joining: Option<Joining<S>>,
     has_lost_disk: bool,
@@ -228,6 +231,7 @@ impl<S: Service> Member<S> {
             served: BTreeMap::new(),
             stale: BTreeMap::new(),
             votes: Mutex::default(),
+            seen: Mutex::default(),
             joining: is_log_empty.then(Joining::new),
             has_lost_disk: false,
             fetch: None,
@@ -241,6 +245,11 @@ impl<S: Service> Member<S> {
     /// Also counts these members as proved to lie.
     pub(super) fn with_convicted(self, convicted: Members) -> Self {
         Self { convicted, ..self }
+    }
+
+    /// Remembers there which members have taken part.
+    pub(super) fn with_seen(self, seen: Seen) -> Self {
+        Self { seen: Mutex::new(seen), ..self }
     }
 
     /// The other members that are proved to lie.
@@ -356,7 +365,7 @@ impl<S: Service> Member<S> {
         if let Packet::Message(signed, _) = &packet
             && signed.from == from
         {
-            self.note_vote(signed);
+            self.note_message(signed);
         }
         if !self.wants(from, &packet) {
             return None;

@@ -1,7 +1,7 @@
 //! A member's disk: the data folder with the key, the log of the machine's writes, and the newest states.
 
 use super::config::{Config, ConfigError};
-use super::member::{Done, Executed, LastRequest, Member, Recovered, detector};
+use super::member::{Done, Executed, LastRequest, Member, Recovered, Seen, detector};
 use super::wire::recall;
 use crate::disk::{self, Disk, RealDisk};
 use crate::log::{self, Log, Options};
@@ -252,7 +252,8 @@ pub(crate) fn open_after<S: Service>(
     let disks = (disk("log")?, disk("states")?);
     let (member, store) = recover(config, beginning, keys, disks, state)?;
     let convicted = EvidenceFolder::new(&config.data, member.verifier()).accused();
-    Ok((member.with_convicted(convicted), Store { _lock: Some(lock), ..store }))
+    let seen = Seen::open(folder.join("seen"), config.machine(0).members);
+    Ok((member.with_convicted(convicted).with_seen(seen), Store { _lock: Some(lock), ..store }))
 }
 
 /// Like [`open`], with the disks and the key given by the caller: a simulator, for example.

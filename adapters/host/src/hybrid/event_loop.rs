@@ -2,11 +2,10 @@
 //! the runtime.
 
 use super::generation::{Generation, Generations, MEMBERS_CHANGED};
+use super::words::REPLACE;
 use super::{Config, Effect, GroupCore, GroupHolder, Member, Packet, Rules};
 use crate::book::Book;
-use crate::council::runtime::{
-    Checking, Clients, LOST_DISK, Links, Logger, Reservation, SendQueue, line_of,
-};
+use crate::council::runtime::{Checking, Clients, Links, Logger, Reservation, SendQueue, line_of};
 use crate::council::{self, Done, Heard};
 use crate::driver::{self, Driver};
 use crate::lifecycle::{Clock, Stopped};
@@ -148,7 +147,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
     /// [`Stopped`], if the member must not take part.
     pub fn wake(&mut self, clock: Clock) -> Result<(), Stopped> {
         self.member.wake(clock.now(), &mut self.effects);
-        self.perform(clock.now())
+        self.perform(clock.now());
+        Ok(())
     }
 
     /// When to call [`turn`](Self::turn) even if nothing happens.
@@ -175,6 +175,11 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
             is_idle = false;
             node_events.extend(self.take(clock, event));
         }
+        if self.member.council().has_lost_disk() {
+            return Err(Stopped(format!(
+                "this node has taken part before, but its log is empty: its data were lost, and it must not go on as it is; {REPLACE}"
+            )));
+        }
         let goes_on = self.member.turn(clock.now(), node_events.into_iter(), &mut self.effects)?;
         // A thread that ended without a report has panicked. Its last reports are still handled first.
         if self.disk_is_gone && is_idle {
@@ -182,7 +187,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
             return Err(DiskFailed(why.to_owned()).into());
         }
         if goes_on {
-            self.perform(clock.now())?;
+            self.perform(clock.now());
             self.follow_members(clock.now().mono)?;
         }
         Ok(goes_on)
@@ -227,6 +232,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
             Event::Packet(from, Packet::Council(packet), reservation) => {
                 self.check(Speaker::Member(from), packet, reservation);
             }
+            // A node that has lost its disk could contradict its former votes.
+            Event::Packet(_, Packet::Log(_), _) if self.member.council().doubts_node() => {}
             Event::Packet(from, packet, _reservation) => {
                 return self.member.receive(now, from, packet, effects);
             }
@@ -258,7 +265,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
         }
     }
 
-    fn perform(&mut self, now: Now) -> Result<(), Stopped> {
+    fn perform(&mut self, now: Now) {
         // The node puts a frame for several members into the queue once for each.
         let mut frames: Vec<(Members, Arc<[u8]>)> = Vec::new();
         for (to, frame) in self.outgoing.try_iter() {
@@ -288,10 +295,6 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
                 Effect::Event(event) => self.member.observe(now, event),
             }
         }
-        if self.member.council().has_lost_disk() {
-            return Err(Stopped(LOST_DISK.to_owned()));
-        }
-        Ok(())
     }
 
     fn send(&mut self, to: Members, packet: Packet<S::Command>) {

@@ -23,6 +23,7 @@ mod generation;
 mod member;
 mod pauses;
 mod rules;
+pub(crate) mod words;
 
 pub use config::Config;
 pub use core::{GroupCore, GroupHolder};
@@ -40,7 +41,7 @@ use crate::store::{self, AmongLiars, OpenError, Store};
 use generation::Generations;
 use quorate::codec::Codec;
 use quorate::group::Group;
-use quorate::id::{Index, Members, NodeId, Slot};
+use quorate::id::{EntryId, Index, Members, NodeId, Slot};
 use quorate::limits::Limits;
 use quorate::time::Now;
 use std::collections::BTreeMap;
@@ -154,6 +155,7 @@ pub fn open<S: Service<Command: Codec>>(
         return Err(StartError::NoMember);
     }
     let rules = Rules::new(generation.members(), &Limits::default());
+    let is_empty = replica.raft().log().last() == EntryId::ZERO;
     let mut group = Group::new(replica).map_err(StartError::Group)?;
     if let Some(newest) = newest {
         group = group.with_snapshot(&newest);
@@ -161,7 +163,10 @@ pub fn open<S: Service<Command: Codec>>(
     let council = council_of(config, generation.number(), generation.members())?;
     let config = Config { council, ..config.clone() };
     let council = council::open_after(&config.council, generation.beginning(), rules);
-    let council = council.map_err(StartError::Council)?;
+    let mut council = council.map_err(StartError::Council)?;
+    if is_empty {
+        council.0.set_node_is_empty();
+    }
     let book = book_with(generation.members(), &config, store.book());
     let core = GroupCore::new(group, &generation, config.node.member_ids());
     let generation = generation.number();

@@ -1231,6 +1231,25 @@ fn restarted_members_still_know_the_votes_of_a_lost_disk() {
     assert!(has_lost_disk(&world, 1));
 }
 
+// The others had their quorums before its votes arrived, so no certificate has them.
+#[test]
+fn restarted_members_also_know_votes_that_were_not_counted() {
+    let mut world = World::new();
+    world.loses = |from, _, _| from == Slot::new(3);
+    assert!(matches!(world.acquire(1), Response::Granted { .. }));
+    let vote = *liar(&world, 3).message(vote_for(b"late", 1, Phase::Prepare));
+    (0..3).for_each(|to| world.deliver(Slot::new(3), to, &Packet::Message(vote, None)));
+    lose_disk(&mut world, 3);
+    world.loses = |_, _, _| false;
+    for slot in 0..3 {
+        world.crash(slot);
+        world.start(slot);
+    }
+    world.start(3);
+    world.pass(Span::secs(1));
+    assert!(has_lost_disk(&world, 3));
+}
+
 // Only its own signature stops a member.
 #[test]
 fn lying_members_cannot_stop_a_new_member() {

@@ -1,4 +1,5 @@
 //! Groups with Raft and PBFT, each node in its own process. The ids of the nodes begin at 11, so that none is also a slot.
 
+mod lost_disk;
 mod nodes;
 mod speakers;

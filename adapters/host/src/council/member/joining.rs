@@ -8,9 +8,12 @@
 //!   signature, so no lying member can stop a new one.
 //! - **A quorum is enough**, because it shares a correct member with each quorum that has counted a vote of the
 //!   lost disk, unless more than `f` members lie or lost their disks.
+//! - **The member of a [hybrid](crate::hybrid) node also stops at its own status message**, if the node's log is empty too.
+//!   The node votes in Raft without signing, but only after this member has begun, and so has sent its status to all.
 //!
 //! The question is a request for the payload with the digest [`QUESTION`], and the answer is that payload.
-//! Members of the first release ignore the question. They count as having answered after one timeout.
+//! Members of the first release ignore the question. They count as having answered after one timeout. That release has no
+//! hybrid nodes.
 
 use super::{Effect, Member};
 use crate::council::store::{Entry, Task};
@@ -41,6 +44,8 @@ struct Introduction {
 /// The state of a member that has asked.
 pub(super) struct Joining<S: Service> {
     asked_at: Instant,
+    /// Whether the member belongs to a hybrid node whose log is empty too.
+    is_of_empty_node: bool,
     /// When each other member was first heard.
     heard: BTreeMap<Slot, Instant>,
     answers: BTreeMap<Slot, Introduction>,
@@ -52,6 +57,7 @@ impl<S: Service> Joining<S> {
     pub(super) const fn new() -> Self {
         Self {
             asked_at: Instant::ORIGIN,
+            is_of_empty_node: false,
             heard: BTreeMap::new(),
             answers: BTreeMap::new(),
             requests: BTreeMap::new(),
@@ -67,7 +73,21 @@ impl<S: Service> Joining<S> {
     }
 }
 
+const fn is_vote(signed: &Signed<Message>) -> bool {
+    matches!(signed.what, Message::Vote(_) | Message::Checkpoint(_))
+}
+
 impl<S: Service> Member<S> {
+    /// Says that the member belongs to a hybrid node whose log is empty.
+    pub(crate) fn set_node_is_empty(&mut self) {
+        self.joining.iter_mut().for_each(|it| it.is_of_empty_node = true);
+    }
+
+    /// Whether it is still open if the node of this member has lost its disk. The node must not take part in Raft meanwhile.
+    pub(crate) fn doubts_node(&self) -> bool {
+        self.joining.as_ref().is_some_and(|it| it.is_of_empty_node)
+    }
+
     /// Asks the members that have not answered.
     pub(super) fn ask_to_join(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let others = self.council.pbft().config().members.without(self.me);
@@ -90,7 +110,8 @@ impl<S: Service> Member<S> {
             Heard::NeedPayload(QUESTION) => self.introduce(now, from, effects),
             Heard::Payload(it) if it.digest == QUESTION && it.bytes.len() <= MOST_PAYLOAD => {
                 let Ok(answer) = postcard::from_bytes::<Introduction>(&it.bytes) else { return };
-                let own = answer.signed.filter(|it| it.from == self.me);
+                let counts = |it: &Signed<Message>| is_vote(it) || self.doubts_node();
+                let own = answer.signed.filter(|it| it.from == self.me && counts(it));
                 if own.is_some_and(|own| self.verifier.message(own, true).is_ok()) {
                     self.has_lost_disk = true;
                     // The machine stops for good.
@@ -121,6 +142,7 @@ impl<S: Service> Member<S> {
             !joining.answers.contains_key(slot) && now.mono >= since.after(timeout)
         };
         let silent = joining.heard.iter().filter(is_silent).count();
+        let silent = if joining.is_of_empty_node { 0 } else { silent };
         if joining.answers.len().saturating_add(silent) < needed {
             return;
         }
@@ -154,7 +176,7 @@ impl<S: Service> Member<S> {
     /// Answers a member whose log is empty.
     pub(super) fn introduce(&mut self, now: Now, to: Slot, effects: &mut Vec<Effect>) {
         let answer =
-            Introduction { signed: self.newest_vote_of(to), former: self.verifier.former_keys() };
+            Introduction { signed: self.message_of(to), former: self.verifier.former_keys() };
         let Ok(bytes) = postcard::to_stdvec(&answer) else { return };
         if self.may_serve(now, to, bytes.len()) {
             let packet = Arc::new(Packet::Payload(QUESTION, bytes));
@@ -163,10 +185,13 @@ impl<S: Service> Member<S> {
     }
 
     /// Remembers the newest vote of a member, also one that is of no use to the machine.
-    pub(super) fn note_vote(&self, signed: &Signed<Message>) {
+    /// The disk gets its first vote since this member started, or its status if there is nothing else.
+    pub(super) fn note_message(&self, signed: &Signed<Message>) {
         let mut votes = self.votes.lock().unwrap_or_else(PoisonError::into_inner);
-        if matches!(signed.what, Message::Vote(_) | Message::Checkpoint(_)) {
-            votes.insert(signed.from, *signed);
+        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_first_vote = is_vote(signed) && votes.insert(signed.from, *signed).is_none();
+        if is_first_vote || seen.of(signed.from).is_none() {
+            seen.keep(*signed);
         }
     }
 
@@ -175,11 +200,13 @@ impl<S: Service> Member<S> {
         self.votes.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&from)
     }
 
-    /// The newest vote of a member: one that has arrived, or one in a certificate on this member's disk. Its
+    /// The newest vote of a member: one that has arrived, or one on this member's disk. If there is none, its status. The
     /// signature was perhaps not checked.
-    fn newest_vote_of(&self, from: Slot) -> Option<Signed<Message>> {
+    fn message_of(&self, from: Slot) -> Option<Signed<Message>> {
         let votes = self.votes.lock().unwrap_or_else(PoisonError::into_inner);
-        votes.get(&from).copied().or_else(|| self.vault.signed_by(from))
+        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner).of(from);
+        let vote = votes.get(&from).copied().or(seen.filter(is_vote));
+        vote.or_else(|| self.vault.signed_by(from)).or(seen)
     }
 
     /// The log must not be empty when the member has voted.
