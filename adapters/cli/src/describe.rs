@@ -19,6 +19,7 @@ pub(crate) fn check(file: &Path) -> Verdict {
         show(&format!(
             "node {id} with many groups listens on {listen}; it is one of {nodes} nodes"
         ))?;
+        config.unused.iter().try_for_each(|line| show(line))?;
         return show(&format!("its data are in {}", config.node.data.display()));
     }
     let (node, group) = (&config.node, config.group.id);
@@ -33,6 +34,7 @@ pub(crate) fn check(file: &Path) -> Verdict {
     if tolerates.is_some() {
         show("the group tolerates members that lie")?;
     }
+    tolerates.map_or(settings.unused, |it| it.unused).iter().try_for_each(|line| show(line))?;
     show(&format!("its data are in {}", node.data.display()))
 }
 

@@ -73,12 +73,14 @@ pub(crate) fn run(
     if !join.is_empty() {
         join::join(&config, &asker, join, timeout)?;
     }
+    let unused = settings.unused.clone();
     let ended = match runtime {
         Runtime::Std => on_std(&config, settings, record),
         Runtime::Tokio => on_tokio(&config, settings, record),
     };
     let stopped = ended.map_err(|error| {
-        let line = error.to_string();
+        // The node was perhaps meant to be of another kind.
+        let line = [vec![error.to_string()], unused].concat().join(". Also, ");
         if error.is_usage() { Failure::Usage(line) } else { Failure::Refused(line) }
     })?;
     let end = stopped.map_err(log::ended)?;

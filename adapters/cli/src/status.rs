@@ -29,6 +29,8 @@ struct Row {
     council: Option<String>,
     /// What the node does without a quorum, if it has none.
     degraded: Option<String>,
+    /// The keys of its file that have no effect.
+    unused: Vec<String>,
     /// The identity of its group. `None` if it has none yet, or its program does not know it.
     identity: Option<String>,
     /// What the node counts, by name. Empty if its program does not say.
@@ -99,6 +101,7 @@ fn lines(rows: &[Row]) -> Vec<String> {
     lines.extend(rows.iter().filter_map(council));
     lines.extend(rows.iter().filter_map(degraded));
     lines.extend(rows.iter().filter_map(trouble));
+    lines.extend(unused(rows));
     let (count, all) = (rows.iter().filter(|row| row.status.is_ok()).count(), rows.len());
     if count > 0 {
         let leases = leases(rows).map_or_else(String::new, |leases| format!("; {leases}"));
@@ -128,6 +131,7 @@ fn ask(group: &Group) -> Vec<Row> {
         // Only a node of such a group knows the question.
         let council = epoch.as_ref().and_then(|_| said(trouble::COUNCIL));
         let degraded = said(trouble::DEGRADED);
+        let unused = said(trouble::UNUSED).unwrap_or_default().lines().map(plain).collect();
         let figures = said(trouble::FIGURES).map(|text| read_figures(&text)).unwrap_or_default();
         let described = status.as_ref().ok().and_then(|_| {
             asker.description(address, number, group.timeout).filter(|it| it.is_founded)
@@ -140,6 +144,7 @@ fn ask(group: &Group) -> Vec<Row> {
             epoch,
             council,
             degraded,
+            unused,
             identity,
             figures,
         }
@@ -225,6 +230,19 @@ fn trouble(row: &Row) -> Option<String> {
     Some(format!("node {}: {}", status.node, plain(trouble)))
 }
 
+/// The lines about keys that have no effect, each once with all nodes that say it.
+fn unused(rows: &[Row]) -> Vec<String> {
+    let mut said = BTreeMap::<&String, Vec<String>>::new();
+    for row in rows {
+        let Ok(status) = &row.status else { continue };
+        row.unused.iter().for_each(|it| said.entry(it).or_default().push(status.node.to_string()));
+    }
+    let line = |(line, nodes): (_, Vec<String>)| {
+        format!("node{} {}: {line}", if nodes.len() == 1 { "" } else { "s" }, nodes.join(", "))
+    };
+    said.into_iter().map(line).collect()
+}
+
 /// The status of a node, as `--json` prints it.
 #[derive(Serialize)]
 struct StatusObject<'a> {
@@ -241,6 +259,8 @@ struct StatusObject<'a> {
     degraded: Option<&'a String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     trouble: Option<&'a String>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    unused: &'a [String],
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     figures: &'a BTreeMap<String, u64>,
 }
@@ -265,6 +285,7 @@ fn show_row(row: &Row) -> Verdict {
                 council: row.council.as_ref(),
                 degraded,
                 trouble,
+                unused: &row.unused,
                 figures: &row.figures,
             })
         }

@@ -43,16 +43,20 @@
 //! quotes (see [`tidy`]).
 //!
 //! An invalid file is refused before the node starts. The error is one line that names the place and says
-//! what to do.
+//! what to do. A key that is valid but has no effect on this kind of node is named in the log.
 
 #![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod address;
+mod tolerance;
+pub(crate) mod unused;
 pub(crate) mod values;
 
 pub use address::{address, check_address};
+pub(crate) use tolerance::Tolerance;
 
+use crate::console::tell;
 use crate::folder::StateLimits;
 use crate::text::{plain, tidy};
 use crate::tls::Identity;
@@ -158,16 +162,14 @@ impl std::error::Error for Error {}
 
 impl Config {
     /// Reads a configuration file. A file with `[tls]` is refused, because a node that is started with this alone has no TLS:
-    /// use [`settings::load`](crate::settings::load).
+    /// use [`settings::load`](crate::settings::load). Other keys that have no effect on such a node are logged.
     ///
     /// # Errors
     /// [`Error`], whose text is one line: the place, what is wrong, and what to do.
     pub fn load(path: &Path) -> Result<Self, Error> {
         let (file, text) = read_file(path)?;
-        let config = Self::parse(&file, &text, path.parent().unwrap_or(Path::new("")))?;
-        let refused = refuse_tls(&text).and_then(|()| refuse_state_limits(&text));
-        refused.map_err(|wrong| wrong.located(&file, &text))?;
-        Ok(config)
+        refuse_state_limits(&text).map_err(|wrong| wrong.located(&file, &text))?;
+        Self::parse(&file, &text, path.parent().unwrap_or(Path::new("")))
     }
 
     /// Reads a configuration from `text`. Errors name the file `file`, and a relative data folder is resolved
@@ -176,6 +178,18 @@ impl Config {
     /// # Errors
     /// As [`load`](Config::load).
     pub fn parse(file: &str, text: &str, folder: &Path) -> Result<Self, Error> {
+        let (config, text) = (Self::parse_part(file, text, folder)?, tidy(text));
+        let tables = refuse_tls(&text).and_then(|()| parse_file(&text));
+        let tables = tables.map_err(|wrong| wrong.located(file, &text))?;
+        let lines = unused::in_plain_group(&tables, &config.node.data);
+        for line in lines.into_iter().chain(unused::without_settings(&tables)) {
+            tell(format_args!("{file}: {line}"));
+        }
+        Ok(config)
+    }
+
+    /// As [`parse`](Self::parse), for a caller that reads the other keys itself.
+    pub(crate) fn parse_part(file: &str, text: &str, folder: &Path) -> Result<Self, Error> {
         let text = tidy(text);
         read(&text, folder).map_err(|wrong| wrong.located(file, &text))
     }
@@ -373,6 +387,13 @@ fn read(text: &str, folder: &Path) -> Result<Config, Wrong> {
     let node = read_node(&file.node, &members, folder)?;
     let group = read_group(file.consensus_group.as_ref(), members.len())?;
     Ok(Config { node, members, group })
+}
+
+/// The keys that have no effect on a node that tolerates only crashes.
+pub(crate) fn unused_in(text: &str, folder: &Path) -> Result<Vec<String>, Wrong> {
+    let file = parse_file(text)?;
+    let data = values::data_folder(file.node.get_ref().data.get_ref(), folder);
+    Ok(data.map(|data| unused::in_plain_group(&file, &data)).unwrap_or_default())
 }
 
 /// The value of `max_divergence_duration_ms`.

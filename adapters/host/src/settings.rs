@@ -21,6 +21,9 @@ pub struct Settings {
     /// When the node agrees to raise the [rules number](crate::rules). No file says this. A group with limits of its
     /// [`state`](Self::state) keeps rules 1, because boards know no others.
     pub rules: Policy,
+    /// The keys of the file that have no effect on a node that tolerates only crashes, in lines that say why. Such a node logs
+    /// them, and shows them in its status.
+    pub unused: Vec<String>,
 }
 
 /// Reads all of a node's configuration file.
@@ -29,7 +32,7 @@ pub struct Settings {
 /// As [`Config::load`].
 pub fn load(path: &Path) -> Result<(Config, Settings), Error> {
     let (file, text) = config::read_file(path)?;
-    let config = Config::parse(&file, &text, path.parent().unwrap_or(Path::new("")))?;
+    let config = Config::parse_part(&file, &text, path.parent().unwrap_or(Path::new("")))?;
     Ok((config, Settings::load(path)?))
 }
 
@@ -46,6 +49,7 @@ impl Settings {
         let mut settings = Self {
             identity: config::identity_in(&text, folder).map_err(located)?,
             state: config::state_limits_in(&text).map_err(located)?,
+            unused: config::unused_in(&text, folder).map_err(located)?,
             ..Self::default()
         };
         if let Some(millis) = config::divergence_in(&text).map_err(located)? {

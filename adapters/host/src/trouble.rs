@@ -41,6 +41,9 @@ pub const FIGURES: u64 = u64::MAX - 1_001;
 /// The number of the request for what the council of a group that tolerates lying members does, as the node's member knows it.
 pub const COUNCIL: u64 = u64::MAX - 1_002;
 
+/// The number of the request for the keys of a node's file that have no effect. The answer has a line for each reason.
+pub const UNUSED: u64 = u64::MAX - 1_003;
+
 /// The number of the request for a [backup](crate::backup). The further parts have the numbers below it.
 pub const BACKUP: u64 = u64::MAX - 10_000;
 

@@ -20,7 +20,7 @@
 use super::Place;
 use super::directory::REPLACEMENTS;
 use crate::config::{
-    self, Error, File, NodeConfig, Wrong, parse_file, read_file, read_timeout, wrong,
+    self, Error, File, NodeConfig, Wrong, parse_file, read_file, read_timeout, unused, wrong,
 };
 use crate::rules::Policy;
 use quorate::id::{Members, NodeId};
@@ -45,6 +45,8 @@ pub struct Config {
     pub election_timeout: Span,
     /// When the node agrees to raise the [rules number](crate::rules). No file says this.
     pub rules: Policy,
+    /// The keys of the file that have no effect on such a node, in lines that say why. The node logs them.
+    pub unused: Vec<String>,
 }
 
 impl Config {
@@ -54,7 +56,8 @@ impl Config {
     /// As [`config::Config::load`].
     pub fn load(path: &Path) -> Result<Option<Self>, Error> {
         let (file, text) = read_file(path)?;
-        let node = config::Config::parse(&file, &text, path.parent().unwrap_or(Path::new("")))?;
+        let node =
+            config::Config::parse_part(&file, &text, path.parent().unwrap_or(Path::new("")))?;
         let read = parse_file(&text).and_then(|tables| read(node, &tables));
         read.map_err(|wrong| wrong.located(&file, &text))
     }
@@ -64,7 +67,7 @@ impl Config {
     /// # Errors
     /// As [`load`](Self::load).
     pub fn parse(file: &str, text: &str, folder: &Path) -> Result<Option<Self>, Error> {
-        let node = config::Config::parse(file, text, folder)?;
+        let node = config::Config::parse_part(file, text, folder)?;
         let text = crate::text::tidy(text);
         let read = parse_file(&text).and_then(|tables| read(node, &tables));
         read.map_err(|wrong| wrong.located(file, &text))
@@ -97,7 +100,8 @@ fn read(config: config::Config, tables: &File) -> Result<Option<Config>, Wrong> 
         .collect();
     nodes.sort_by_key(|it| it.node);
     let election_timeout = Span::millis(timeout.unwrap_or(TIMEOUT_MS));
-    Ok(Some(Config { node: config.node, nodes, election_timeout, rules: Policy::default() }))
+    let (rules, unused) = (Policy::default(), unused::in_many_groups(tables));
+    Ok(Some(Config { node: config.node, nodes, election_timeout, rules, unused }))
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use super::rules::Raising;
 use super::shared_log::{Image, SharedLog, options};
 use super::state::{CommandOf, State};
 use super::{Place, slots};
+use crate::console::{Level, Line};
 use crate::disk::{Disk, RealDisk};
 use crate::folder::{self, Folder, Identity};
 use crate::introduction::Run;
@@ -163,6 +164,9 @@ pub fn open<S: Service>(
     now: Now,
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S>, OpenError> {
+    for line in &config.unused {
+        Line::new(Level::Warn, line).by(NodeId::new(config.node.id)).log();
+    }
     let identity = Identity { group: FOLDER, node: config.node.id };
     let folder = Folder::open(&config.node.data, identity).map_err(|error| match error {
         folder::Error::OtherIdentity { folder, found, .. } if found.group != FOLDER => {

@@ -7,7 +7,7 @@
 //! data = "data/1"                # the member's key is in it: `quorate council key data/1/council/key`
 //!
 //! [consensus_group]
-//! tolerates = "byzantine"
+//! tolerates = "byzantine"        # a new group needs only one of these two keys
 //! bft_threshold = "lease_migration"
 //! operator = "(64 hexadecimal digits)"   # optional: who may change the members
 //!
@@ -24,15 +24,18 @@
 //! holder = "ann"                 # the lease holder for which it speaks
 //! ```
 
-use crate::config::values::word;
-use crate::config::{self, Error, File, parse_file, read_address, read_file, wrong};
+use super::{NODE, StartError};
+use crate::config::{
+    self, Error, File, Tolerance, parse_file, read_address, read_file, unused, wrong,
+};
 use crate::council::config::{Client, Config as CouncilConfig, Member, check_key};
+use crate::settings::Settings;
 use crate::signing::PublicKey;
-use quorate::group::{OPERATOR, client_of};
+use quorate::group::{OPERATOR, client_of, degraded};
 use quorate::id::{ClientId, GroupId, Slot};
 use quorate::lease::Name;
 use quorate::time::Span;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The window of the council. A quarter of it, one position, is the interval of its checkpoints, as a group requires
 /// ([`quorate::group::council_interval`]).
@@ -50,19 +53,54 @@ pub struct Config {
     pub council: CouncilConfig,
     /// The lease holders for which clients speak.
     pub holders: Vec<(ClientId, Name)>,
+    /// The keys of the file that have no effect on such a node, in lines that say why. The node logs them, and shows them in
+    /// its status.
+    pub unused: Vec<String>,
+    source: Source,
+}
+
+/// The file, for what only a node that starts reads of it: clients use it too, and lack the node's certificate.
+#[derive(Clone, Debug)]
+struct Source {
+    name: String,
+    text: String,
+    folder: PathBuf,
 }
 
 impl Config {
     /// Reads a configuration file. `None` if the group tolerates only crashes.
+    ///
+    /// Without `tolerates`, a group tolerates lying members if the file has `bft_threshold` and the keys of at least four
+    /// members, unless the node's data folder was founded otherwise.
     ///
     /// # Errors
     /// [`Error`], as [`config::Config::load`].
     pub fn load(path: &Path) -> Result<Option<Self>, Error> {
         let (file, text) = read_file(path)?;
         let folder = path.parent().unwrap_or(Path::new(""));
-        let node = config::Config::parse(&file, &text, folder)?;
+        let node = config::Config::parse_part(&file, &text, folder)?;
         let tables = parse_file(&text).map_err(|wrong| wrong.located(&file, &text))?;
-        read(node, &tables).map_err(|wrong| wrong.located(&file, &text))
+        let source = Source { name: file.clone(), text: text.clone(), folder: folder.to_owned() };
+        read(node, &tables, source).map_err(|wrong| wrong.located(&file, &text))
+    }
+
+    /// The settings with which the node runs: these, and the file's `[tls]` and `max_divergence_duration_ms` where they have
+    /// the default.
+    ///
+    /// # Errors
+    /// [`StartError::Settings`] if the certificate cannot be read.
+    pub fn complete(&self, mut settings: Settings) -> Result<Settings, StartError> {
+        let Source { name, text, folder } = &self.source;
+        let located = |wrong: config::Wrong| StartError::Settings(wrong.located(name, text));
+        if settings.identity.is_none() {
+            settings.identity = config::identity_in(text, folder).map_err(located)?;
+        }
+        if let Some(millis) = config::divergence_in(text).map_err(located)?
+            && settings.degraded.longest == degraded::Config::default().longest
+        {
+            settings.degraded.longest = Span::millis(millis);
+        }
+        Ok(settings)
     }
 
     /// The client of critical commands that has this key. A member is no such client.
@@ -74,38 +112,17 @@ impl Config {
     }
 }
 
-/// Whether the group tolerates lying members.
-fn is_byzantine(file: &File) -> Result<bool, config::Wrong> {
-    let Some(group) = file.consensus_group.as_ref().map(toml::Spanned::get_ref) else {
-        return Ok(false);
-    };
-    if let Some(threshold) = &group.bft_threshold
-        && word(threshold.get_ref()) != "lease_migration"
-    {
-        let what = format!(
-            "unknown bft_threshold `{}`; write \"lease_migration\": PBFT then orders the migrations of leases",
-            threshold.get_ref()
-        );
-        return Err(wrong(threshold, what));
-    }
-    let Some(tolerates) = &group.tolerates else { return Ok(false) };
-    match word(tolerates.get_ref()).as_str() {
-        "crash" => Ok(false),
-        "byzantine" => Ok(true),
-        other => {
-            let what = format!("unknown `{other}`; write \"crash\" or \"byzantine\"");
-            Err(wrong(tolerates, what))
-        }
-    }
-}
-
 fn read_key(key: &toml::Spanned<String>) -> Result<String, config::Wrong> {
     check_key(key.get_ref()).map_err(|what| wrong(key, what))?;
     Ok(key.get_ref().clone())
 }
 
-fn read(mut node: config::Config, file: &File) -> Result<Option<Config>, config::Wrong> {
-    if !is_byzantine(file)? {
+fn read(
+    mut node: config::Config,
+    file: &File,
+    source: Source,
+) -> Result<Option<Config>, config::Wrong> {
+    if Tolerance::of(file, &node.node.data)? != Tolerance::Liars {
         return Ok(None);
     }
     let ids = node.member_ids();
@@ -154,8 +171,9 @@ fn read(mut node: config::Config, file: &File) -> Result<Option<Config>, config:
     let me = slot_of(node.node.id);
     let listen =
         members.iter().find(|it| it.slot == me).map_or_else(String::new, |it| it.address.clone());
+    let unused = unused::among_liars(file, &node.node.data);
     let data = node.node.data.join("council");
-    node.node.data.push("node");
+    node.node.data.push(NODE);
     let council = CouncilConfig {
         me: Slot::new(me),
         listen,
@@ -179,5 +197,5 @@ fn read(mut node: config::Config, file: &File) -> Result<Option<Config>, config:
             |table| wrong(table, error.to_string()),
         ));
     }
-    Ok(Some(Config { node, council, holders }))
+    Ok(Some(Config { node, council, holders, unused, source }))
 }

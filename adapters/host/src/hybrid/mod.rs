@@ -47,6 +47,9 @@ use quorate::time::Now;
 use std::collections::BTreeMap;
 use std::fmt;
 
+/// The subfolder of the data folder that has the node's log.
+pub(crate) const NODE: &str = "node";
+
 /// Why a member cannot start.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -65,6 +68,8 @@ pub enum StartError {
     Members(Members),
     /// The members have changed, and this node is not one of them.
     NoMember,
+    /// The certificate that the configuration file names cannot be used.
+    Settings(crate::config::Error),
 }
 
 impl fmt::Display for StartError {
@@ -72,6 +77,7 @@ impl fmt::Display for StartError {
         match self {
             Self::Node(error) => error.fmt(f),
             Self::Council(error) => error.fmt(f),
+            Self::Settings(error) => error.fmt(f),
             Self::Group(error) => error.fmt(f),
             Self::Generation(error) => write!(f, "the list of members: {error}"),
             Self::Record => f.write_str("the list of members is of another program or version"),
@@ -161,7 +167,8 @@ pub fn open<S: Service<Command: Codec>>(
         group = group.with_snapshot(&newest);
     }
     let council = council_of(config, generation.number(), generation.members())?;
-    let config = Config { council, ..config.clone() };
+    let mut config = config.clone();
+    config.council = council;
     let council = council::open_after(&config.council, generation.beginning(), rules);
     let mut council = council.map_err(StartError::Council)?;
     if is_empty {

@@ -65,6 +65,8 @@ pub(crate) struct Observer {
     happened: Vec<Event>,
     /// The lines of the present turn.
     lines: Vec<Line>,
+    /// The keys of the node's file that have no effect.
+    unused: Vec<String>,
 }
 
 impl Observer {
@@ -84,7 +86,19 @@ impl Observer {
             hands_over: false,
             happened: Vec::new(),
             lines: Vec::new(),
+            unused: Vec::new(),
         }
+    }
+
+    /// Takes the lines about the keys of the node's file that have no effect, and logs them.
+    pub(crate) fn note_unused(&mut self, lines: &[String]) {
+        lines.iter().for_each(|line| self.say(Some(Line::new(Level::Warn, line))));
+        self.unused = lines.to_vec();
+    }
+
+    /// These lines, if there are any.
+    pub(crate) fn unused(&self) -> Option<String> {
+        (!self.unused.is_empty()).then(|| self.unused.join("\n"))
     }
 
     /// Records every step from now on.

@@ -113,6 +113,7 @@ impl Node {
         rewriter: Option<PacketRewriter<S::Command>>,
         logger: Logger,
     ) -> Result<Self, StartError> {
+        let settings = config.complete(settings).map_err(StartError::Hybrid)?;
         Self::start_core(config, settings, state, rewriter, logger, |core, _| Ok(core))
     }
 
@@ -128,6 +129,7 @@ impl Node {
         rewriter: Option<PacketRewriter<S::Command>>,
         logger: Logger,
     ) -> Result<Self, StartError> {
+        let settings = config.complete(settings).map_err(StartError::Hybrid)?;
         let degraded = settings.degraded;
         Self::start_core(config, settings, state, rewriter, logger, |core, wake| {
             let opened = Aside::open(&config.node.node.data, wake).map_err(OpenError::Aside)?;

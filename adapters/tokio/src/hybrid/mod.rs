@@ -118,6 +118,7 @@ impl<S: Service<Command: Codec>> Node<S> {
         rewriter: Option<PacketRewriter<S::Command>>,
         logger: Logger,
     ) -> Result<Self, StartError> {
+        let settings = config.complete(settings).map_err(StartError::Hybrid)?;
         Self::start_core(config, settings, state, rewriter, logger, |core, _| Ok(core)).await
     }
 
@@ -136,6 +137,7 @@ impl<S: Service<Command: Codec>> Node<S> {
     where
         S: Mergeable,
     {
+        let settings = config.complete(settings).map_err(StartError::Hybrid)?;
         let degraded = settings.degraded;
         Self::start_core(config, settings, state, rewriter, logger, |core, wake| {
             let opened = Aside::open(&config.node.node.data, wake).map_err(OpenError::Aside)?;

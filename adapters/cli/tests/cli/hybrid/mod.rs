@@ -2,4 +2,5 @@
 
 mod lost_disk;
 mod nodes;
+mod settings;
 mod speakers;

@@ -1,0 +1,118 @@
+//! The keys of a file that have no effect on a kind of node. Each function returns lines for the log, `quorate check` and
+//! `quorate status`, which say why, and what to do. Such keys are not refused, because a running node must start again with its file.
+
+use super::tolerance::{Tolerance, is_plain};
+use super::{File, GroupTable};
+use std::path::Path;
+use toml::Spanned;
+
+/// For a node with one group that tolerates only crashes.
+pub(crate) fn in_plain_group(file: &File, data: &Path) -> Vec<String> {
+    let keys = "add `council` and `key` to each [[member]] (`quorate council key` makes the keys)";
+    let remove = "remove it, or found a new group with empty data folders";
+    let why = match Tolerance::of(file, data) {
+        Err(wrong) => return vec![wrong.what],
+        Ok(Tolerance::Liars) => {
+            let line = "the keys for lying members have no effect: this program starts a node that tolerates only crashes; \
+                        it must start a `hybrid::Node`";
+            return vec![line.to_owned()];
+        }
+        Ok(Tolerance::Crashes) => {
+            "the file has `tolerates = \"crash\"`; remove `bft_threshold`".to_owned()
+        }
+        Ok(Tolerance::LacksKeys) if is_plain(data) => format!(
+            "the group tolerates only crashes, and its members have no keys; {keys} and found a new group with empty data \
+             folders, or remove it"
+        ),
+        Ok(Tolerance::LacksKeys) => format!(
+            "the group tolerates only crashes, because its members have no keys; {keys} before its first start, or remove it"
+        ),
+        Ok(Tolerance::TooFew) => format!(
+            "fewer than four members tolerate only crashes; {remove} and at least four members"
+        ),
+        Ok(Tolerance::FoundedOtherwise) => {
+            format!("the data folder was founded by a group that tolerates only crashes; {remove}")
+        }
+    };
+    let has = |key: fn(&GroupTable) -> bool| group_of(file).is_some_and(key);
+    let of_group = [
+        ("operator", has(|it| it.operator.is_some())),
+        ("request_timeout_ms", has(|it| it.request_timeout_ms.is_some())),
+    ];
+    let many = "this program starts a node with one group; it must start a `groups::Node`";
+    let lines = [
+        line([("bft_threshold", has(|it| it.bft_threshold.is_some()))], &why),
+        line(of_group.into_iter().chain(for_liars(file)), FOR_LIARS),
+        line([("[groups]", file.groups.is_some())], many),
+    ];
+    lines.into_iter().flatten().collect()
+}
+
+/// For such a node if it is started without [`Settings`](crate::settings::Settings).
+pub(super) fn without_settings(file: &File) -> Option<String> {
+    let line = "`max_divergence_duration_ms` has no effect unless this program also reads the file with `Settings::load`";
+    group_of(file)?.max_divergence_duration_ms.as_ref().map(|_| line.to_owned())
+}
+
+/// For a node whose group tolerates lying members.
+pub(crate) fn among_liars(file: &File, data: &Path) -> Vec<String> {
+    let Some(group) = group_of(file) else { return Vec::new() };
+    let members = file.member.iter().filter(|it| !it.get_ref().removed).count();
+    let differs = group.replication_factor.as_ref().is_some_and(|it| *it.get_ref() != members);
+    let lines = [
+        line(
+            [("replication_factor", differs)],
+            "all members of a group that tolerates lying members vote; remove it",
+        ),
+        line(
+            [("evict_after_ms", group.evict_after_ms.is_some())],
+            "only `quorate council members` removes a member of a group that tolerates lying members; remove it",
+        ),
+        line(
+            [("sessions", group.sessions.is_some()), ("leases", group.leases.is_some())],
+            "a group that tolerates lying members has fixed limits; delete the line, or found a group with \
+             `tolerates = \"crash\"`",
+        ),
+        is_plain(data).then(|| {
+            "the data folder also has the data of a group that tolerates only crashes, which this node does not use; to go on \
+             with them, write `tolerates = \"crash\"`"
+                .to_owned()
+        }),
+    ];
+    lines.into_iter().flatten().collect()
+}
+
+/// For a node with many groups.
+pub(crate) fn in_many_groups(file: &File) -> Vec<String> {
+    let advertise = [("advertise", file.node.get_ref().advertise.is_some())];
+    let why = "nodes with [groups] reach each other at the addresses of [[member]]; remove it";
+    [line(for_liars(file), FOR_LIARS), line(advertise, why)].into_iter().flatten().collect()
+}
+
+const FOR_LIARS: &str =
+    "only a group with `tolerates = \"byzantine\"` uses such keys; remove them from this file";
+
+fn group_of(file: &File) -> Option<&GroupTable> {
+    file.consensus_group.as_ref().map(Spanned::get_ref)
+}
+
+/// The keys outside of `[consensus_group]` that only a group with lying members uses, and whether the file has each.
+fn for_liars(file: &File) -> [(&'static str, bool); 4] {
+    let members = || file.member.iter().map(Spanned::get_ref);
+    [
+        ("[[client]]", !file.client.is_empty()),
+        ("council", members().any(|it| it.council.is_some())),
+        ("key", members().any(|it| it.key.is_some())),
+        ("removed", members().any(|it| it.removed)),
+    ]
+}
+
+/// The line about those of the keys that the file has, if it has any.
+fn line(keys: impl IntoIterator<Item = (&'static str, bool)>, why: &str) -> Option<String> {
+    let given: Vec<_> =
+        keys.into_iter().filter(|it| it.1).map(|it| format!("`{}`", it.0)).collect();
+    Some(match given.split_last()? {
+        (only, []) => format!("{only} has no effect: {why}"),
+        (last, others) => format!("{} and {last} have no effect: {why}", others.join(", ")),
+    })
+}
