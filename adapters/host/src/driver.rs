@@ -364,7 +364,12 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.has_boards = settings.state != StateLimits::default();
         let agreement = self.agreement.filter(|_| !self.has_boards);
         self.agreement = agreement.map(|_| Agreement::new(self.book.slot(), settings.rules));
+        self.observer.note_unused(&settings.unused);
         self
+    }
+
+    pub(crate) const fn observer_mut(&mut self) -> &mut Observer {
+        &mut self.observer
     }
 
     /// Shows among the figures of the node how long writes take: [`Store::syncs`](store::Store::syncs).
@@ -668,6 +673,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 let trouble = match number {
                     trouble::NUMBER => trouble(),
                     trouble::FIGURES => Some(self.figures(now)),
+                    trouble::UNUSED => self.observer.unused(),
                     other => self.core.answer(other),
                 };
                 let body =

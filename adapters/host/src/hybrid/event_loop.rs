@@ -114,7 +114,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
         let Channels { node_disk, council_disk, links, checking, server } = channels;
         let (frames, outgoing) = channel();
         let wires = Wires { tasks: node_disk, link: link_to(config, frames), house: server };
-        let node = Work::new(Driver::new(&config.node, core, book).with_short_form(), wires);
+        let mut driver = Driver::new(&config.node, core, book).with_short_form();
+        driver.observer_mut().note_unused(&config.unused);
+        let node = Work::new(driver, wires);
         let evidence = EvidenceFolder::new(&config.council.data, council.verifier());
         Self {
             member: Member::new(GroupId::new(config.node.group.id), council, node),
