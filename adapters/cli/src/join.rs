@@ -6,6 +6,7 @@ use crate::output::{Waiting, show};
 use crate::verdict::{Failure, Verdict};
 use quorate::id::{GroupId, Incarnation};
 use quorate_host::config::Config;
+use quorate_host::hybrid;
 use quorate_host::joining::{Joining, NotJoined};
 use quorate_host::protocol::Member;
 use quorate_host::settings;
@@ -29,6 +30,14 @@ pub(crate) fn join(config: &Config, asker: &Asker, nodes: &[String], timeout: Du
 pub(crate) fn replace(file: &Path, nodes: &[String], timeout: Duration) -> Verdict {
     let loaded = settings::load(file).map_err(|error| Failure::Usage(error.to_string()));
     let (config, settings) = loaded?;
+    if hybrid::Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?.is_some() {
+        return Err(Failure::Usage(format!(
+            "{}: in a group that tolerates lying members, a node that lost its data needs a new id and a new key, and takes the \
+             place of the old one with `quorate council members`; if the group was founded with Raft alone, write \
+             `tolerates = \"crash\"`",
+            file.display()
+        )));
+    }
     let asker = Asker::new(settings.identity);
     let mut joining = Joining::open(&config)?.ok_or_else(|| {
         let (data, node) = (config.node.data.display(), config.node.id);

@@ -29,13 +29,15 @@ pub(crate) fn run(command: Evidence) -> Verdict {
         Failure::Usage(format!("{}: {error}; name an evidence file", file.display()))
     })?;
     let text = String::from_utf8_lossy(&bytes);
-    let proved = Proof::read(&text).and_then(|proof| proof.check(&keys).map(|()| proof));
-    let proof = proved.map_err(|why| {
-        Failure::Refused(format!("{} proves nothing: {}", file.display(), plain(&why.to_string())))
-    })?;
-    show(&proof.claim())?;
-    if let Some(node) = keys.node(proof.by()) {
-        show(&format!("member {} is node {node}", proof.by()))?;
+    let nothing =
+        |why: &str| Failure::Refused(format!("{} proves nothing: {}", file.display(), plain(why)));
+    let proof = Proof::read(&text).map_err(|why| nothing(&why.0))?;
+    let (member, node) = (format!("member {}", proof.by()), keys.node(proof.by()));
+    let name = node.map_or_else(|| member.clone(), |node| format!("node {node}"));
+    proof.check(&keys).map_err(|why| nothing(&why.0.replace(&member, &name)))?;
+    show(&proof.claim().replace(&member, &name))?;
+    if node.is_some() {
+        show(&format!("in the evidence file, {member} is {name}"))?;
     }
     show("evidence: proved")
 }

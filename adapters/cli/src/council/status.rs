@@ -25,6 +25,27 @@ struct Row {
     status: Result<MemberStatus, String>,
 }
 
+/// What the table calls the members: their slots, or in a group with Raft and PBFT the ids of their nodes.
+struct Names {
+    /// The id of the node at each slot. Empty for a council alone.
+    ids: Vec<u64>,
+}
+
+impl Names {
+    const fn noun(&self) -> &'static str {
+        if self.ids.is_empty() { "member" } else { "node" }
+    }
+
+    fn id(&self, slot: u64) -> Option<u64> {
+        self.ids.get(usize::try_from(slot).ok()?).copied()
+    }
+
+    fn number(&self, slot: impl Into<u64>) -> u64 {
+        let slot = slot.into();
+        self.id(slot).unwrap_or(slot)
+    }
+}
+
 /// Asks all members at the same time.
 pub(super) fn run(
     file: &Path,
@@ -33,10 +54,11 @@ pub(super) fn run(
     timeout: Duration,
     json: bool,
 ) -> Verdict {
-    let config = match hybrid::Config::load(file) {
-        Ok(Some(config)) => members::council(&config, asker, timeout)?,
-        _ => Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?,
+    let (config, ids) = match hybrid::Config::load(file) {
+        Ok(Some(config)) => (members::council(&config, asker, timeout)?, config.node.member_ids()),
+        _ => (Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?, Vec::new()),
     };
+    let names = Names { ids };
     let (keys, client) = client_of(&config, key)?;
     let waiting = Waiting::show(&format!("asking {} members", config.members.len()));
     let answers = status::ask(&config, asker.identity(), keys, client, timeout);
@@ -49,9 +71,9 @@ pub(super) fn run(
     let rows: Vec<_> = answers.into_iter().map(row).collect();
     let view = present_view(&rows);
     if json {
-        rows.iter().try_for_each(show_row)?;
+        rows.iter().try_for_each(|row| show_row(row, &names))?;
     } else {
-        lines(&rows, view).iter().try_for_each(|line| show(line))?;
+        lines(&rows, view, &names).iter().try_for_each(|line| show(line))?;
     }
     match view {
         Some(_) => Ok(()),
@@ -105,24 +127,31 @@ Columns:
   ACCUSES          the members that it has proved to lie; the evidence is in its data folder";
 
 /// The table, and what it means for the group.
-fn lines(rows: &[Row], view: Option<(u64, u64)>) -> Vec<String> {
-    let mut lines = table(&HEAD, &rows.iter().map(cells).collect::<Vec<_>>());
+fn lines(rows: &[Row], view: Option<(u64, u64)>, names: &Names) -> Vec<String> {
+    let (noun, mut head) = (names.noun(), HEAD);
+    if !names.ids.is_empty() {
+        head[0] = "NODE";
+    }
+    let mut lines = table(&head, &rows.iter().map(|row| cells(row, names)).collect::<Vec<_>>());
     let answered: Vec<_> = rows.iter().filter_map(|row| row.status.as_ref().ok()).collect();
     let joining =
         rows.iter().filter(|row| row.status.as_ref().is_ok_and(|it| it.summary().is_joining));
     lines.extend(joining.map(|row| {
         format!(
-            "member {} has an empty log, and waits for the others before it takes part",
-            row.slot
+            "{noun} {} has an empty log, and waits for the others before it takes part",
+            names.number(row.slot.number())
         )
     }));
     let (count, all, needed) = (answered.len(), rows.len(), quorum::byzantine(rows.len()));
     if count > 0 {
         let view = view.map_or_else(
             || format!("no view has begun for {needed} of them, so the group answers nothing"),
-            |(view, primary)| format!("member {primary} is the primary of view {view}"),
+            |(view, primary)| {
+                format!("{noun} {} is the primary of view {view}", names.number(primary))
+            },
         );
-        let rules = rules::summary(answered.iter().map(|it| Rules::of(it.figures())), "member");
+        let said = |it: &&MemberStatus| Rules::of(it.figures()).renumbered(|it| names.number(it));
+        let rules = rules::summary(answered.iter().map(said), noun);
         lines
             .push(format!("{count} of {all} members answer; {view}{}; {rules}", leases(&answered)));
     }
@@ -137,15 +166,17 @@ fn leases(answered: &[&MemberStatus]) -> String {
     })
 }
 
-fn cells(row: &Row) -> Vec<String> {
+fn cells(row: &Row, names: &Names) -> Vec<String> {
+    let name = |slot: u64| names.number(slot).to_string();
+    let own = name(row.slot.number().into());
     let it = match &row.status {
         Ok(status) => status.summary(),
-        Err(why) => return vec![row.slot.to_string(), plain(why)],
+        Err(why) => return vec![own, plain(why)],
     };
     let or_none = |text: String| if text.is_empty() { "-".to_owned() } else { text };
-    let primary = it.primary.map_or_else(String::new, |slot| slot.to_string());
-    let accuses: Vec<_> = it.accuses.iter().map(u64::to_string).collect();
-    let mut cells = vec![row.slot.to_string(), it.view.to_string(), or_none(primary)];
+    let primary = it.primary.map_or_else(String::new, name);
+    let accuses: Vec<_> = it.accuses.iter().copied().map(name).collect();
+    let mut cells = vec![own, it.view.to_string(), or_none(primary)];
     cells.extend([it.commit, it.applied, it.stable, it.lag, it.waiting].map(|it| it.to_string()));
     cells.push(or_none(accuses.join(",")));
     cells
@@ -155,6 +186,9 @@ fn cells(row: &Row) -> Vec<String> {
 #[derive(Serialize)]
 struct RowObject<'a> {
     member: u8,
+    /// In a group with Raft and PBFT: the id of its node. The other fields name members by their slots.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<u64>,
     address: &'a str,
     #[serde(flatten)]
     summary: Option<MemberSummary>,
@@ -166,10 +200,11 @@ struct RowObject<'a> {
     error: Option<&'a String>,
 }
 
-fn show_row(row: &Row) -> Verdict {
+fn show_row(row: &Row, names: &Names) -> Verdict {
     let status = row.status.as_ref();
     show_json(&RowObject {
         member: row.slot.number(),
+        node: names.id(row.slot.number().into()),
         address: &row.address,
         summary: status.ok().map(MemberStatus::summary),
         rules: status.ok().map(|it| Rules::of(it.figures())),

@@ -25,6 +25,11 @@ impl Rules {
             rules_held_by: figures.keys().filter_map(held_by).collect(),
         }
     }
+
+    /// The same, with other numbers for the members.
+    pub(crate) fn renumbered(self, number: impl Fn(u64) -> u64) -> Self {
+        Self { rules_held_by: self.rules_held_by.into_iter().map(number).collect(), ..self }
+    }
 }
 
 /// The highest number that a node has, and the members that hold it back. `noun` is what the table calls a member.

@@ -24,6 +24,7 @@
 //! holder = "ann"                 # the lease holder for which it speaks
 //! ```
 
+use super::words::Names;
 use super::{NODE, StartError};
 use crate::config::{
     self, Error, File, Tolerance, parse_file, read_address, read_file, unused, wrong,
@@ -56,6 +57,8 @@ pub struct Config {
     /// The keys of the file that have no effect on such a node, in lines that say why. The node logs them, and shows them in
     /// its status.
     pub unused: Vec<String>,
+    /// The removed members whose tables still have `council` and `key`. They count until this node has learned of the removal.
+    pub(super) removed: Vec<Member>,
     source: Source,
 }
 
@@ -112,6 +115,11 @@ impl Config {
     }
 }
 
+/// Members send their decrees as clients of the council.
+pub(super) fn as_client(member: &Member) -> Client {
+    Client { id: client_of(Slot::new(member.slot)).number(), key: member.key.clone() }
+}
+
 fn read_key(key: &toml::Spanned<String>) -> Result<String, config::Wrong> {
     check_key(key.get_ref()).map_err(|what| wrong(key, what))?;
     Ok(key.get_ref().clone())
@@ -127,10 +135,21 @@ fn read(
     }
     let ids = node.member_ids();
     let slot_of = |id: u64| ids.iter().position(|it| *it == id).unwrap_or_default() as u8;
-    let mut members = Vec::new();
+    let (mut members, mut removed) = (Vec::new(), Vec::new());
     for table in &file.member {
         let member = table.get_ref();
+        if member.removed && *member.id.get_ref() == node.node.id {
+            let what = format!(
+                "node {} has `removed = true` in its own file; a removed node is not started again, and a member must not have that line",
+                node.node.id
+            );
+            return Err(wrong(table, what));
+        }
+        let slot = slot_of(*member.id.get_ref());
         if member.removed {
+            let address = member.council.as_ref().and_then(|it| read_address(it).ok());
+            let key = member.key.as_ref().and_then(|it| read_key(it).ok());
+            removed.extend(address.zip(key).map(|(address, key)| Member { slot, address, key }));
             continue;
         }
         let (Some(council), Some(key)) = (&member.council, &member.key) else {
@@ -138,7 +157,6 @@ fn read(
                         and `key`, its public key; add them";
             return Err(wrong(table, what));
         };
-        let slot = slot_of(*member.id.get_ref());
         members.push(Member { slot, address: read_address(council)?, key: read_key(key)? });
     }
     let (mut clients, mut holders) = (Vec::new(), Vec::new());
@@ -157,10 +175,7 @@ fn read(
         }
         clients.push(Client { id, key: read_key(&client.key)? });
     }
-    // Members send their decrees as clients of the council.
-    let own =
-        |it: &Member| Client { id: client_of(Slot::new(it.slot)).number(), key: it.key.clone() };
-    clients.extend(members.iter().map(own));
+    clients.extend(members.iter().map(as_client));
     let group = file.consensus_group.as_ref().map(toml::Spanned::get_ref);
     let timeout =
         group.and_then(|it| it.request_timeout_ms.as_ref()).map_or(1_000, |it| *it.get_ref());
@@ -194,8 +209,8 @@ fn read(
                     "a Byzantine-tolerant group has at least four members; list them",
                 )
             },
-            |table| wrong(table, error.to_string()),
+            |table| wrong(table, Names(ids).in_line(&error.0)),
         ));
     }
-    Ok(Some(Config { node, council, holders, unused, source }))
+    Ok(Some(Config { node, council, holders, unused, removed, source }))
 }

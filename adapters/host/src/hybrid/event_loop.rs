@@ -2,7 +2,7 @@
 //! the runtime.
 
 use super::generation::{Generation, Generations, MEMBERS_CHANGED};
-use super::words::REPLACE;
+use super::words::{Names, REPLACE};
 use super::{Config, Effect, GroupCore, GroupHolder, Member, Packet, Rules};
 use crate::book::Book;
 use crate::council::runtime::{Checking, Clients, Links, Logger, Reservation, SendQueue, line_of};
@@ -92,6 +92,7 @@ pub struct EventLoop<S: Service<Command: Codec>, M = GroupCore<S>> {
     outgoing: Receiver<Frame>,
     rewriter: Option<PacketRewriter<S::Command>>,
     logger: Logger,
+    names: Names,
     clients: Clients,
     evidence: EvidenceFolder,
     effects: Vec<Effect<S::Command>>,
@@ -115,9 +116,12 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
         let (frames, outgoing) = channel();
         let wires = Wires { tasks: node_disk, link: link_to(config, frames), house: server };
         let mut driver = Driver::new(&config.node, core, book).with_short_form();
+        let names = Names(config.node.member_ids());
+        driver.observer_mut().set_council(names.clone());
         driver.observer_mut().note_unused(&config.unused);
         let node = Work::new(driver, wires);
         let evidence = EvidenceFolder::new(&config.council.data, council.verifier());
+        let evidence = evidence.with_names(names.clone());
         Self {
             member: Member::new(GroupId::new(config.node.group.id), council, node),
             group: config.council.group,
@@ -128,6 +132,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
             outgoing,
             rewriter,
             logger,
+            names,
             clients: Clients::default(),
             evidence,
             effects: Vec::new(),
@@ -249,7 +254,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
             }
             Event::Closed(connection) => self.clients.closed(connection),
             Event::Found(generation) => self.succession = Succession::At(now.mono, generation),
-            Event::Note(line) => (self.logger)(&line),
+            Event::Note(line) => self.log(&line),
             Event::Disk(Ok(done)) => self.member.done(now, done, effects),
             Event::Disk(Err(failed)) => {
                 (self.logger)(&format!("the council's disk has failed: {failed}"));
@@ -257,6 +262,11 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
             }
         }
         None
+    }
+
+    /// Logs a line of the council, which names members by their slots.
+    fn log(&mut self, line: &str) {
+        (self.logger)(&self.names.in_line(line));
     }
 
     /// Has the signatures of a packet checked, if the council wants the packet.
@@ -288,12 +298,12 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
                     self.disk_is_gone = self.disk_is_gone || !(self.council_disk)(task);
                 }
                 Effect::Accuse(accusation) => {
-                    (self.logger)(&format!("member {} is proved to lie", accusation.by()));
+                    (self.logger)(&format!("{} is proved to lie", self.names.of(accusation.by())));
                     self.evidence.keep(&accusation);
                 }
                 // The event says why.
                 Effect::Told(Output::Left { .. }) => {}
-                Effect::Told(output) => line_of(output).iter().for_each(|it| (self.logger)(it)),
+                Effect::Told(output) => line_of(output).iter().for_each(|it| self.log(it)),
                 Effect::Event(event) => self.member.observe(now, event),
             }
         }

@@ -7,6 +7,7 @@
 //! A generation is believed if more members have signed the last checkpoint than may lie, by the keys in this node's file.
 //! So a node that joins, or that was away, can get it from any other node ([`Search`]).
 
+use super::config::as_client;
 use super::{Config, Rules, StartError};
 use crate::council::config::Config as CouncilConfig;
 use crate::council::{self, Beginning};
@@ -18,7 +19,7 @@ use crate::store::random;
 use crate::text::{hex, unhex};
 use crate::trouble;
 use quorate::codec::Codec;
-use quorate::id::{GroupId, Members, Slot};
+use quorate::id::{GroupId, Members, NodeId, Slot};
 use quorate::limits::Limits;
 use quorate::quorum;
 use serde::{Deserialize, Serialize};
@@ -122,7 +123,7 @@ impl Generation {
 /// The configuration of the council with these members, which is the one after so many others.
 ///
 /// # Errors
-/// [`StartError::Members`] if the file lacks a member.
+/// [`StartError::Members`] if the file lacks a member, and [`StartError::Removed`] if it lacks the key of a removed one.
 pub fn council_of(
     config: &Config,
     number: u32,
@@ -131,11 +132,20 @@ pub fn council_of(
     let mut council = config.council.clone();
     council.group = group_of(council.group, number);
     council.members.retain(|it| members.contains(Slot::new(it.slot)));
-    if council.members.len() == members.len() {
-        Ok(council)
-    } else {
-        let listed = council.members.iter().map(|it| Slot::new(it.slot)).collect();
-        Err(StartError::Members(members.minus(listed)))
+    let mut missing = members.minus(council.members.iter().map(|it| Slot::new(it.slot)).collect());
+    for member in &config.removed {
+        let slot = Slot::new(member.slot);
+        if missing.contains(slot) {
+            missing = missing.without(slot);
+            council.clients.push(as_client(member));
+            council.members.push(member.clone());
+        }
+    }
+    let ids = config.node.member_ids();
+    match missing.iter().next().map(|slot| ids.get(slot.position())) {
+        None => Ok(council),
+        Some(Some(id)) => Err(StartError::Removed(NodeId::new(*id))),
+        Some(None) => Err(StartError::Members(missing)),
     }
 }
 

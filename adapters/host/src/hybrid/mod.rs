@@ -46,6 +46,7 @@ use quorate::limits::Limits;
 use quorate::time::Now;
 use std::collections::BTreeMap;
 use std::fmt;
+use words::{Names, REPLACE, with_own_advice};
 
 /// The subfolder of the data folder that has the node's log.
 pub(crate) const NODE: &str = "node";
@@ -70,23 +71,33 @@ pub enum StartError {
     NoMember,
     /// The certificate that the configuration file names cannot be used.
     Settings(crate::config::Error),
+    /// This member is removed in the configuration file and has no key there, but the node has not learned of the removal.
+    Removed(NodeId),
 }
 
 impl fmt::Display for StartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Node(error) => error.fmt(f),
+            Self::Node(error) => f.write_str(&with_own_advice(error)),
+            Self::Council(error @ council::OpenError::NotMine(_)) => {
+                write!(f, "{error}; compare `key` of its [[member]] with the key in `council/key`. If its data were lost, {REPLACE}")
+            }
             Self::Council(error) => error.fmt(f),
             Self::Settings(error) => error.fmt(f),
             Self::Group(error) => error.fmt(f),
             Self::Generation(error) => write!(f, "the list of members: {error}"),
             Self::Record => f.write_str("the list of members is of another program or version"),
-            Self::Members(missing) => {
-                let ids: Vec<_> = missing.iter().map(|it| (it.position() + 1).to_string()).collect();
-                write!(f, "the group has members that the file does not list; add member {}", ids.join(", "))
-            }
+            Self::Members(_) => f.write_str(
+                "the group has members that the file does not list; add each [[member]] that the files of the other nodes have, \
+                 also those of removed nodes",
+            ),
+            Self::Removed(node) => write!(
+                f,
+                "node {node} has `removed = true` in the file, but this node has not learned of the removal yet; put `council` \
+                 and `key` back into that [[member]] until it has logged that the members have changed"
+            ),
             Self::NoMember => f.write_str(
-                "this node is no member of the group; add it with `quorate members`, then start it with --join",
+                "this node is no member of the group; add it with `quorate council members`, then start it with --join",
             ),
         }
     }
@@ -169,6 +180,15 @@ pub fn open<S: Service<Command: Codec>>(
     let council = council_of(config, generation.number(), generation.members())?;
     let mut config = config.clone();
     config.council = council;
+    let names = Names(config.node.member_ids());
+    let removed = config.removed.iter().map(|it| Slot::new(it.slot));
+    config.unused.extend(removed.filter(|it| generation.members().contains(*it)).map(|slot| {
+        format!(
+            "`removed` has no effect until this node learns that {} was removed; if it was not, remove it with \
+             `quorate council members`",
+            names.of(slot)
+        )
+    }));
     let council = council::open_after(&config.council, generation.beginning(), rules);
     let mut council = council.map_err(StartError::Council)?;
     if is_empty {

@@ -20,6 +20,7 @@ pub use link::LinkLog;
 use crate::book::Book;
 use crate::connections::ConnectionTable;
 use crate::console::{Level, Line};
+use crate::hybrid::words::{Names, REPLACE};
 use crate::protocol::Service;
 use crate::recording::Recorder;
 use clocks::Clocks;
@@ -67,6 +68,8 @@ pub(crate) struct Observer {
     lines: Vec<Line>,
     /// The keys of the node's file that have no effect.
     unused: Vec<String>,
+    /// The members of the council beside the replica, if there is one.
+    council: Option<Names>,
 }
 
 impl Observer {
@@ -87,7 +90,13 @@ impl Observer {
             happened: Vec::new(),
             lines: Vec::new(),
             unused: Vec::new(),
+            council: None,
         }
+    }
+
+    /// Says that the node has a council with these members.
+    pub(crate) fn set_council(&mut self, names: Names) {
+        self.council = Some(names);
     }
 
     /// Takes the lines about the keys of the node's file that have no effect, and logs them.
@@ -189,7 +198,8 @@ impl Observer {
     /// Takes an event of the council beside the replica. Returns the lines for the log.
     pub(crate) fn council(&mut self, now: Now, event: Event) -> Vec<Line> {
         self.events.count_event(event);
-        self.note(now, event, |slot| format!("member {slot} of the council"));
+        let names = self.council.clone().unwrap_or_default();
+        self.note(now, event, |slot| format!("{} in the council", names.of(slot)));
         std::mem::take(&mut self.lines)
     }
 
@@ -247,6 +257,14 @@ impl Observer {
             {
                 let text = format!("this node has handed leadership over in term {term}");
                 Some(Line::new(Level::Info, text).in_term(term))
+            }
+            Event::LogLost { by, .. } if self.council.is_some() => {
+                let line = self.events.line(now.mono, event, &name);
+                let text = format!(
+                    "{} no longer has all log entries that it had acknowledged: it has lost its disk, or lies; {REPLACE}",
+                    name(by)
+                );
+                line.map(|line| Line { text, ..line })
             }
             event => self.events.line(now.mono, event, name),
         };

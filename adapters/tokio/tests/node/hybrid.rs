@@ -130,8 +130,8 @@ async fn a_wrong_key_is_in_the_logs_of_both_members() {
         nodes.push(Node::start(config, Settings::default(), table(), None, log).await.unwrap());
     }
     let expected = [
-        "1: a connection in the name of member 1 has a wrong signature",
-        &format!("2: member 0 at {} refuses the connections", configs[0].council.listen),
+        "1: a connection in the name of node 2 has a wrong signature",
+        &format!("2: node 1 at {} refuses the connections", configs[0].council.listen),
     ];
     let are_logged = || {
         let lines = lines.lock().unwrap();

@@ -4,3 +4,4 @@ mod lost_disk;
 mod nodes;
 mod settings;
 mod speakers;
+mod words;

@@ -3,6 +3,7 @@
 use super::{Evidence, MOST, MemberKeys};
 use crate::console::{Level, Line};
 use crate::disk::{Disk as _, Error, RealDisk};
+use crate::hybrid::words::Names;
 use crate::signing::{Accusation, Verifier};
 use quorate::id::Members;
 use std::fs::File;
@@ -21,6 +22,7 @@ const FOR_EACH: usize = 8;
 pub struct EvidenceFolder {
     path: PathBuf,
     verifier: Arc<Verifier>,
+    names: Names,
     /// One file is written at a time, so that the limit holds.
     writing: Arc<Mutex<()>>,
 }
@@ -29,7 +31,12 @@ impl EvidenceFolder {
     /// The folder of a member with this data folder. It is created with the first file.
     #[must_use]
     pub fn new(data: &Path, verifier: Arc<Verifier>) -> Self {
-        Self { path: data.join(NAME), verifier, writing: Arc::default() }
+        Self { path: data.join(NAME), verifier, names: Names::default(), writing: Arc::default() }
+    }
+
+    /// Calls the members by these names in the log.
+    pub(crate) fn with_names(self, names: Names) -> Self {
+        Self { names, ..self }
     }
 
     /// Writes an evidence file on a thread of its own, because the member must not wait for it. The log says where the file
@@ -41,14 +48,14 @@ impl EvidenceFolder {
         };
         let folder = self.clone();
         let write = move || {
-            let path = folder.path.display();
+            let (path, by) = (folder.path.display(), folder.names.of(by));
             let text = match folder.write(&evidence) {
                 Ok(Some(name)) => {
-                    format!("the evidence against member {by} is in {path}/{name}")
+                    format!("the evidence against {by} is in {path}/{name}")
                 }
                 Ok(None) => return,
                 Err(error) => {
-                    format!("the evidence against member {by} cannot be written: {error}")
+                    format!("the evidence against {by} cannot be written: {error}")
                 }
             };
             Line::new(Level::Warn, text).log();
