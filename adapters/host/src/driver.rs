@@ -684,6 +684,10 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 let body = ReplyBody::Members(self.members());
                 self.reply(connection, number, body, io);
             }
+            Ask::Join { .. } | Ask::Leave { .. } if self.has_epochs() => {
+                let why = crate::hybrid::words::NO_ROSTER.to_owned();
+                self.reply(connection, number, ReplyBody::Rejected(why), io);
+            }
             Ask::Join { replaces: Some(old), life, .. } if self.is_heard(now, life.node, old) => {
                 let body = ReplyBody::Busy(format!(
                     "node {} still runs with the data that would be replaced; stop it first, or check `id` in \

@@ -11,6 +11,10 @@ pub(crate) const REPLACE: &str = "it needs a new id and a new key: empty its dat
     list the new node in the files of all nodes, start it with --join, and put it in the place of the old one with \
     `quorate council members`";
 
+/// Why such a node refuses a request to join or to leave.
+pub(crate) const NO_ROSTER: &str = "this group tolerates lying members, so only its operator changes them; use \
+    `quorate council members`";
+
 /// The text of an error, with the advice for such a node in the place of that for a Raft group.
 pub(super) fn with_own_advice(error: &dyn Display) -> String {
     let advice = format!("the node no longer knows what it promised to its group; {REPLACE}");

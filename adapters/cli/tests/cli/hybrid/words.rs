@@ -81,3 +81,11 @@ fn a_member_that_missed_a_removal_catches_up() {
     nodes.kill(14);
     nodes.decide("lease acquire safe --holder ann --for 10m").done();
 }
+
+#[test]
+fn leave_names_the_command_that_changes_the_members() {
+    let mut nodes = Nodes::new(4, BYZANTINE, "both");
+    nodes.start_all("");
+    let line = nodes.ask("leave 14").failed(1);
+    assert!(line.contains("quorate council members"), "{line}");
+}
