@@ -308,7 +308,7 @@ fn migrated(
             readable(time_until(*free_at))
         ),
         custody::Response::NotListed => {
-            "the client speaks for no holder; add `holder` to its [[client]] table in all members' files".to_owned()
+            "the client speaks for no holder; use one that does, or add a [[client]] with a new `id` and `key` and a `holder` to all members' files".to_owned()
         }
         _ => return Err(unexpected_answer()),
     }))

@@ -168,7 +168,8 @@ impl Config {
     /// [`Error`], whose text is one line: the place, what is wrong, and what to do.
     pub fn load(path: &Path) -> Result<Self, Error> {
         let (file, text) = read_file(path)?;
-        refuse_state_limits(&text).map_err(|wrong| wrong.located(&file, &text))?;
+        let refused = refuse_tls(&text).and_then(|()| refuse_state_limits(&text));
+        refused.map_err(|wrong| wrong.located(&file, &text))?;
         Self::parse(&file, &text, path.parent().unwrap_or(Path::new("")))
     }
 
@@ -179,9 +180,11 @@ impl Config {
     /// As [`load`](Config::load).
     pub fn parse(file: &str, text: &str, folder: &Path) -> Result<Self, Error> {
         let (config, text) = (Self::parse_part(file, text, folder)?, tidy(text));
-        let tables = refuse_tls(&text).and_then(|()| parse_file(&text));
-        let tables = tables.map_err(|wrong| wrong.located(file, &text))?;
-        let lines = unused::in_plain_group(&tables, &config.node.data);
+        let tables = parse_file(&text).map_err(|wrong| wrong.located(file, &text))?;
+        let mut lines = unused::in_plain_group(&tables, &config.node.data);
+        // Not refused, because the caller may have an identity of its own.
+        let tls = "[tls] has no effect here: the node has TLS only if the program gives it an identity in its settings";
+        lines.extend(tables.tls.as_ref().map(|_| tls.to_owned()));
         for line in lines.into_iter().chain(unused::without_settings(&tables)) {
             tell(format_args!("{file}: {line}"));
         }

@@ -106,6 +106,11 @@ impl Config {
         Ok(settings)
     }
 
+    /// The clients of critical commands.
+    pub(super) fn clients(&self) -> impl Iterator<Item = ClientId> {
+        self.council.clients.iter().filter(|it| it.id < CLIENTS).map(|it| ClientId::new(it.id))
+    }
+
     /// The client of critical commands that has this key. A member is no such client.
     #[must_use]
     pub fn client_with(&self, key: &PublicKey) -> Option<ClientId> {

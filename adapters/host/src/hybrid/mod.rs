@@ -20,6 +20,7 @@ mod config;
 mod core;
 mod event_loop;
 mod generation;
+mod holders;
 mod member;
 mod pauses;
 mod rules;
@@ -41,7 +42,8 @@ use crate::store::{self, AmongLiars, OpenError, Store};
 use generation::Generations;
 use quorate::codec::Codec;
 use quorate::group::Group;
-use quorate::id::{EntryId, Index, Members, NodeId, Slot};
+use quorate::id::{ClientId, EntryId, Index, Members, NodeId, Slot};
+use quorate::lease::Name;
 use quorate::limits::Limits;
 use quorate::time::Now;
 use std::collections::BTreeMap;
@@ -73,6 +75,10 @@ pub enum StartError {
     Settings(crate::config::Error),
     /// This member is removed in the configuration file and has no key there, but the node has not learned of the removal.
     Removed(NodeId),
+    /// The record of the clients' holders cannot be used.
+    Holders(snapshot::Error),
+    /// This client has spoken for this holder or for none, and the configuration file says otherwise.
+    OtherHolder(ClientId, Option<Name>),
 }
 
 impl fmt::Display for StartError {
@@ -86,7 +92,7 @@ impl fmt::Display for StartError {
             Self::Settings(error) => error.fmt(f),
             Self::Group(error) => error.fmt(f),
             Self::Generation(error) => write!(f, "the list of members: {error}"),
-            Self::Record => f.write_str("the list of members is of another program or version"),
+            Self::Record => f.write_str("the list of members or of holders is of another program or version"),
             Self::Members(_) => f.write_str(
                 "the group has members that the file does not list; add each [[member]] that the files of the other nodes have, \
                  also those of removed nodes",
@@ -95,6 +101,16 @@ impl fmt::Display for StartError {
                 f,
                 "node {node} has `removed = true` in the file, but this node has not learned of the removal yet; put `council` \
                  and `key` back into that [[member]] until it has logged that the members have changed"
+            ),
+            Self::Holders(error) => write!(f, "the record of the clients' holders: {error}"),
+            Self::OtherHolder(client, holder) => write!(
+                f,
+                "client {} has had {}, and the log must be applied as it was; put that back into its [[client]]. Give it an unused \
+                 `key` to lock it out, and another holder a new `id`. If it has never sent a command, delete the folder \
+                 `council/{}` instead",
+                client.number(),
+                holder.map_or_else(|| "no `holder`".to_owned(), |it| format!("`holder = {:?}`", it.as_str())),
+                holders::FOLDER
             ),
             Self::NoMember => f.write_str(
                 "this node is no member of the group; add it with `quorate council members`, then start it with --join",
@@ -171,6 +187,7 @@ pub fn open<S: Service<Command: Codec>>(
     if !generation.members().contains(config.council.me) {
         return Err(StartError::NoMember);
     }
+    holders::check(config)?;
     let rules = Rules::new(generation.members(), &Limits::default());
     let is_empty = replica.raft().log().last() == EntryId::ZERO;
     let mut group = Group::new(replica).map_err(StartError::Group)?;

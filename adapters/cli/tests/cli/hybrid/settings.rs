@@ -118,8 +118,22 @@ fn a_node_has_the_tls_of_its_file_whatever_its_settings() {
 }
 
 #[test]
-fn a_text_with_tls_gives_no_configuration_without_it() {
+fn a_text_with_tls_is_read_for_a_program_that_has_an_identity_of_its_own() {
     let text = "[node]\nid = 1\nlisten = \"h:1\"\ndata = \"d\"\n[tls]\nidentity = \"node-1.pem\"\n";
-    let error = config::Config::parse("n.toml", text, "".as_ref()).unwrap_err();
-    assert!(error.what.contains("without TLS"), "{error}");
+    assert_eq!(config::Config::parse("n.toml", text, "".as_ref()).unwrap().node.id, 1);
+}
+
+#[test]
+fn a_node_refuses_a_file_in_which_a_client_has_lost_its_holder() {
+    let mut nodes = Nodes::new(4, BYZANTINE, "std");
+    nodes.start(11, "");
+    nodes.await_line(11, "listens on");
+    nodes.kill(11);
+    nodes.edit(11, |text| text.replace("holder = \"ann\"", "holder = \"anne\""));
+    nodes.start(11, "");
+    let line = nodes.await_end(11);
+    assert!(line.contains("has had `holder = \"ann\"`"), "{line}");
+    fs::remove_dir_all(nodes.path("data11/council/holders")).unwrap();
+    nodes.start(11, "");
+    nodes.await_line(11, "listens on");
 }
