@@ -84,7 +84,7 @@ fn time_to_catch_up(epochs: u64, size: u64) -> Duration {
 
 /// The log is shortened after at most 260 epochs.
 #[test]
-#[ignore = "takes four minutes, and 3 GB of memory"]
+#[ignore = "takes several minutes"]
 fn how_long_a_member_needs_to_catch_up() {
     for (epochs, size) in [(100, 1), (300, 20_000_000), (300, 200_000_000), (1_000, 1)] {
         println!("{epochs} epochs, {size} bytes: {:?}", time_to_catch_up(epochs, size));
