@@ -39,7 +39,7 @@
 //! - **C12** A member that was misled goes back, and keeps its certified log: `Group::go_back`.
 //! - **C13** A quorum of an epoch's members were members before: `Charter::plan_change`.
 //! - **C14** A member reports a state only once it is on its disk: `Group::must_leave`.
-//! - **C15** Entries are certified only by the digest of the member's own log, whoever has sent them: `Group::has_point`.
+//! - **C15** A member takes entries as certified only if the digest of its own log is that of an opening's end: `Group::has_point`.
 //! - **C16** A report counts only if its member knew of the commands that are due, so none is stamped before it was sent:
 //!   `Group::next_decree`, [`Decree::EarlyReport`].
 //! - **C17** Only openings use the last part of the log, so a state can always be certified: `Raft::last_index_with_room`.

@@ -1,7 +1,7 @@
 //! The state machine of the simulated groups: the list of all commands that took effect, and one lease that they compete for.
 //!
 //! A command is a number, so that every change of it is a command too. A critical one acquires the lease for its client, or renews
-//! it. Every fourth normal one releases it, whoever holds it.
+//! it. Every fourth normal command releases the lease of the present holder.
 
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::hlc::Stamp;
