@@ -8,6 +8,7 @@
 //! |---|---|
 //! | 1 | Those of version 0.1.0. A snapshot without a number has these. |
 //! | 2 | No normal command frees a lease that a critical one has granted, and a migration can name its token: see [`custody`](crate::lease::custody). Members report before the council has ordered a critical command. A snapshot contains the number, so version 0.1.0 refuses it. |
+//! | 3 | The clients of a group with Raft and PBFT, and their holders, are part of its state: see [`Clients`](crate::group::Clients). |
 //!
 //! [`Custody`](crate::lease::Custody), [`Data`](crate::data::Data) and [`Charter`](crate::group::Charter) have a number.
 //!
@@ -47,9 +48,11 @@ impl RulesNumber {
     pub const FIRST: Self = Self(1);
     /// The rules that followed them.
     pub(crate) const SECOND: Self = Self(2);
+    /// The rules with which a group lists its clients.
+    pub(crate) const THIRD: Self = Self(3);
     /// The newest rules that this program knows. A later version may have a higher number here, so store the number with
     /// which a log begins.
-    pub const NEWEST: Self = Self(2);
+    pub const NEWEST: Self = Self(3);
 
     /// The rules of this number. `None` if this program does not know them.
     #[must_use]

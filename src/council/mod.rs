@@ -329,6 +329,23 @@ impl<S: StateMachine> Council<S> {
         self.has_more
     }
 
+    /// Drops the request of a client that waits, because its key is no longer valid. No other member would vote for it, and this
+    /// member would leave one view after the other.
+    ///
+    /// # Errors
+    /// As [`step`](Machine::step).
+    pub fn drop_request<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        client: ClientId,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        check_outbox(out, self.max_outputs())?;
+        let Some(digest) = self.pool.forget(client, u64::MAX) else { return Ok(()) };
+        let now = Now { mono: self.now.max(now.mono), ..now };
+        self.step_pbft(now, pbft::Input::Executed(&[digest]), out)
+    }
+
     /// Whether a request waits to be executed.
     #[must_use]
     pub fn is_waiting(&self, digest: Digest) -> bool {

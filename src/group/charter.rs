@@ -1,9 +1,10 @@
 //! The charter: the state machine that PBFT replicates beside the log. It decides when an epoch of the log ends,
 //! from which entry the next one continues, and which critical commands stand at its beginning.
 
+use super::clients::{Clients, Listing, Offer};
 use super::opening::{
     COMMANDS, Checkpoint, Critical, OPERATOR, Opening, decode_list, encode_list, is_client,
-    member_of,
+    is_listable, member_listing_as, member_of,
 };
 use super::point::{HashFunction, Point};
 use crate::bounded::{List, Map};
@@ -65,6 +66,10 @@ pub enum Decree<C> {
         /// The report.
         report: Report,
     },
+    /// From the operator: add a client, change it, or lock it out. It needs rules 3.
+    List(Listing<C>),
+    /// From a member, as [`lister_of`](super::lister_of): its file has these clients. It needs rules 3.
+    Offer(Offer<C>),
 }
 
 /// What a member's log holds when it leaves an epoch.
@@ -133,11 +138,11 @@ pub enum Answer {
     Accepted,
     /// The decree of a member or of the operator is recorded, or was outdated.
     Noted,
-    /// Too many critical commands wait. Try again later.
+    /// Too many critical commands wait. Try again later. To [`Decree::List`] it may also mean that no more clients can be listed.
     Full,
     /// The command is too large for one message.
     TooLarge,
-    /// Members send no critical commands, and clients nothing else.
+    /// Members send no critical commands, clients nothing else, and clients that are locked out nothing.
     NotAllowed,
     /// These members cannot take over. There must be at least four, and a quorum of them must be members already,
     /// because new ones first fetch the log.
@@ -200,6 +205,9 @@ pub struct Charter<C, H> {
     rules: RulesNumber,
     /// The command that raises the rules number of the replicas, while the queue has no room for it.
     raise: Option<C>,
+    clients: Clients,
+    /// The number of the last command of client zero, with rules 3.
+    own_sequence: u64,
     hash: PhantomData<fn() -> H>,
 }
 
@@ -226,6 +234,8 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             reports: Map::new(),
             rules,
             raise: None,
+            clients: Clients::default(),
+            own_sequence: 0,
             hash: PhantomData,
         }
     }
@@ -269,6 +279,12 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
     #[must_use]
     pub const fn checkpoints(&self) -> &[Checkpoint; 2] {
         &self.checkpoints
+    }
+
+    /// The clients. None are listed before rules 3.
+    #[must_use]
+    pub const fn clients(&self) -> &Clients {
+        &self.clients
     }
 
     /// The members that have reported for this epoch.
@@ -365,6 +381,14 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             let _ = commands.push(first);
         }
         let epoch = self.opening.epoch.saturating_add(1);
+        // A member whose file differed finds out at this checkpoint, and new members need no earlier command.
+        let completes_list = self.clients.is_complete()
+            && self.clients.complete_since.is_none()
+            && self.queue.iter().all(|it| it.client != ClientId::ZERO);
+        if completes_list {
+            self.clients.complete_since = Some(epoch);
+        }
+        let is_checkpoint = is_checkpoint || completes_list;
         self.opening = Opening::new::<H>(epoch, base, time, commands, is_checkpoint);
         (self.wishes, self.reports, self.cause) = (Members::NONE, Map::new(), None);
         self.queue_raise(at);
@@ -372,6 +396,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         self.former = self.members;
         if let Some(members) = self.change.take().filter(|it| *it != self.members) {
             self.members = members;
+            self.clients.forget_offers();
             self.generation = self.generation.saturating_add(1);
         }
     }
@@ -417,9 +442,53 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         if Count::of(command) > self.most_bytes as usize {
             return Answer::TooLarge;
         }
-        let sequence = at.entry.index.number();
+        let mut sequence = at.entry.index.number();
+        if client == ClientId::ZERO && self.rules >= RulesNumber::THIRD {
+            // One position may queue several of them.
+            sequence = sequence.max(self.own_sequence.saturating_add(1));
+            self.own_sequence = sequence;
+        }
         let critical = Critical { client, sequence, command: command.clone() };
         if self.queue.push(critical).is_ok() { Answer::Accepted } else { Answer::Full }
+    }
+
+    /// Whether the queue takes the commands of these listings. Otherwise the answer.
+    fn check_listings(&self, all: &[Listing<C>]) -> Result<(), Answer> {
+        let commands = || all.iter().filter_map(|it| it.command.as_ref());
+        if self.rules < RulesNumber::THIRD || !all.iter().all(|it| is_listable(it.client)) {
+            Err(Answer::NotAllowed)
+        } else if commands().any(|it| Count::of(it) > self.most_bytes as usize) {
+            Err(Answer::TooLarge)
+        } else if self.raise.is_some() || self.queue.len().saturating_add(all.len()) > REQUESTS {
+            Err(Answer::Full)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn list(&mut self, at: Position, it: &Listing<C>, is_from_operator: bool) -> Answer {
+        if !self.clients.list(it, is_from_operator) {
+            return Answer::Full;
+        }
+        if let Some(command) = &it.command {
+            self.queue_critical(ClientId::ZERO, at, command);
+        }
+        Answer::Noted
+    }
+
+    /// Lists the new clients of an offer that a correct member has made (C20).
+    fn take_offer(&mut self, member: Slot, at: Position, offer: &Offer<C>) -> Answer {
+        if let Err(answer) = self.check_listings(offer) {
+            return answer;
+        }
+        if self.clients.offer::<H, C>(member, offer) >= self.weak() {
+            for it in offer.iter() {
+                if self.clients.get(it.client).is_none() {
+                    self.list(at, it, false);
+                }
+            }
+        }
+        Answer::Noted
     }
 
     /// Queues the command that raises the rules number of the replicas. The members decree a number only once, so the command
@@ -444,9 +513,11 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
 
     fn apply_for(&mut self, client: ClientId, at: Position, decree: &Decree<C>) -> Answer {
         let member = member_of(client).filter(|it| self.members.contains(*it));
+        let lister = member_listing_as(client).filter(|it| self.members.contains(*it));
+        let is_locked_out = self.clients.get(client).is_some_and(|it| it.key.is_none());
         let was_open = self.is_open();
         let answer = match (decree, member) {
-            (Decree::Critical(command), None) if is_client(client) => {
+            (Decree::Critical(command), None) if is_client(client) && !is_locked_out => {
                 self.queue_critical(client, at, command)
             }
             (Decree::Wish { epoch }, Some(member)) => self.take_wish(member, *epoch),
@@ -460,6 +531,13 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
                 self.take_wish(member, report.epoch)
             }
             (Decree::Change { members }, None) if client == OPERATOR => self.plan_change(*members),
+            (Decree::List(it), None) if client == OPERATOR && it.client != ClientId::ZERO => {
+                let refusal = self.check_listings(core::slice::from_ref(it)).err();
+                refusal.unwrap_or_else(|| self.list(at, it, true))
+            }
+            (Decree::Offer(offer), None) => {
+                lister.map_or(Answer::NotAllowed, |member| self.take_offer(member, at, offer))
+            }
             (Decree::RaiseRules { to, command }, None) if client == RAISER => {
                 if *to > self.rules {
                     (self.rules, self.raise) = (*to, command.clone());
@@ -515,10 +593,10 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
 
     /// The charter does not know which rules a critical command needs. Ask the state machine of the replicas too.
     fn rules_needed_by(decree: &Decree<C>) -> RulesNumber {
-        if matches!(decree, Decree::EarlyReport { .. }) {
-            RulesNumber::SECOND
-        } else {
-            RulesNumber::FIRST
+        match decree {
+            Decree::EarlyReport { .. } => RulesNumber::SECOND,
+            Decree::List(_) | Decree::Offer(_) => RulesNumber::THIRD,
+            _ => RulesNumber::FIRST,
         }
     }
 
@@ -537,6 +615,10 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         if self.rules > RulesNumber::FIRST {
             self.raise.encode(sink)?;
             self.cause.encode(sink)?;
+        }
+        if self.rules >= RulesNumber::THIRD {
+            self.own_sequence.encode(sink)?;
+            self.clients.encode(sink)?;
         }
         self.rules.encode_at_end(sink)
     }
@@ -557,10 +639,16 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         }
         let is_numbered = !bytes.is_empty();
         let (raise, cause) = if is_numbered { Codec::decode(bytes)? } else { (None, None) };
+        let has_clients = bytes.len() > 1;
+        let listed = if has_clients { Codec::decode(bytes)? } else { (0, Clients::default()) };
         let rules = RulesNumber::decode_at_end(bytes)?;
-        if is_numbered != (rules > RulesNumber::FIRST) || due > queue.len() {
+        if is_numbered != (rules > RulesNumber::FIRST)
+            || has_clients != (rules >= RulesNumber::THIRD)
+            || due > queue.len()
+        {
             return Err(Malformed);
         }
+        (self.own_sequence, self.clients) = listed;
         (self.rules, self.raise, self.cause) = (rules, raise, cause);
         (self.members, self.generation, self.change) = (members, generation, change);
         self.former = former;

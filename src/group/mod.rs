@@ -44,6 +44,10 @@
 //!   `Group::next_decree`, [`Decree::EarlyReport`].
 //! - **C17** Only openings use the last part of the log, so a state can always be certified: `Raft::last_index_with_room`.
 //! - **C18** A member that has reported and gets no opening asks for another view of the council: `Group::watch_council`.
+//! - **C19** While a lease is held, the group's time follows no civil clock that is set, also not after a restart:
+//!   [`Group::with_time_held_back`].
+//! - **C20** Only the operator or `f + 1` members together list a client: [`Clients`].
+//! - **C21** A signed read shows the state at an opening, which no liar can change: [`CertifiedState`].
 //!
 //! **Changing the members** ends an epoch, and the opening of the next one puts the new members into force. The council
 //! ends there too ([`Council::has_ended`](crate::council::Council::has_ended)). The next council has the new members, and
@@ -55,6 +59,7 @@
 mod certified;
 mod charter;
 mod checkpoint;
+mod clients;
 mod decree;
 pub mod degraded;
 mod fetch;
@@ -63,15 +68,19 @@ mod mergeable;
 mod opening;
 mod outbox;
 mod point;
+mod reading;
+mod time;
 mod watch;
 
 pub use crate::replica::session_of;
 pub use charter::{Answer, Charter, Command, Decree, Report, WINDOW};
+pub use clients::{Clients, Listed, Listing, OFFERED, Offer};
 pub use degraded::Degraded;
 pub use fetch::{Fetch, Segment};
 pub use mergeable::Mergeable;
-pub use opening::{COMMANDS, Checkpoint, Critical, OPERATOR, Opening, client_of};
+pub use opening::{COMMANDS, Checkpoint, Critical, OPERATOR, Opening, client_of, lister_of};
 pub use point::{HashFunction, Point};
+pub use reading::CertifiedState;
 
 use crate::bounded::List;
 use crate::event::{Event, Ignored};
@@ -160,6 +169,8 @@ pub enum Input<'a, C, H> {
         /// The number that the client gave the request.
         sequence: u64,
     },
+    /// A reader waits until everything that is committed is certified. The member wishes the present epoch to end.
+    Wish,
 }
 
 /// What a host must do.
@@ -279,6 +290,8 @@ pub struct Group<S: StateMachine, H> {
     has_ticks: bool,
     /// A leader has contradicted what is committed.
     is_contradicted: bool,
+    /// A reader or the group's time waits for the next opening.
+    is_asked_to_close: bool,
     /// The last entry after which the state was found larger than a snapshot may be. The log fills up, and then leaders refuse requests.
     too_large_at: Option<Index>,
     hash: PhantomData<fn() -> H>,
@@ -335,6 +348,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             wakes_at: None,
             has_ticks: false,
             is_contradicted: false,
+            is_asked_to_close: false,
             too_large_at: None,
             hash: PhantomData,
         })
@@ -463,6 +477,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
         match (&input, mode) {
             (Input::Charter(charter), _) => self.learn(charter),
             (&Input::Request { client, sequence }, _) => self.expect(client, sequence),
+            (Input::Wish, _) => self.is_asked_to_close = true,
             (&Input::Fetch { from, request }, _) => self.send_segment(from, request, out),
             (&Input::Segment { from, segment, entries }, Mode::Behind) => {
                 self.receive_segment(now, from, (segment, entries), out)?;
@@ -512,7 +527,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let me = self.me();
         if charter.opening().epoch != self.opening.epoch {
             self.opening = charter.opening().clone();
-            self.campaign_at = None;
+            (self.campaign_at, self.is_asked_to_close) = (None, false);
             (self.is_contradicted, self.expected, self.suspects) = (false, None, None);
         }
         (self.members, self.former) = (charter.members(), charter.former());
@@ -618,6 +633,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
         self.take_checkpoint(out);
         self.hash_log();
+        self.return_to_civil_time(now);
         self.close(now, out)?;
         self.campaign(now, out)?;
         self.watch_progress();

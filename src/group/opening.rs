@@ -14,7 +14,10 @@ pub const COMMANDS: usize = MOST.batch.saturating_sub(1) / 2;
 /// The clients of a group's council with this number or a higher one are its members.
 const FIRST_MEMBER: u64 = 1 << 32;
 
-/// The client of the council that may change the members.
+/// The bit that makes a member's number that of its offers.
+const LISTER: u64 = 512;
+
+/// The client of the council that may change the members and the clients.
 pub const OPERATOR: ClientId = ClientId::new(FIRST_MEMBER | 256);
 
 /// The member's number as a client of the council.
@@ -29,9 +32,26 @@ pub(super) fn member_of(client: ClientId) -> Option<crate::id::Slot> {
     u8::try_from(slot).ok().map(crate::id::Slot::new)
 }
 
+/// The number under which a member sends an [`Offer`](super::Offer). The numbers of its other requests follow from the epoch, and leave
+/// none free.
+#[must_use]
+pub const fn lister_of(member: crate::id::Slot) -> ClientId {
+    ClientId::new(client_of(member).number() | LISTER)
+}
+
+/// The member that sends its offers under this number.
+pub(super) fn member_listing_as(client: ClientId) -> Option<crate::id::Slot> {
+    member_of(ClientId::new(client.number() ^ LISTER))
+}
+
 /// Whether a client of the council may send critical commands.
 pub(super) fn is_client(client: ClientId) -> bool {
-    member_of(client).is_none() && client != OPERATOR
+    member_of(client).is_none() && member_listing_as(client).is_none() && client != OPERATOR
+}
+
+/// Whether a client can be listed: its number is below those of the members.
+pub(super) const fn is_listable(client: ClientId) -> bool {
+    client.number() < FIRST_MEMBER
 }
 
 /// A critical command that PBFT has ordered.

@@ -2,7 +2,7 @@
 //!
 //! [`Custody`] wraps a [`Table`] for a group that tolerates lying members. Raft orders the commands of the
 //! table. PBFT orders a [`Command::Migrate`], so the client that requests it is authenticated by its
-//! signature, and [`Config::holders`] says for which holder this client speaks.
+//! signature. [`Command::List`] says for which holder this client speaks, and until then [`Config::holders`].
 //!
 //! - If the client speaks for the present holder, the lease passes to the new holder at once. **The old
 //!   holder must have stopped using the lease before the client signs the request.** For this the host gives
@@ -95,6 +95,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod holders;
 mod promise;
 #[cfg(test)]
 mod tests;
@@ -112,6 +113,7 @@ use crate::rules::RulesNumber;
 use crate::state_machine::{Position, StateMachine};
 use crate::time::Span;
 use core::fmt;
+use holders::Holders;
 use promise::Promise;
 
 /// The configuration of a [`Custody`]. All members of a group must use the same, or their replicas would give
@@ -121,7 +123,7 @@ use promise::Promise;
 pub struct Config {
     /// The configuration of the lease table.
     pub table: lease::Config,
-    /// For which holder each client speaks. Several clients may speak for one holder.
+    /// For which holder each client speaks, until the log [lists](Command::List) the clients. Several clients may speak for one holder.
     pub holders: Map<ClientId, Name, { MOST.sessions }>,
 }
 
@@ -191,6 +193,15 @@ pub enum Command {
         /// The duration of the new lease.
         duration: Span,
     },
+    /// Says for which holder a client speaks from now on. It takes effect only as a critical command of client zero, in whose name a
+    /// group's [charter](crate::group::Clients) submits it. Once client zero itself is listed, [`Config::holders`] counts no more. It
+    /// needs rules 3.
+    List {
+        /// The client.
+        client: ClientId,
+        /// Its holder, or none.
+        holder: Option<Name>,
+    },
 }
 
 impl Codec for Command {
@@ -217,6 +228,7 @@ impl Codec for Command {
                 to.encode(sink)?;
                 duration.as_micros().encode(sink)
             }
+            Self::List { client, holder } => (4_u8, client, holder).encode(sink),
         }
     }
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
@@ -234,6 +246,7 @@ impl Codec for Command {
                 to: Name::decode(bytes)?,
                 duration: u64::decode(bytes).map(Span::micros)?,
             },
+            4 => Self::List { client: Codec::decode(bytes)?, holder: Codec::decode(bytes)? },
             _ => return Err(Malformed),
         })
     }
@@ -274,11 +287,12 @@ pub enum Response {
     },
     /// PBFT has not ordered the migration, so it had no effect. Send it again as a command that PBFT orders.
     NotCertified,
-    /// The client speaks for no holder, so it cannot migrate leases. Add it to [`Config::holders`] at all
-    /// members, or use another client.
+    /// The client speaks for no holder, so it cannot migrate leases. List it with one, or use another client.
     NotListed,
     /// The rules number is at least the one in the [`Command::RaiseRules`].
     RulesRaised,
+    /// The [`Command::List`] has taken effect.
+    Listed,
 }
 
 impl Codec for Response {
@@ -306,6 +320,7 @@ impl Codec for Response {
             Self::NotCertified => 4_u8.encode(sink),
             Self::NotListed => 5_u8.encode(sink),
             Self::RulesRaised => 6_u8.encode(sink),
+            Self::Listed => 7_u8.encode(sink),
         }
     }
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
@@ -321,6 +336,7 @@ impl Codec for Response {
             4 => Self::NotCertified,
             5 => Self::NotListed,
             6 => Self::RulesRaised,
+            7 => Self::Listed,
             _ => return Err(Malformed),
         })
     }
@@ -354,7 +370,7 @@ enum Progress {
 /// Compare replicas by their snapshots, not with `==`: see [`Table`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Custody {
-    holders: Map<ClientId, Name, { MOST.sessions }>,
+    holders: Holders,
     table: Table,
     // By scope. There are never more than leases, so there is always room.
     migrations: Map<Name, Progress, { MOST.leases }>,
@@ -375,7 +391,7 @@ impl Custody {
         let Config { table, holders } = config;
         let limits = Limits { leases: limits.leases.min(MOST.leases), ..limits };
         Self {
-            holders,
+            holders: Holders::new(holders),
             table: Table::new(table, limits),
             migrations: Map::new(),
             promises: Map::new(),
@@ -423,6 +439,11 @@ impl Custody {
                 self.rules = self.rules.max(to);
                 Response::RulesRaised
             }
+            Command::List { .. } if !at.is_certified() => Response::NotCertified,
+            Command::List { client: listed, holder } => {
+                let may = client == Some(ClientId::ZERO) && self.rules >= RulesNumber::THIRD;
+                if may { self.holders.list(listed, holder) } else { Response::NotListed }
+            }
             Command::Migrate { scope, to, duration } => {
                 self.try_migration(client, at, (scope, None), to, duration)
             }
@@ -433,7 +454,7 @@ impl Custody {
     }
 
     fn speaks_for(&self, client: Option<ClientId>) -> Option<Name> {
-        self.holders.get(&client?).copied()
+        self.holders.of(client?)
     }
 
     /// Executes a migration, if it is critical, its client is listed, and the scope has the lease that it names.
@@ -588,23 +609,25 @@ impl Custody {
     }
 }
 
-fn write_by_scope<T: Codec, S: Sink + ?Sized>(
-    all: &Map<Name, T, { MOST.leases }>,
+fn write_map<K: Codec + Ord, T: Codec, S: Sink + ?Sized, const N: usize>(
+    all: &Map<K, T, N>,
     sink: &mut S,
 ) -> Result<(), NoRoom> {
     u32::try_from(all.len()).map_err(|_| NoRoom)?.encode(sink)?;
-    all.iter().try_for_each(|(scope, it)| scope.encode(sink).and_then(|()| it.encode(sink)))
+    all.iter().try_for_each(|(key, it)| key.encode(sink).and_then(|()| it.encode(sink)))
 }
 
-fn read_by_scope<T: Codec>(bytes: &mut &[u8]) -> Result<Map<Name, T, { MOST.leases }>, Malformed> {
+fn read_map<K: Codec + Ord + Copy, T: Codec, const N: usize>(
+    bytes: &mut &[u8],
+) -> Result<Map<K, T, N>, Malformed> {
     let (mut all, mut before) = (Map::new(), None);
     for _ in 0..u32::decode(bytes)? {
-        let (scope, it) = (Name::decode(bytes)?, T::decode(bytes)?);
-        if before >= Some(scope) {
+        let (key, it) = (K::decode(bytes)?, T::decode(bytes)?);
+        if before >= Some(key) {
             return Err(Malformed);
         }
-        before = Some(scope);
-        all.insert(scope, it).map_err(|_| Malformed)?;
+        before = Some(key);
+        all.insert(key, it).map_err(|_| Malformed)?;
     }
     Ok(all)
 }
@@ -653,10 +676,10 @@ impl StateMachine for Custody {
     }
 
     fn rules_needed_by(command: &Self::Command) -> RulesNumber {
-        if matches!(command, Command::MigrateHeld { .. }) {
-            RulesNumber::SECOND
-        } else {
-            RulesNumber::FIRST
+        match command {
+            Command::MigrateHeld { .. } => RulesNumber::SECOND,
+            Command::List { .. } => RulesNumber::THIRD,
+            _ => RulesNumber::FIRST,
         }
     }
 
@@ -664,9 +687,12 @@ impl StateMachine for Custody {
         if self.rules > RulesNumber::FIRST {
             sink.put(&NUMBERED)?;
             self.rules.encode(sink)?;
-            write_by_scope(&self.promises, sink)?;
+            write_map(&self.promises, sink)?;
         }
-        write_by_scope(&self.migrations, sink)?;
+        if self.rules >= RulesNumber::THIRD {
+            write_map(&self.holders.listed, sink)?;
+        }
+        write_map(&self.migrations, sink)?;
         self.table.snapshot(sink)
     }
 
@@ -675,9 +701,10 @@ impl StateMachine for Custody {
         if let Some(rest) = bytes.strip_prefix(&NUMBERED) {
             bytes = rest;
             rules = RulesNumber::decode_at_end(take(&mut bytes, 1)?)?;
-            promises = read_by_scope::<Promise>(&mut bytes)?;
+            promises = read_map::<_, Promise, { MOST.leases }>(&mut bytes)?;
         }
-        let migrations = read_by_scope::<Progress>(&mut bytes)?;
+        let listed = if rules >= RulesNumber::THIRD { read_map(&mut bytes)? } else { Map::new() };
+        let migrations = read_map::<_, Progress, { MOST.leases }>(&mut bytes)?;
         let mut possible = 0_usize;
         self.table.check(bytes, |scope, lease| {
             let is_possible = migrations.get(&scope).is_some_and(|it| it.is_possible(&lease));
@@ -690,6 +717,7 @@ impl StateMachine for Custody {
         }
         self.table.restore(bytes)?;
         (self.migrations, self.promises, self.rules) = (migrations, promises, rules);
+        self.holders.listed = listed;
         Ok(())
     }
 }

@@ -9,7 +9,7 @@ use crate::machine::{Outbox, Refused};
 use crate::membership::Roster;
 use crate::raft;
 use crate::state_machine::{Position, StateMachine};
-use crate::time::{Instant, Now};
+use crate::time::{Instant, Now, Span};
 
 impl<S: StateMachine> Replica<S> {
     /// The same replica in a group whose members may lie. It takes snapshots only when it is told to.
@@ -90,10 +90,36 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
-    /// The timestamp that this replica would give to an entry now.
+    /// The group's time, as this replica knows it.
     pub(crate) fn time(&self, now: Now) -> Stamp {
-        let mut clock = self.clock.clone();
-        clock.stamp(self.stamping_time(now)).unwrap_or(self.clock.last())
+        match self.pace.contradiction(self.monotonic(now)) {
+            Some(time) => Stamp::at_millis(time.as_millis()),
+            None => self.clock.clone().stamp(now).unwrap_or(self.clock.last()),
+        }
+    }
+
+    /// Whether the group's time is held back so far that entries are checked against it and do not move it. A liar could
+    /// otherwise end every lease with a timestamp of civil time.
+    #[inline]
+    pub(super) fn distrusts_timestamps(&self, now: Now) -> bool {
+        S::MEASURES_TIME && self.raft.has_liars() && self.pace.is_apart(now)
+    }
+
+    /// Takes a time that a correct member has reported.
+    pub(crate) fn confirm_time(&mut self, now: Now, time: Stamp) {
+        self.pace.confirmed(self.monotonic(now), time);
+    }
+
+    /// Keeps the group's time so far behind the civil clock, as it was before a restart.
+    pub(crate) fn hold_back(&mut self, now: Now, by: Span) {
+        if S::MEASURES_TIME {
+            self.pace.hold_back(self.monotonic(now), by, self.clock.last());
+        }
+    }
+
+    /// Lets the group's time go to civil time.
+    pub(crate) const fn release_time(&mut self) {
+        self.pace.release();
     }
 
     /// Drops all entries after `last`, and goes back to the state of the snapshot at the log start, or to

@@ -26,6 +26,7 @@
 //! [`Output::Store`] with [`Replica::bytes_of`].
 
 mod backup;
+mod duplicate;
 mod entry;
 mod liars;
 mod members;
@@ -40,6 +41,7 @@ mod snapshot;
 pub mod witness;
 
 pub use backup::base_of;
+pub(crate) use duplicate::Duplicate;
 pub use entry::{Body, Entry, Request};
 #[cfg(feature = "alloc")]
 pub use packet::Packet;
@@ -770,6 +772,7 @@ impl<S: StateMachine> Replica<S> {
             self.raft.clock_went_back(forward.mono);
         }
         let out = RaftOutbox {
+            follows_entries: !self.distrusts_timestamps(forward),
             window: &mut self.window,
             clock: &mut self.clock,
             pace: &mut self.pace,
@@ -893,10 +896,11 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Lets timestamps follow the civil clock. If the state measures nothing, and no entry that waits could
-    /// change that, the leader may go to civil time at once.
+    /// change that, the leader may go to civil time at once. Where members may lie, all go there at an opening.
     fn follow_civil_time(&mut self, now: Now) {
         let has_applied_all = self.applied.entry.index == self.raft.log().last().index;
-        if self.raft.leads() && has_applied_all && self.state.due().is_none() {
+        let decides = self.raft.leads() && !self.raft.has_liars();
+        if decides && has_applied_all && self.state.due().is_none() {
             self.pace.release();
         }
         self.pace.follow(now);
@@ -926,32 +930,15 @@ impl<S: StateMachine> Replica<S> {
                 run_end = EntryId::new(run.term, run.last);
             }
             let at = Position { entry: EntryId::new(run_end.term, index), stamp: entry.stamp };
-            match &entry.body {
-                Body::Barrier => self.state.leader_changed(at),
-                Body::Change => {}
-                Body::Roster(command) => {
-                    if self.roster.apply(index, command) {
-                        out.event(Event::RosterChanged { at: index });
-                    }
+            if let Body::Roster(command) = &entry.body {
+                if self.roster.apply(index, command) {
+                    out.event(Event::RosterChanged { at: index });
                 }
-                Body::Due(command) => {
-                    self.state.apply(at, command);
-                }
-                Body::Request(Request::Open { client }) => {
-                    if let Some((client, used)) = self.sessions.open(*client, index, most) {
-                        self.evicted_in_step |= used > before;
-                        out.event(Event::SessionEvicted { client });
-                    }
-                }
-                Body::Request(Request::Command { client, sequence, command }) => {
-                    if let Some(session) =
-                        self.sessions.for_next_command(*client, *sequence, &mut next_session)
-                    {
-                        let client = client_behind(*client).unwrap_or(*client);
-                        let response = self.state.apply_for(client, at, command);
-                        session.answer(*sequence, response, index);
-                    }
-                }
+            } else if let Some((client, used)) =
+                self.sessions.apply(&mut self.state, at, &entry.body, most, &mut next_session)
+            {
+                self.evicted_in_step |= used > before;
+                out.event(Event::SessionEvicted { client });
             }
             self.applied = at;
         }

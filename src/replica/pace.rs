@@ -19,6 +19,9 @@
 //! - *A suspended machine:* the host's monotonic clock must count that time.
 //! - *A leader without a civil clock,* or with one that is far behind: its new entries name a time long past. A
 //!   member that leads after it goes on from that time. Where members may lie, no member follows such entries.
+//!
+//! Where members may lie, a restarted member cannot learn from a leader that the time is held back, so its host remembers
+//! that. A member whose time is [`APART`] from its civil clock follows no leader at all, only the openings of epochs.
 
 use crate::hlc::Stamp;
 use crate::time::{Instant, Now, Span, Wall};
@@ -54,7 +57,7 @@ impl Pace {
     /// Follows the civil clock while that agrees with monotonic time. To be called in every step.
     pub(super) fn follow(&mut self, now: Now) {
         let (Some(wall), Some(time)) = (now.wall, self.time(now)) else { return };
-        if wall <= later(time, self.max_offset) && time <= later(wall, self.max_offset) {
+        if self.agree(wall, time) {
             self.known = Some((wall, now.mono));
         }
     }
@@ -63,7 +66,7 @@ impl Pace {
     /// so it also tells if the group's time is far behind.
     pub(super) fn appended(&mut self, now: Now, stamp: Stamp, is_new: bool) {
         let Some(time) = self.time(now).or(now.wall) else { return };
-        let named = Wall::from_micros(stamp.millis().saturating_mul(1_000));
+        let named = wall_of(stamp);
         let is_far_behind = is_new && later(named, APART) < time;
         if named > time || is_far_behind {
             self.known = Some((named, now.mono));
@@ -72,9 +75,44 @@ impl Pace {
         }
     }
 
+    /// Whether the group's time is so far behind civil time that a timestamp cannot be meant for both.
+    pub(super) fn is_apart(&self, now: Now) -> bool {
+        now.wall.zip(self.time(now)).is_some_and(|(wall, time)| later(time, APART) < wall)
+    }
+
+    /// The group's time, if the civil clock was set forward or back and says something else.
+    pub(super) fn contradiction(&self, now: Now) -> Option<Wall> {
+        self.time(now).filter(|time| now.wall.is_some_and(|wall| !self.agree(wall, *time)))
+    }
+
+    /// Takes a time that a correct member has reached. If the civil clock agrees with it, that clock was set right. If it is far
+    /// ahead, the group has returned to civil time.
+    pub(super) fn confirmed(&mut self, now: Now, stamp: Stamp) {
+        let (Some(wall), Some(time), named) = (now.wall, self.time(now), wall_of(stamp)) else {
+            return;
+        };
+        if self.agree(wall, named) || later(time, APART) < named {
+            self.known = Some((wall, now.mono));
+        } else if named > time {
+            self.known = Some((named, now.mono));
+        }
+    }
+
+    /// Goes on so far behind civil time, unless the log shows that the group is much further: then the clock was set back since.
+    pub(super) fn hold_back(&mut self, now: Now, by: Span, last: Stamp) {
+        let time =
+            now.wall.map(|it| Wall::from_micros(it.as_micros().saturating_sub(by.as_micros())));
+        let time = time.filter(|it| by > Span::ZERO && later(*it, APART) >= wall_of(last));
+        self.known = time.map(|it| (it, now.mono));
+    }
+
     /// Forgets the group's time, because nothing is being measured: the next timestamp is civil time.
     pub(super) const fn release(&mut self) {
         self.known = None;
+    }
+
+    fn agree(&self, one: Wall, other: Wall) -> bool {
+        one <= later(other, self.max_offset) && other <= later(one, self.max_offset)
     }
 
     fn time(&self, now: Now) -> Option<Wall> {
@@ -82,6 +120,10 @@ impl Pace {
         let passed = now.mono.since(at);
         Some(later(wall, passed.plus(passed.divided(CATCH_UP))))
     }
+}
+
+const fn wall_of(stamp: Stamp) -> Wall {
+    Wall::from_micros(stamp.millis().saturating_mul(1_000))
 }
 
 const fn later(wall: Wall, span: Span) -> Wall {

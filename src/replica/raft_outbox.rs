@@ -36,6 +36,8 @@ pub(super) struct RaftOutbox<'a, S: StateMachine, X: ?Sized> {
     pub(super) clock: &'a mut Clock,
     /// The group's time, if the state measures time.
     pub(super) pace: &'a mut Pace,
+    /// Whether that time follows the entries.
+    pub(super) follows_entries: bool,
     pub(super) from_raft: &'a mut FromRaft,
     pub(super) source: Source<'a, S::Command>,
     /// The members that receive no payloads.
@@ -146,7 +148,7 @@ impl<S: StateMachine, X: ?Sized> RaftOutbox<'_, S, X> {
         {
             self.clock.raise(stamp); // The entry is committed, or this member's own.
         }
-        if let Some(stamp) = newest.filter(|_| S::MEASURES_TIME) {
+        if let Some(stamp) = newest.filter(|_| S::MEASURES_TIME && self.follows_entries) {
             let is_new = !matches!(self.source, Source::Entries(_, _, commit) if last <= commit);
             self.pace.appended(self.now, stamp, is_new);
         }

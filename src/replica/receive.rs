@@ -131,6 +131,7 @@ impl<S: StateMachine> Replica<S> {
         let mut index = prev.index;
         let mut admitted = 0_u32;
         let commit = if self.raft.has_liars() { Index::ZERO } else { commit };
+        let now = if self.distrusts_timestamps(now) { self.pace.steady(now) } else { now };
         self.from_raft.refusing = None;
         for entry in entries {
             index = index.next();

@@ -8,10 +8,12 @@
 //! applied. [`client`](crate::client) uses a new identifier for each session.
 
 use super::oldest::Oldest;
+use super::{Body, Request};
 use crate::bounded::Map;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::id::{ClientId, Index};
 use crate::limits;
+use crate::state_machine::{Position, StateMachine};
 
 /// The sessions of critical commands have these numbers and higher ones.
 const FIRST_CRITICAL: u64 = 0xffff_ffff << 32;
@@ -72,6 +74,36 @@ pub(super) struct Sessions<R> {
 impl<R: Codec> Sessions<R> {
     pub(super) const fn new() -> Self {
         Self { sessions: Map::new(), oldest: Oldest::new() }
+    }
+
+    /// Applies an entry to the state, a command only if its session has not seen it. Returns what [`open`](Self::open) returns.
+    #[cfg_attr(feature = "alloc", inline(always))]
+    pub(super) fn apply<S: StateMachine<Response = R>>(
+        &mut self,
+        state: &mut S,
+        at: Position,
+        body: &Body<S::Command>,
+        most: usize,
+        next: &mut usize,
+    ) -> Option<(ClientId, Index)> {
+        match body {
+            Body::Barrier => state.leader_changed(at),
+            Body::Change | Body::Roster(_) => {}
+            Body::Due(command) => {
+                state.apply(at, command);
+            }
+            Body::Request(Request::Open { client }) => {
+                return self.open(*client, at.entry.index, most);
+            }
+            Body::Request(Request::Command { client, sequence, command }) => {
+                if let Some(session) = self.for_next_command(*client, *sequence, next) {
+                    let client = client_behind(*client).unwrap_or(*client);
+                    let response = state.apply_for(client, at, command);
+                    session.answer(*sequence, response, at.entry.index);
+                }
+            }
+        }
+        None
     }
 
     /// Opens a session, or keeps the open one. If there are `most` sessions already, it evicts one, and

@@ -222,16 +222,12 @@ impl<S: StateMachine> Replica<S> {
     /// Replaces the state with that of the durable snapshot.
     pub(super) fn restore(&mut self) -> Result<(), Malformed> {
         let held = self.stored_snapshot.as_ref().ok_or(Malformed)?;
-        let mut bytes: &[u8] = &held.bytes;
-        let entry = EntryId::decode(&mut bytes)?;
-        let stamp = Stamp::decode(&mut bytes)?;
-        Configuration::decode(&mut bytes)?;
+        let (Position { entry, stamp }, sessions, roster, state) =
+            decode(&held.bytes, self.raft.config().limits.sessions)?;
         if entry != held.snapshot.boundary {
             return Err(Malformed);
         }
-        let sessions = Sessions::decode(&mut bytes, self.raft.config().limits.sessions)?;
-        let roster = Roster::decode(&mut bytes)?;
-        self.state.restore(bytes)?;
+        self.state.restore(state)?;
         (self.sessions, self.roster) = (sessions, roster);
         self.applied = Position { entry, stamp };
         self.from_raft.committed = self.from_raft.committed.max(entry.index);
@@ -309,6 +305,18 @@ impl<S: StateMachine> Replica<S> {
         }
         stepped
     }
+}
+
+/// Reads the parts of a snapshot with at most so many sessions. The last part is the state machine's.
+pub(super) fn decode<R: Codec>(
+    mut bytes: &[u8],
+    most: usize,
+) -> Result<(Position, Sessions<R>, Roster, &[u8]), Malformed> {
+    let at = Position { entry: EntryId::decode(&mut bytes)?, stamp: Stamp::decode(&mut bytes)? };
+    Configuration::decode(&mut bytes)?;
+    let sessions = Sessions::decode(&mut bytes, most)?;
+    let roster = Roster::decode(&mut bytes)?;
+    Ok((at, sessions, roster, bytes))
 }
 
 /// Writes the parts of a snapshot, in their order.

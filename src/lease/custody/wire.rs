@@ -3,6 +3,7 @@
 
 use super::{Command, Response};
 use crate::hlc::Stamp;
+use crate::id::ClientId;
 use crate::lease::{self, Name, Token};
 use crate::rules::RulesNumber;
 use crate::time::Span;
@@ -19,6 +20,7 @@ pub(super) enum FlatCommand {
     Migrate { scope: Name, to: Name, duration: Span },
     RaiseRules { to: RulesNumber },
     MigrateHeld { scope: Name, token: Token, to: Name, duration: Span },
+    List { client: ClientId, holder: Option<Name> },
 }
 
 impl From<Command> for FlatCommand {
@@ -33,6 +35,7 @@ impl From<Command> for FlatCommand {
             Command::Lease(Of::Expire) => Self::Expire,
             Command::Migrate { scope, to, duration } => Self::Migrate { scope, to, duration },
             Command::RaiseRules { to } => Self::RaiseRules { to },
+            Command::List { client, holder } => Self::List { client, holder },
             Command::MigrateHeld { scope, token, to, duration } => {
                 Self::MigrateHeld { scope, token, to, duration }
             }
@@ -54,6 +57,7 @@ impl From<FlatCommand> for Command {
                 return Self::Migrate { scope, to, duration };
             }
             FlatCommand::RaiseRules { to } => return Self::RaiseRules { to },
+            FlatCommand::List { client, holder } => return Self::List { client, holder },
             FlatCommand::MigrateHeld { scope, token, to, duration } => {
                 return Self::MigrateHeld { scope, token, to, duration };
             }
@@ -79,6 +83,7 @@ pub(super) enum FlatResponse {
     NotCertified,
     NotListed,
     RulesRaised,
+    Listed,
 }
 
 impl From<Response> for FlatResponse {
@@ -105,6 +110,7 @@ impl From<Response> for FlatResponse {
             Response::NotCertified => Self::NotCertified,
             Response::NotListed => Self::NotListed,
             Response::RulesRaised => Self::RulesRaised,
+            Response::Listed => Self::Listed,
         }
     }
 }
@@ -133,6 +139,7 @@ impl From<FlatResponse> for Response {
             FlatResponse::NotCertified => return Self::NotCertified,
             FlatResponse::NotListed => return Self::NotListed,
             FlatResponse::RulesRaised => return Self::RulesRaised,
+            FlatResponse::Listed => return Self::Listed,
         })
     }
 }

@@ -1,9 +1,12 @@
 //! Groups with Raft and PBFT. No test has more than one faulty member.
 
 mod base;
+mod clients;
+mod clocks;
 mod epochs;
 mod fetching;
 mod leases;
+mod reads;
 mod room;
 mod states;
 mod world;

@@ -40,7 +40,7 @@ pub(super) fn is_granted(response: Option<custody::Response>) -> bool {
 
 /// A state of as many bytes as the last command said.
 #[derive(Default, PartialEq)]
-pub(super) struct Size(u64);
+pub(super) struct Size(pub(super) u64);
 
 impl StateMachine for Size {
     type Command = u64;

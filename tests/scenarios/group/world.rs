@@ -74,6 +74,8 @@ pub(super) struct World<S: StateMachine> {
     pub(super) is_heard: [bool; 4],
     pub(super) waiting: Vec<(ClientId, u64, Decree<S::Command>)>,
     pub(super) millis: u64,
+    /// How far the civil clocks were set, in milliseconds.
+    pub(super) clocks_set_by: i64,
     pub(super) is_up: [bool; 4],
     /// When each packet arrives, from whom and at whom.
     pub(super) flights: VecDeque<(u64, usize, usize, Packet<S::Command>)>,
@@ -104,6 +106,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
             is_heard: [true; 4],
             waiting: Vec::new(),
             millis: 0,
+            clocks_set_by: 0,
             is_up: [true; 4],
             flights: VecDeque::new(),
             passes: Box::new(|_, _, _| true),
@@ -121,8 +124,28 @@ impl<S: StateMachine<Command: Command>> World<S> {
     }
 
     pub(super) fn now(&self) -> Now {
-        let wall = Wall::from_micros((1_766_000_000_000 + self.millis) * 1_000);
+        let millis = (1_766_000_000_000 + self.millis).saturating_add_signed(self.clocks_set_by);
+        let wall = Wall::from_micros(millis * 1_000);
         Now::both(Instant::from_micros(self.millis * 1_000), wall)
+    }
+
+    /// A member starts again from what its host has stored.
+    pub(super) fn restart(&mut self, at: usize, state: S) {
+        let old = self.groups[at].replica();
+        let (raft, mut start) = (old.raft(), self.charter.checkpoints()[0]);
+        start.at.entry = raft.log().start();
+        let snapshot = raft.snapshot().map(|it| (it, self.groups[at].state_at(&start).unwrap()));
+        let (clock, roster) = Default::default();
+        let config = replica::Config { raft: raft.config().clone(), clock, roster };
+        let mut replica = Replica::recover(config, state, snapshot).unwrap();
+        for write in old.image() {
+            let range = write.entries().into_iter();
+            let entries: Vec<_> = range.flat_map(|(a, b)| old.entries(a, b)).cloned().collect();
+            replica.replay(&write, &entries).unwrap();
+        }
+        let (now, charter) = (self.now(), self.charter.clone());
+        self.groups[at] = Group::new(replica).unwrap().with_time_held_back(now, old.held_back(now));
+        self.step(at, Input::Charter(&charter));
     }
 
     pub(super) fn stamp(&self) -> Stamp {
