@@ -102,6 +102,10 @@ impl<A: App> Service for Replicated<A> {
     fn answer(&self, query: &A::Query) -> A::Answer {
         self.0.answer(query)
     }
+
+    fn duplicate(&self) -> Option<Self> {
+        postcard::from_bytes(&postcard::to_stdvec(&self.0).ok()?).ok().map(Self)
+    }
 }
 
 #[cfg(test)]

@@ -239,6 +239,14 @@ impl<L: Service + Clone> Service for Beside<L> {
 
     const KIND: &'static str = L::KIND;
 
+    fn duplicate(&self) -> Option<Self> {
+        Some(Self::new(self.first.clone()))
+    }
+
+    fn list_client(client: ClientId, holder: Option<Name>) -> Option<Self::Command> {
+        L::list_client(client, holder).map(Extended::First)
+    }
+
     /// Boards keep no data.
     fn is_for_boards(command: &Self::Command) -> bool {
         matches!(command, Extended::First(command) if L::is_for_boards(command))

@@ -84,7 +84,7 @@ impl Lease {
 }
 
 /// The empty table of a new group that tolerates lying members. Its leases can migrate: `holders` says for which holder
-/// each client speaks.
+/// each client speaks, until the group has listed its clients.
 ///
 /// # Errors
 /// [`TooManyClients`].
@@ -107,6 +107,14 @@ impl Service for Custody {
 
     fn answer(&self, query: &Query) -> Answer {
         self.table().answer(query)
+    }
+
+    fn duplicate(&self) -> Option<Self> {
+        Some(self.clone())
+    }
+
+    fn list_client(client: ClientId, holder: Option<Name>) -> Option<custody::Command> {
+        Some(custody::Command::List { client, holder })
     }
 
     fn figures(&self) -> Vec<(&'static str, u64)> {

@@ -36,6 +36,22 @@ pub trait Service:
     /// Answers a query from the present state.
     fn answer(&self, query: &Self::Query) -> Self::Answer;
 
+    /// A second state with the same configuration. Its content does not matter. In a group with Raft and PBFT it stays at the last
+    /// opening, and answers [signed reads](crate::hybrid::Certified). Without one, each such read ends an epoch.
+    fn duplicate(&self) -> Option<Self>
+    where
+        Self: Sized,
+    {
+        None
+    }
+
+    /// The command that says for which holder of leases a client speaks, if the state has holders: see
+    /// [`Clients`](quorate::group::Clients). A state that contains one with holders passes this call on to it.
+    #[must_use]
+    fn list_client(_: ClientId, _: Option<quorate::lease::Name>) -> Option<Self::Command> {
+        None
+    }
+
     /// Whether microcontrollers in the group know this command. An entry that they do not know would stop them.
     fn is_for_boards(_: &Self::Command) -> bool {
         true

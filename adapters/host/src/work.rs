@@ -215,6 +215,11 @@ impl<S: Service, M: Core<S>> Work<S, M> {
         self.driver.step_observed(now, &mut self.out, step)
     }
 
+    /// Takes the lines about where the node's file differs from the group's state.
+    pub(crate) fn note_differences(&mut self, lines: Vec<String>) {
+        self.driver.observer_mut().note_differences(lines);
+    }
+
     /// Takes an event of the council beside the replica, for the log and the counters.
     pub(crate) fn observe(&mut self, now: Now, event: quorate::Event) {
         self.driver.observe(now, event, &mut self.out);

@@ -14,8 +14,8 @@
 //! Members of the first release send answers without a name, and no answer to the question for the last number.
 //! While a group is upgraded, the client accepts such answers, of which one of `f + 1` is correct.
 
-use super::Answered;
 use super::config::Config;
+use super::{Answered, reads_the_log};
 use crate::protocol::Service;
 use crate::signing::{
     Checked, Hello, Keys, MOST_COMMAND, Reply, Request, RollError, Speaker, Verifier, nonce,
@@ -278,6 +278,7 @@ impl Caller {
     fn sift<S: Service>(&mut self, now: Now, reply: &Reply, out: &mut Vec<Call>) -> Option<usize> {
         let pending = self.pending.as_ref().filter(|_| reply.client == self.client)?;
         let (kind, question) = (pending.kind, pending.numbered_at.is_some());
+        let is_of_log = reads_the_log(&pending.command);
         let Some((signed, name)) = pending.signed.as_ref().filter(|_| !question) else {
             if question && reply.is_stale && reply.sequence == 0 {
                 let name = self.sign(0, &[]).map(|it| self.group.verifier.name_of(&it));
@@ -292,6 +293,11 @@ impl Caller {
             }
         } else if reply.is_stale && kind != Kind::StaleRead {
             self.note_refusal(now, reply, Some(name), out);
+        } else if is_of_log {
+            // A member that does not know such reads answers with the council's state, as `Answered::Read`.
+            let is_known =
+                matches!(Answered::<(), ()>::from_bytes(&reply.result), Some(Answered::Done(())));
+            return reply.result.strip_suffix(name.bytes()).filter(|_| is_known).map(<[u8]>::len);
         } else if reply.is_stale == (kind == Kind::StaleRead) {
             let split =
                 postcard::take_from_bytes::<Answered<S::Response, S::Answer>>(&reply.result);
@@ -308,12 +314,17 @@ impl Caller {
     fn count(&mut self, now: Now, reply: &Checked<Reply>, length: usize, out: &mut Vec<Call>) {
         // A read of an older state would contradict what this client was answered before. The member answers
         // again when the request is repeated.
-        if reply.entry.index < self.seen {
+        if reply.entry.index < self.seen && !self.reads_the_log() {
             return;
         }
         let at = Position { entry: reply.entry, stamp: reply.stamp };
         let answer = Answer { at, answer: reply.result.get(..length).unwrap_or_default().to_vec() };
         self.step(now, Input::Reply { from: reply.from, sequence: reply.sequence, answer }, out);
+    }
+
+    /// Whether the answer has a position in another log than the council's.
+    fn reads_the_log(&self) -> bool {
+        self.pending.as_ref().is_some_and(|it| reads_the_log(&it.command))
     }
 
     /// Sends the request again at once, with pauses. Another request was executed under its number or a higher
@@ -408,9 +419,10 @@ impl Caller {
                     out.push(Call::Send(to, signed));
                 }
                 Output::Done(outcome) => {
+                    let is_of_council = !self.reads_the_log();
                     self.pending = None;
                     self.answered_at = matches!(outcome, Outcome::Done(_)).then_some(now.mono);
-                    if let Outcome::Done(answer) = &outcome {
+                    if let (Outcome::Done(answer), true) = (&outcome, is_of_council) {
                         self.seen = self.seen.max(answer.at.entry.index);
                     }
                     out.push(Call::Done(outcome));

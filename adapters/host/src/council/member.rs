@@ -463,6 +463,16 @@ impl<S: Service> Member<S> {
         self.feed(now, Input::PersistFailed, effects);
     }
 
+    /// Drops the request of a client whose key has changed.
+    pub(crate) fn drop_request(&mut self, now: Now, client: ClientId, effects: &mut Vec<Effect>) {
+        self.requests.remove(&client);
+        let mut out = Out::default();
+        // Only a machine that has stopped refuses this.
+        let _ = self.council.drop_request(now, client, &mut out);
+        self.take_events(&mut out, effects);
+        self.perform_all(now, out.outputs, effects);
+    }
+
     /// Steps the machine, then does what has become possible. Returns whether the machine accepted the input.
     fn feed(&mut self, now: Now, input: Input<'_, S::Command>, effects: &mut Vec<Effect>) -> bool {
         let is_taken = self.step(now, input, effects).is_ok();
@@ -497,14 +507,24 @@ impl<S: Service> Member<S> {
         };
         let before = self.council.at().stamp;
         let is_taken = self.council.step(now, input, &mut out);
-        out.events.iter().for_each(|event| self.counters.count_event(*event));
-        effects.extend(out.events.into_iter().map(Effect::Event));
+        self.take_events(&mut out, effects);
         is_taken?;
         if restored.is_some() {
             self.executed.follow(self.council.clients());
         }
         self.note_executed(restored.unwrap_or(before));
-        for output in out.outputs {
+        self.perform_all(now, out.outputs, effects);
+        self.current.clear();
+        Ok(())
+    }
+
+    fn take_events(&mut self, out: &mut Out, effects: &mut Vec<Effect>) {
+        out.events.iter().for_each(|event| self.counters.count_event(*event));
+        effects.extend(out.events.drain(..).map(Effect::Event));
+    }
+
+    fn perform_all(&mut self, now: Now, outputs: Vec<Output>, effects: &mut Vec<Effect>) {
+        for output in outputs {
             match output {
                 Output::Pbft(output) => self.perform(output, effects),
                 Output::Reply { client } => self.reply(client, effects),
@@ -520,8 +540,6 @@ impl<S: Service> Member<S> {
                 Output::Fetch(_) => self.request_missing(now, effects),
             }
         }
-        self.current.clear();
-        Ok(())
     }
 
     /// Remembers which requests were executed in this step: the answers to them have a timestamp after `before`.

@@ -39,6 +39,14 @@ pub use wire::{Heard, Packet, Payload, Understood, check};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+/// Begins the query of a stale read that is not for the council's state, but for the log that the council governs.
+pub(crate) const OF_THE_LOG: [u8; 8] = *b"\xffthe log";
+
+/// Whether these bytes of an [`Asked`] are such a read.
+pub(crate) fn reads_the_log(asked: &[u8]) -> bool {
+    matches!(postcard::take_from_bytes(asked), Ok((Asked::<(), _>::StaleRead(OF_THE_LOG), _)))
+}
+
 /// The content of a client's signed request.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Asked<C, Q> {

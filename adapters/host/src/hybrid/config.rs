@@ -9,7 +9,7 @@
 //! [consensus_group]
 //! tolerates = "byzantine"        # a new group needs only one of these two keys
 //! bft_threshold = "lease_migration"
-//! operator = "(64 hexadecimal digits)"   # optional: who may change the members
+//! operator = "(64 hexadecimal digits)"   # optional: who may change the members and the clients
 //!
 //! [[member]]                     # at least four
 //! id = 1
@@ -106,17 +106,20 @@ impl Config {
         Ok(settings)
     }
 
-    /// The clients of critical commands.
-    pub(super) fn clients(&self) -> impl Iterator<Item = ClientId> {
-        self.council.clients.iter().filter(|it| it.id < CLIENTS).map(|it| ClientId::new(it.id))
+    /// The clients of critical commands, with their keys.
+    pub(super) fn clients(&self) -> impl Iterator<Item = (ClientId, PublicKey)> {
+        let clients = self.council.clients.iter().filter(|it| it.id < CLIENTS);
+        clients.filter_map(|it| Some((ClientId::new(it.id), it.key.parse().ok()?)))
+    }
+
+    pub(super) fn holder_of(&self, client: ClientId) -> Option<Name> {
+        self.holders.iter().find(|it| it.0 == client).map(|it| it.1)
     }
 
     /// The client of critical commands that has this key. A member is no such client.
     #[must_use]
     pub fn client_with(&self, key: &PublicKey) -> Option<ClientId> {
-        let is_theirs = |it: &&Client| it.key.parse::<PublicKey>().is_ok_and(|it| it == *key);
-        let mut clients = self.council.clients.iter().filter(|it| it.id < CLIENTS);
-        clients.find(is_theirs).map(|it| ClientId::new(it.id))
+        self.clients().find(|it| it.1 == *key).map(|it| it.0)
     }
 }
 

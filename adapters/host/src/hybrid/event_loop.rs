@@ -2,6 +2,8 @@
 //! the runtime.
 
 use super::generation::{Generation, Generations, MEMBERS_CHANGED};
+use super::held_back::HeldBack;
+use super::listing::Tables;
 use super::words::{Names, REPLACE};
 use super::{Config, Effect, GroupCore, GroupHolder, Member, Packet, Rules};
 use crate::book::Book;
@@ -99,6 +101,7 @@ pub struct EventLoop<S: Service<Command: Codec>, M = GroupCore<S>> {
     /// The data folder of the council.
     data: PathBuf,
     succession: Succession,
+    held_back: HeldBack,
 }
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
@@ -123,7 +126,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
         let evidence = EvidenceFolder::new(&config.council.data, council.verifier());
         let evidence = evidence.with_names(names.clone());
         Self {
-            member: Member::new(GroupId::new(config.node.group.id), council, node),
+            member: Member::new(GroupId::new(config.node.group.id), council, node)
+                .with_tables(Tables::of(config)),
             group: config.council.group,
             links,
             checking,
@@ -138,6 +142,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
             effects: Vec::new(),
             data: config.council.data.clone(),
             succession: Succession::None,
+            held_back: HeldBack::new(&config.council.data),
         }
     }
 
@@ -193,6 +198,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
             let why = "the thread that writes the council's log has ended";
             return Err(DiskFailed(why.to_owned()).into());
         }
+        let held_back = self.member.group().replica().held_back(clock.now());
+        self.held_back.keep(held_back).map_err(|error| Stopped(error.to_string()))?;
         if goes_on {
             self.perform(clock.now());
             self.follow_members(clock.now().mono)?;

@@ -1,41 +1,44 @@
-//! The record of the holder for which each client has spoken.
+//! The record of the holder for which each client has spoken before the group listed its clients.
 //!
-//! A node applies its log again after each start, and what a command does depends on the holder of its client. With another `holder` in
-//! the file, the node would undo a migration that it has answered, or perform one that it has refused.
+//! A node applies its log again after each start. Until the log lists the clients, their holders come from the file. With another
+//! `holder` there, the node would undo a migration that it has answered, or perform one that it has refused.
 
-use super::{Config, StartError};
-use crate::disk::RealDisk;
-use crate::snapshot::{Key, Snapshots};
-use quorate::id::ClientId;
+use super::{Config, StartError, record};
+use quorate::group::Clients;
+use quorate::id::{ClientId, EntryId};
 use quorate::lease::Name;
 
 /// The subfolder of the council's data folder that has the record.
 pub(super) const FOLDER: &str = "holders";
 
-/// Checks the file against the record, and adds the clients that are new.
-pub(super) fn check(config: &Config) -> Result<(), StartError> {
-    let disk = RealDisk::open(config.council.data.join(FOLDER));
-    let records =
-        disk.map_err(Into::into).and_then(Snapshots::open).map_err(StartError::Holders)?;
+/// Checks the file against the record, and adds the clients that are new. `start` is the entry after which the node's log begins.
+pub(super) fn check(config: &Config, listed: &Clients, start: EntryId) -> Result<(), StartError> {
+    if listed.complete_since().is_some_and(|epoch| start.term.epoch() >= epoch) {
+        return Ok(());
+    }
+    let folder = config.council.data.join(FOLDER);
     let mut known: Vec<(ClientId, Option<Name>)> =
-        match records.newest().map_err(StartError::Holders)? {
-            Some((_, bytes)) => postcard::from_bytes(&bytes).map_err(|_| StartError::Record)?,
+        match record::read(&folder).map_err(StartError::Holders)? {
+            Some(bytes) => postcard::from_bytes(&bytes).map_err(|_| StartError::Record)?,
             None => Vec::new(),
         };
-    let holder_of = |client| config.holders.iter().find(|it| it.0 == client).map(|it| it.1);
-    if let Some(&(client, holder)) = known.iter().find(|it| holder_of(it.0) != it.1) {
+    // A file may be corrected to what the group has listed.
+    let is_changed = |&&(client, holder): &&(ClientId, Option<Name>)| {
+        let now = config.holder_of(client);
+        now != holder && listed.get(client).is_none_or(|it| it.holder != now)
+    };
+    if let Some(&(client, holder)) = known.iter().find(is_changed) {
         return Err(StartError::OtherHolder(client, holder));
     }
     let before = known.len();
-    for client in config.clients() {
+    for (client, _) in config.clients() {
         if known.iter().all(|it| it.0 != client) {
-            known.push((client, holder_of(client)));
+            known.push((client, config.holder_of(client)));
         }
     }
     if known.len() == before {
         return Ok(());
     }
-    let key = Key { index: known.len() as u64, term: 0, digest: 0 };
     let bytes = postcard::to_stdvec(&known).map_err(|_| StartError::Record)?;
-    records.save(key, &bytes).and_then(|()| records.remove_older(key)).map_err(StartError::Holders)
+    record::write(&folder, &bytes).map_err(StartError::Holders)
 }

@@ -1,17 +1,20 @@
 //! The member: a node with its log, and beside it a member of the council that governs the log.
 
+mod clients;
+
 use super::chunks::{self, Copies, Message, Next, Place};
 use super::core::{CouncilView, Errand, GroupCore, GroupHolder};
 use super::generation::Generation;
 use super::pauses::Pauses;
+use super::reads::Reads;
 use super::rules::{Decided, Epoch, Rules};
 use crate::council::{self, Answered, Asked, Done, Heard, check};
+use crate::driver;
 use crate::lifecycle::Stopped;
 use crate::observer::Durations;
 use crate::protocol::{MemberMessage, Service};
 use crate::signing::{Accusation, LogHash, Reply, Signer, Verifier};
 use crate::work::{self, Work};
-use crate::{driver, signing};
 use quorate::codec::Codec;
 use quorate::council::Work as CouncilWork;
 use quorate::group::{Answer, Checkpoint, Decree, Fetch, Group, Input, Mode, Segment, client_of};
@@ -103,6 +106,8 @@ pub struct Member<S: Service<Command: Codec>, M = GroupCore<S>> {
     states: Pauses<Checkpoint>,
     chunks: Pauses<Place>,
     copies: Copies,
+    clients: clients::Listing,
+    reads: Reads<S>,
 }
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
@@ -123,6 +128,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
             states: Pauses::new(BETWEEN_STATES),
             chunks: Pauses::new(BETWEEN_CHUNKS),
             copies: Copies::default(),
+            clients: clients::Listing::default(),
+            reads: Reads::new(),
         }
     }
 
@@ -205,6 +212,17 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
         heard: Heard<Rules<S>>,
         effects: &mut Vec<Effect<S::Command>>,
     ) {
+        let heard = match heard {
+            Heard::Request(request) if !self.admits(&request) => return,
+            Heard::Request(request) if council::reads_the_log(&request.signed.command) => {
+                // Replies may be long, so a member cannot cause them by forwarding a read.
+                if !self.others.contains(from) {
+                    self.reads.push(now.mono, request);
+                }
+                return self.go_on(now, Vec::new(), effects);
+            }
+            other => other,
+        };
         if let Heard::Request(request) = &heard
             && let CouncilWork::Command(Decree::Critical(_)) = &request.request.work
             && self
@@ -340,19 +358,16 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
                     core.inner_mut().follow(now, charter, out);
                 });
             }
+            let has_offered = self.follow_clients(now, &mut new, effects);
+            self.serve_reads(now, effects);
             let errands = self.node.step_core(|core, _| core.inner_mut().take_errands());
-            if errands.is_empty() {
+            if errands.is_empty() && new.is_empty() && !has_offered {
                 break;
             }
             for errand in errands {
                 match errand {
                     Errand::Decree(sequence, decree) => {
-                        let asked = Asked::<_, ()>::Command(decree).to_bytes();
-                        let signed = asked.and_then(|bytes| {
-                            self.signer().request(client_of(self.me), sequence, &bytes)
-                        });
-                        let Some(signed) = signed else { continue };
-                        self.submit(now, signed, &mut new, effects);
+                        self.submit(now, (client_of(self.me), sequence), decree, &mut new, effects);
                     }
                     Errand::Fetch(to, request) => {
                         effects.push(Effect::Send(Members::only(to), Packet::Fetch(request)));
@@ -387,14 +402,29 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
         self.node.step_core(|core, _| core.inner_mut().note_council(view));
     }
 
+    fn serve_reads(&mut self, now: Now, effects: &mut Vec<Effect<S::Command>>) {
+        let (group, council) = (self.node.core().inner().group(), &mut self.council);
+        let wishes = self.reads.serve(now.mono, group, |request, at, answer| {
+            effects.extend(council.unordered_reply(now, request, at, answer).map(Effect::Reply));
+        });
+        if wishes {
+            self.feed(now, Input::Wish);
+        }
+    }
+
     /// Sends a request of this member to all members of the council, itself included.
     fn submit(
         &mut self,
         now: Now,
-        signed: signing::Request,
+        (client, sequence): (ClientId, u64),
+        decree: Decree<S::Command>,
         new: &mut Vec<council::Effect>,
         effects: &mut Vec<Effect<S::Command>>,
     ) {
+        let asked = Asked::<_, ()>::Command(decree).to_bytes();
+        let Some(signed) = asked.and_then(|it| self.signer().request(client, sequence, &it)) else {
+            return;
+        };
         let packet = council::Packet::Request(Box::new(signed));
         effects.push(Effect::Send(self.others, Packet::Council(packet.clone())));
         let verifier = self.council.verifier();

@@ -20,9 +20,13 @@ mod config;
 mod core;
 mod event_loop;
 mod generation;
+mod held_back;
 mod holders;
+mod listing;
 mod member;
 mod pauses;
+mod reads;
+mod record;
 mod rules;
 pub(crate) mod words;
 
@@ -32,6 +36,7 @@ pub use event_loop::{Channels, Event, EventLoop, PacketRewriter};
 pub(crate) use generation::is_generation_of;
 pub use generation::{Generation, MEMBERS_CHANGED, Present, Search, council_of, present_council};
 pub use member::{Effect, Member, Packet};
+pub use reads::Certified;
 pub use rules::{Decided, Epoch, Rules};
 
 use crate::book::{Book, Entry, Page};
@@ -40,6 +45,7 @@ use crate::protocol::Service;
 use crate::snapshot;
 use crate::store::{self, AmongLiars, OpenError, Store};
 use generation::Generations;
+use held_back::HeldBack;
 use quorate::codec::Codec;
 use quorate::group::Group;
 use quorate::id::{ClientId, EntryId, Index, Members, NodeId, Slot};
@@ -77,6 +83,8 @@ pub enum StartError {
     Removed(NodeId),
     /// The record of the clients' holders cannot be used.
     Holders(snapshot::Error),
+    /// The record of how far the group's time is held back cannot be used.
+    HeldBack(snapshot::Error),
     /// This client has spoken for this holder or for none, and the configuration file says otherwise.
     OtherHolder(ClientId, Option<Name>),
 }
@@ -92,7 +100,7 @@ impl fmt::Display for StartError {
             Self::Settings(error) => error.fmt(f),
             Self::Group(error) => error.fmt(f),
             Self::Generation(error) => write!(f, "the list of members: {error}"),
-            Self::Record => f.write_str("the list of members or of holders is of another program or version"),
+            Self::Record => f.write_str("a record in the folder `council` is of another program or version"),
             Self::Members(_) => f.write_str(
                 "the group has members that the file does not list; add each [[member]] that the files of the other nodes have, \
                  also those of removed nodes",
@@ -103,13 +111,14 @@ impl fmt::Display for StartError {
                  and `key` back into that [[member]] until it has logged that the members have changed"
             ),
             Self::Holders(error) => write!(f, "the record of the clients' holders: {error}"),
+            Self::HeldBack(error) => write!(f, "the record of the group's time: {error}"),
             Self::OtherHolder(client, holder) => write!(
                 f,
-                "client {} has had {}, and the log must be applied as it was; put that back into its [[client]]. Give it an unused \
-                 `key` to lock it out, and another holder a new `id`. If it has never sent a command, delete the folder \
+                "client {} has had {}, and the log must be applied as it was; put that back into its [[client]], and change or \
+                 remove the client with `quorate council client`. If it has never sent a command, delete the folder \
                  `council/{}` instead",
                 client.number(),
-                holder.map_or_else(|| "no `holder`".to_owned(), |it| format!("`holder = {:?}`", it.as_str())),
+                listing::holder_words(*holder),
                 holders::FOLDER
             ),
             Self::NoMember => f.write_str(
@@ -187,10 +196,11 @@ pub fn open<S: Service<Command: Codec>>(
     if !generation.members().contains(config.council.me) {
         return Err(StartError::NoMember);
     }
-    holders::check(config)?;
     let rules = Rules::new(generation.members(), &Limits::default());
     let is_empty = replica.raft().log().last() == EntryId::ZERO;
-    let mut group = Group::new(replica).map_err(StartError::Group)?;
+    let held_back = HeldBack::new(&config.council.data).read()?;
+    let group = Group::new(replica).map_err(StartError::Group)?;
+    let mut group = group.with_time_held_back(now, held_back);
     if let Some(newest) = newest {
         group = group.with_snapshot(&newest);
     }
@@ -208,6 +218,8 @@ pub fn open<S: Service<Command: Codec>>(
     }));
     let council = council::open_after(&config.council, generation.beginning(), rules);
     let mut council = council.map_err(StartError::Council)?;
+    let listed = council.0.council().state().charter().clients();
+    holders::check(&config, listed, group.replica().raft().log().start())?;
     if is_empty {
         council.0.set_node_is_empty();
     }

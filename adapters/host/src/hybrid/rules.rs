@@ -3,7 +3,7 @@
 use crate::protocol::Service;
 use crate::signing::LogHash;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
-use quorate::group::{Answer, Charter, Decree};
+use quorate::group::{Answer, Charter, Decree, Listing};
 use quorate::id::{ClientId, Members};
 use quorate::limits::Limits;
 use quorate::rules::RulesNumber;
@@ -151,7 +151,9 @@ impl<S: Service<Command: Codec>> StateMachine for Rules<S> {
 
     fn rules_raised_by(decree: &Self::Command) -> Option<RulesNumber> {
         match decree {
-            Decree::Critical(command) => S::rules_raised_by(command),
+            Decree::Critical(command) | Decree::List(Listing { command: Some(command), .. }) => {
+                S::rules_raised_by(command)
+            }
             _ => Charter::<_, LogHash>::rules_raised_by(decree),
         }
     }

@@ -68,6 +68,7 @@ pub(crate) struct Observer {
     lines: Vec<Line>,
     /// The keys of the node's file that have no effect.
     unused: Vec<String>,
+    differences: Vec<String>,
     /// The members of the council beside the replica, if there is one.
     council: Option<Names>,
 }
@@ -90,6 +91,7 @@ impl Observer {
             happened: Vec::new(),
             lines: Vec::new(),
             unused: Vec::new(),
+            differences: Vec::new(),
             council: None,
         }
     }
@@ -105,9 +107,19 @@ impl Observer {
         self.unused = lines.to_vec();
     }
 
-    /// These lines, if there are any.
+    /// Takes the lines about where the node's file differs from the group's state, and logs the new ones.
+    pub(crate) fn note_differences(&mut self, lines: Vec<String>) {
+        let before = std::mem::take(&mut self.differences);
+        for line in lines.iter().filter(|it| !before.contains(it)) {
+            self.say(Some(Line::new(Level::Warn, line)));
+        }
+        self.differences = lines;
+    }
+
+    /// The lines of both kinds, if there are any.
     pub(crate) fn unused(&self) -> Option<String> {
-        (!self.unused.is_empty()).then(|| self.unused.join("\n"))
+        let all = [self.unused.as_slice(), &self.differences].concat();
+        (!all.is_empty()).then(|| all.join("\n"))
     }
 
     /// Records every step from now on.
@@ -171,7 +183,9 @@ impl Observer {
             self.note(now, event, name);
         }
         let raft = replica.raft();
-        let leader = raft.leader().map(|slot| (slot, raft.term()));
+        // The first term of an epoch has no leader: a member only stands for the sender of its entries.
+        let leader =
+            raft.leader().map(|slot| (slot, raft.term())).filter(|it| !it.1.is_certified());
         if self.leadership.present() != leader {
             let heard = self.leadership.present().map(|(slot, _)| self.heard(slot));
             let (me, timeout) = (raft.config().me, raft.config().election_timeout);

@@ -39,6 +39,10 @@ impl Known {
         self.0.get(&signer).is_some_and(|share| share.known.contains(name))
     }
 
+    pub(super) fn forget(&mut self, signer: Speaker) {
+        self.0.remove(&signer);
+    }
+
     /// Call this only for members and listed clients, because it creates a share for each signer.
     pub(super) fn insert(&mut self, signer: Speaker, name: Digest) {
         let most = if matches!(signer, Speaker::Member(_)) { SHARE } else { OF_A_CLIENT };

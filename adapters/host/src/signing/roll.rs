@@ -110,7 +110,7 @@ impl Roll {
 
 /// Checks a key. A weak key has signatures that fit any message. A key in a form that is not canonical would
 /// be a second name for the same key.
-fn usable(key: PublicKey) -> Result<VerificationKey, RollError> {
+pub(super) fn usable(key: PublicKey) -> Result<VerificationKey, RollError> {
     let known = VerificationKey::try_from(*key.bytes()).map_err(|_| RollError::NotAKey)?;
     if is_weak(&known) || !is_canonical(key.bytes()) { Err(RollError::NotAKey) } else { Ok(known) }
 }

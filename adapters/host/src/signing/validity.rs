@@ -13,9 +13,9 @@ pub(super) const BATCH: usize = 64;
 
 /// A message, and the signature to check.
 #[derive(Debug)]
-pub(super) struct Claim<'a> {
+pub(super) struct Claim {
     pub(super) from: Slot,
-    pub(super) key: &'a VerificationKey,
+    pub(super) key: VerificationKey,
     pub(super) bytes: Vec<u8>,
     pub(super) signature: Signature,
     /// The signer and the digest under which the signature is remembered if it is valid, or `None` if it is not
@@ -25,7 +25,7 @@ pub(super) struct Claim<'a> {
     pub(super) former: Vec<(VerificationKey, Vec<u8>)>,
 }
 
-impl Claim<'_> {
+impl Claim {
     pub(super) fn is_valid(&self) -> bool {
         self.key.verify(&library_form(&self.signature), &self.bytes).is_ok()
     }
@@ -39,7 +39,7 @@ impl Claim<'_> {
 
 /// Checks a batch. Returns `false` if a signature is invalid, and for a single signature; then each must be
 /// checked alone. In a full batch a signature takes about a third of the time that it takes alone.
-pub(super) fn are_valid(claims: &[&Claim<'_>]) -> bool {
+pub(super) fn are_valid(claims: &[&Claim]) -> bool {
     if claims.len() < 2 {
         return false;
     }
@@ -47,7 +47,7 @@ pub(super) fn are_valid(claims: &[&Claim<'_>]) -> bool {
     let Some(factors) = Factors::draw() else { return false };
     let mut all = batch::Verifier::new();
     for claim in claims {
-        let key = VerificationKeyBytes::from(*claim.key);
+        let key = VerificationKeyBytes::from(claim.key);
         all.queue((key, library_form(&claim.signature), &claim.bytes));
     }
     all.verify(factors).is_ok()

@@ -5,24 +5,27 @@ use super::checked::{Checked, Checks, Rejected};
 use super::former::{Former, FormerKeys};
 use super::hash::{signed_bytes, statement_digest};
 use super::hello::{Hello, Speaker};
+use super::keys::PublicKey;
 use super::known::{Known, name_of};
-use super::roll::{Roll, RollError};
+use super::roll::{Roll, RollError, usable};
 use super::validity::{self, BATCH, Claim};
 use super::wire::{
     Certificate, Proofs, Reply, Request, Signature, Signed, SignedNewView, SignedPrepared,
     SignedStable, SignedViewChange,
 };
+use ed25519_zebra::VerificationKey;
 use quorate::id::{ClientId, Digest, Index, Members, Slot, View};
 use quorate::pbft::statement::CLIENT;
 use quorate::pbft::{
     Checkpoint, Config, Message, Phase, Scope, Stable, Statement, ViewChange, Vote, is_quorum,
 };
 use quorate::rules::RAISER;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
 
 /// A signature to check. `None` if it is known to be valid.
-type Open<'a> = Result<Option<Claim<'a>>, Rejected>;
+type Open = Result<Option<Claim>, Rejected>;
 
 /// Checks signatures, on any thread. It remembers the valid ones, up to a limit.
 ///
@@ -39,6 +42,8 @@ pub struct Verifier {
     known: Mutex<Known>,
     /// The keys from before replacements of members, which still count in certificates.
     former: RwLock<Vec<Former>>,
+    /// The keys of clients that count instead of those in the roll. None locks a client out.
+    replaced: RwLock<BTreeMap<ClientId, Option<VerificationKey>>>,
     made: AtomicU64,
     spared: AtomicU64,
     /// How many messages were refused for each reason in [`REFUSED`].
@@ -61,6 +66,7 @@ impl Verifier {
             slots: config.slots as usize,
             known: Mutex::default(),
             former: RwLock::default(),
+            replaced: RwLock::default(),
             made: AtomicU64::new(0),
             spared: AtomicU64::new(0),
             refused: Default::default(),
@@ -104,12 +110,34 @@ impl Verifier {
 
     /// Whether both clients are listed, with the same key.
     pub(crate) fn have_same_key(&self, one: ClientId, other: ClientId) -> bool {
-        let keys = self.roll.client(one).zip(self.roll.client(other));
+        let keys = self.client_key(one).zip(self.client_key(other));
         keys.is_some_and(|(one, other)| one.as_ref() == other.as_ref())
     }
 
+    fn client_key(&self, client: ClientId) -> Option<VerificationKey> {
+        let replaced = self.replaced.read().unwrap_or_else(PoisonError::into_inner);
+        replaced.get(&client).copied().unwrap_or_else(|| self.roll.client(client).copied())
+    }
+
+    /// From now on these clients have these keys, or none. A weak key counts as none. Returns the clients whose keys have changed.
+    pub(crate) fn replace_client_keys(
+        &self,
+        keys: &[(ClientId, Option<PublicKey>)],
+    ) -> Vec<ClientId> {
+        let mut changed = Vec::new();
+        for &(client, key) in keys {
+            if self.client_key(client).map(|it| PublicKey::new(it.into())) != key {
+                let key = key.and_then(|it| usable(it).ok());
+                self.replaced.write().unwrap_or_else(PoisonError::into_inner).insert(client, key);
+                self.known().forget(Speaker::Client(client));
+                changed.push(client);
+            }
+        }
+        changed
+    }
+
     /// Each member with its key, in the order of the slots.
-    pub(crate) fn member_keys(&self) -> Vec<(Slot, super::keys::PublicKey)> {
+    pub(crate) fn member_keys(&self) -> Vec<(Slot, PublicKey)> {
         self.roll.member_keys()
     }
 
@@ -296,8 +324,8 @@ impl Verifier {
     /// [`Rejected`].
     pub fn hello(&self, hello: &Hello, to: Slot, nonce: u64) -> Result<Speaker, Rejected> {
         let key = match hello.who {
-            Speaker::Member(slot) => self.roll.member(slot),
-            Speaker::Client(client) => self.roll.client(client),
+            Speaker::Member(slot) => self.roll.member(slot).copied(),
+            Speaker::Client(client) => self.client_key(client),
         };
         let (key, from) = (key.ok_or(Rejected::NoSuchSigner)?, hello.who.slot());
         let bytes = signed_bytes(&hello.statement(to, nonce), &self.scope, from);
@@ -409,7 +437,7 @@ impl Verifier {
         statement: &Statement<'_>,
         signers: Members,
         proof: &Certificate,
-    ) -> Result<Vec<Open<'_>>, Rejected> {
+    ) -> Result<Vec<Open>, Rejected> {
         let signed = proof.of(signers).ok_or(Rejected::Unsound)?;
         Ok(signed.map(|(signer, it)| self.certified(statement, signer, &it)).collect())
     }
@@ -424,8 +452,8 @@ impl Verifier {
         self.are_right(&[self.claim_of(statement, from, signature)])
     }
 
-    fn claim_of(&self, said: &Statement<'_>, from: Slot, signature: &Signature) -> Open<'_> {
-        let key = self.roll.member(from).ok_or(Rejected::NoSuchSigner)?;
+    fn claim_of(&self, said: &Statement<'_>, from: Slot, signature: &Signature) -> Open {
+        let key = *self.roll.member(from).ok_or(Rejected::NoSuchSigner)?;
         let bytes = signed_bytes(said, &self.scope, from);
         let name = is_repeated(said).then(|| (Speaker::Member(from), name_of(&bytes, signature)));
         if name.is_some_and(|name| self.is_known(name)) {
@@ -435,7 +463,7 @@ impl Verifier {
     }
 
     /// A signature in a certificate, which may be one of a former key.
-    fn certified(&self, said: &Statement<'_>, from: Slot, signature: &Signature) -> Open<'_> {
+    fn certified(&self, said: &Statement<'_>, from: Slot, signature: &Signature) -> Open {
         let mut claim = self.claim_of(said, from, signature)?;
         if let Some(claim) = &mut claim {
             claim.former = self.former().iter().filter_map(|it| it.member(said, from)).collect();
@@ -443,11 +471,11 @@ impl Verifier {
         Ok(claim)
     }
 
-    fn claim_of_client(&self, request: &Request) -> Open<'_> {
+    fn claim_of_client(&self, request: &Request) -> Open {
         if request.client == RAISER {
             return self.decrees(request).map(|()| None);
         }
-        let key = self.roll.client(request.client).ok_or(Rejected::NoSuchSigner)?;
+        let key = self.client_key(request.client).ok_or(Rejected::NoSuchSigner)?;
         let said = request.statement();
         let bytes = signed_bytes(&said, &self.scope, CLIENT);
         let name = (Speaker::Client(request.client), name_of(&bytes, &request.signature));
@@ -457,7 +485,7 @@ impl Verifier {
         // The client has sent the request before a member was replaced.
         let former = self.former();
         let former =
-            former.iter().map(|it| (*key, signed_bytes(&said, &it.scope, CLIENT))).collect();
+            former.iter().map(|it| (key, signed_bytes(&said, &it.scope, CLIENT))).collect();
         let (signature, name) = (request.signature, Some(name));
         Ok(Some(Claim { from: CLIENT, key, bytes, signature, name, former }))
     }
@@ -469,10 +497,10 @@ impl Verifier {
         is_known
     }
 
-    fn each<'a, T>(
-        &'a self,
+    fn each<T>(
+        &self,
         items: Vec<T>,
-        claim_of: impl Fn(&T) -> Open<'a>,
+        claim_of: impl Fn(&T) -> Open,
     ) -> Vec<Result<Checked<T>, Rejected>> {
         let claims: Vec<_> = items.iter().map(claim_of).collect();
         let verdicts = self.verdicts(&claims);
@@ -480,7 +508,7 @@ impl Verifier {
     }
 
     /// Stops after the first batch that contains an invalid signature.
-    fn are_right(&self, claims: &[Open<'_>]) -> Result<(), Rejected> {
+    fn are_right(&self, claims: &[Open]) -> Result<(), Rejected> {
         self.verdicts(claims).collect()
     }
 
@@ -488,7 +516,7 @@ impl Verifier {
     /// lying member can make the signatures of others cost at most a third more than without batches.
     fn verdicts<'a>(
         &'a self,
-        claims: &'a [Open<'a>],
+        claims: &'a [Open],
     ) -> impl Iterator<Item = Result<(), Rejected>> + 'a {
         claims.chunks(BATCH).flat_map(move |some| {
             let open: Vec<_> = some.iter().flatten().flatten().collect();

@@ -5,13 +5,15 @@ use super::StartError;
 use super::links::{Greet, Links, Opened};
 use crate::node::boxed;
 use crate::stream::Stream;
-use quorate::client::broadcast::{Kind, Outcome};
+use quorate::client::broadcast::{Answer, Kind, Outcome};
+use quorate::codec::Codec;
 use quorate::id::{ClientId, GroupId};
 use quorate::state_machine::{Position, StateMachine};
 use quorate_host::council::config::Config;
 use quorate_host::council::runtime::Permit;
 use quorate_host::council::{Answered, Asked, Call, Caller, OpenError};
 use quorate_host::frame::{self, Kind as Frame};
+use quorate_host::hybrid::{Certified, Rules};
 use quorate_host::lifecycle::Clock;
 use quorate_host::protocol::Service;
 use quorate_host::signing::{Keys, Reply, nonce};
@@ -146,8 +148,53 @@ impl Client {
             Asked::Read(_) => Kind::Read,
             Asked::StaleRead(_) => Kind::StaleRead,
         };
-        let asked = asked.to_bytes().ok_or(Failure::Meaningless)?;
-        let mut out = Vec::new();
+        let Answer { at, answer } = self.send::<S>(kind, asked.to_bytes())?;
+        Ok((at, Answered::from_bytes(&answer).ok_or(Failure::Meaningless)?))
+    }
+
+    /// Reads the state of a group with Raft and PBFT as it was when the last epoch began, in one round trip. The answer is signed by
+    /// `f + 1` members. It may be old: it says how old.
+    ///
+    /// # Errors
+    /// [`Failure`]. Members of version 0.1.0 do not answer.
+    pub fn read_certified<S: Service<Command: Codec>>(
+        &mut self,
+        query: &S::Query,
+    ) -> Result<Certified<S::Answer>, Failure> {
+        self.read_from::<S>(query, 0)
+    }
+
+    /// As [`read_certified`](Self::read_certified), but the answer shows every command that has stayed and was answered before
+    /// the call. The read ends the present epoch, as a critical command does.
+    ///
+    /// # Errors
+    /// As [`read_certified`](Self::read_certified).
+    pub fn read_newest<S: Service<Command: Codec>>(
+        &mut self,
+        query: &S::Query,
+    ) -> Result<Certified<S::Answer>, Failure> {
+        let (_, Answered::Read(present)) = self.ask::<Rules<S>>(&Asked::Read(()))? else {
+            return Err(Failure::Meaningless);
+        };
+        self.read_from::<S>(query, present.number.saturating_add(1))
+    }
+
+    fn read_from<S: Service<Command: Codec>>(
+        &mut self,
+        query: &S::Query,
+        earliest: u32,
+    ) -> Result<Certified<S::Answer>, Failure> {
+        let asked = Certified::<S::Answer>::request(query, earliest);
+        let Answer { at, answer } = self.send::<Rules<S>>(Kind::StaleRead, asked)?;
+        Certified::of(at, &answer).ok_or(Failure::Meaningless)
+    }
+
+    fn send<S: Service>(
+        &mut self,
+        kind: Kind,
+        asked: Option<Vec<u8>>,
+    ) -> Result<Answer<Vec<u8>>, Failure> {
+        let (asked, mut out) = (asked.ok_or(Failure::Meaningless)?, Vec::new());
         if !self.caller.ask(self.clock.now(), kind, &asked, &mut out) {
             return Err(Failure::Meaningless);
         }
@@ -155,10 +202,7 @@ impl Client {
             for call in out.drain(..) {
                 match call {
                     Call::Send(to, request) => self.links.send(to, &*request, false),
-                    Call::Done(Outcome::Done(answer)) => {
-                        let answered = Answered::from_bytes(&answer.answer);
-                        return Ok((answer.at, answered.ok_or(Failure::Meaningless)?));
-                    }
+                    Call::Done(Outcome::Done(answer)) => return Ok(answer),
                     // The request has ended without an answer.
                     _ => return Err(Failure::Unknown),
                 }

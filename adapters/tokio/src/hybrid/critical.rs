@@ -2,7 +2,7 @@
 
 use crate::council::sender::Sender;
 use crate::task::boxed;
-use quorate::client::broadcast::Kind;
+use quorate::client::broadcast::{self, Kind};
 use quorate::codec::Codec;
 use quorate::group::{Answer, Decree};
 use quorate::id::ClientId;
@@ -10,7 +10,7 @@ use quorate::lease::holder;
 use quorate_host::asking::Failure;
 use quorate_host::council::runtime::Permit;
 use quorate_host::council::{Answered, Asked, Caller, NoAnswer};
-use quorate_host::hybrid::{Config, Decided, Epoch, Rules};
+use quorate_host::hybrid::{Certified, Config, Decided, Epoch, Rules};
 use quorate_host::protocol::Service;
 use quorate_host::signing::Keys;
 use quorate_host::tls::Identity;
@@ -37,11 +37,15 @@ pub struct CriticalHandle<S: Service> {
     service: PhantomData<fn() -> S>,
 }
 
-/// A command that waits for its turn.
+/// What `f + 1` members have answered.
+type Signed = broadcast::Answer<Vec<u8>>;
+
+/// A command or a read that waits for its turn.
 struct Command {
+    kind: Kind,
     /// The bytes that the client signs.
     asked: Vec<u8>,
-    outcome: oneshot::Sender<Result<Vec<u8>, Failure>>,
+    outcome: oneshot::Sender<Result<Signed, Failure>>,
 }
 
 impl<S: Service> Clone for CriticalHandle<S> {
@@ -108,14 +112,7 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
     /// [`Failure`].
     pub async fn propose(&self, command: S::Command) -> Result<S::Response, Failure> {
         let asked = Asked::<_, ()>::Command(Decree::Critical(command)).to_bytes();
-        let asked = asked.ok_or_else(too_large)?;
-        let (outcome, ended) = oneshot::channel();
-        // If the runtime shuts down, it drops the task, and the outcome is unknown.
-        let unknown = Failure::Unknown { within: self.within };
-        if self.commands.send(Command { asked, outcome }).await.is_err() {
-            return Err(unknown);
-        }
-        let answer = ended.await.unwrap_or(Err(unknown))?;
+        let answer = self.send(Kind::Command, asked).await?.answer;
         match Answered::<Decided<S::Response>, Epoch>::from_bytes(&answer) {
             Some(Answered::Done(Decided::Done(response))) => Ok(response),
             Some(Answered::Done(Decided::Said(Answer::Full))) => {
@@ -129,6 +126,49 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
             Some(Answered::Read(_)) | None => Err(Failure::nonsense()),
         }
     }
+
+    /// Reads the state as it was when the last epoch began, in one round trip. The answer is signed by `f + 1` members. It may be
+    /// old: it says how old.
+    ///
+    /// # Errors
+    /// [`Failure`]. Members of version 0.1.0 do not answer.
+    pub async fn read_certified(&self, query: S::Query) -> Result<Certified<S::Answer>, Failure> {
+        self.read_from(query, 0).await
+    }
+
+    /// As [`read_certified`](Self::read_certified), but the answer shows every command that has stayed and was answered before
+    /// the call. The read ends the present epoch, as a critical command does.
+    ///
+    /// # Errors
+    /// As [`read_certified`](Self::read_certified).
+    pub async fn read_newest(&self, query: S::Query) -> Result<Certified<S::Answer>, Failure> {
+        let present = self.send(Kind::Read, Asked::<(), ()>::Read(()).to_bytes()).await?.answer;
+        let Some(Answered::<(), Epoch>::Read(present)) = Answered::from_bytes(&present) else {
+            return Err(Failure::nonsense());
+        };
+        self.read_from(query, present.number.saturating_add(1)).await
+    }
+
+    async fn read_from(
+        &self,
+        query: S::Query,
+        earliest: u32,
+    ) -> Result<Certified<S::Answer>, Failure> {
+        let asked = Certified::<S::Answer>::request(&query, earliest);
+        let Signed { at, answer } = self.send(Kind::StaleRead, asked).await?;
+        let why = "the answer is too long for a frame, or of another type; ask for less";
+        Certified::of(at, &answer).ok_or_else(|| Failure::Refused(why.to_owned()))
+    }
+
+    async fn send(&self, kind: Kind, asked: Option<Vec<u8>>) -> Result<Signed, Failure> {
+        let (asked, (outcome, ended)) = (asked.ok_or_else(too_large)?, oneshot::channel());
+        // If the runtime shuts down, it drops the task, and the outcome is unknown.
+        let unknown = Failure::Unknown { within: self.within };
+        if self.commands.send(Command { kind, asked, outcome }).await.is_err() {
+            return Err(unknown);
+        }
+        ended.await.unwrap_or(Err(unknown))
+    }
 }
 
 fn too_large() -> Failure {
@@ -137,11 +177,11 @@ fn too_large() -> Failure {
 
 /// Sends one command after the other until all handles are dropped.
 async fn run<S: Service<Command: Codec>>(mut sender: Sender, mut waiting: mpsc::Receiver<Command>) {
-    while let Some(Command { asked, outcome }) = waiting.recv().await {
+    while let Some(Command { kind, asked, outcome }) = waiting.recv().await {
         // The caller may have dropped the future meanwhile.
         if !outcome.is_closed() {
-            let ended = sender.ask::<Rules<S>>(Kind::Command, &asked).await;
-            let _ = outcome.send(ended.map(|it| it.answer).map_err(|why| match why {
+            let ended = sender.ask::<Rules<S>>(kind, &asked).await;
+            let _ = outcome.send(ended.map_err(|why| match why {
                 NoAnswer::Unknown { within } => Failure::Unknown { within },
                 _ => too_large(),
             }));

@@ -1,7 +1,7 @@
 //! Handles packets of members and clients, and keeps the payloads that the machine knows by their digests.
 
 use super::executed::Fate;
-use super::output::{bind, is_needed};
+use super::output::is_needed;
 use super::{Effect, Member, Part, QUESTION, Quota, RULES, Served, WINDOWS};
 use crate::council::caller::Refusal;
 use crate::council::status;
@@ -10,11 +10,12 @@ use crate::council::wire::{Heard, MOST_PAYLOAD, Packet, Payload, Understood, rec
 use crate::council::{Answered, Asked};
 use crate::protocol::Service;
 use crate::rules::is_too_new;
-use crate::signing::{Kept, payload_digest};
+use crate::signing::{Kept, Reply, payload_digest};
 use quorate::council::{Input, Work};
 use quorate::id::{ClientId, Digest, Index, Members, Slot};
 use quorate::limits::MOST;
 use quorate::pbft::{self, Message, Phase, Vote};
+use quorate::state_machine::Position;
 use quorate::time::Now;
 use serde::Serialize;
 use std::sync::Arc;
@@ -362,16 +363,27 @@ impl<S: Service> Member<S> {
         answer: &T,
         effects: &mut Vec<Effect>,
     ) {
+        let answer = || postcard::to_stdvec(answer).unwrap_or_default();
+        effects
+            .extend(self.unordered_reply(now, it, self.council.at(), &answer).map(Effect::Reply));
+    }
+
+    /// That reply, for the bytes of an answer at a position.
+    pub(crate) fn unordered_reply(
+        &mut self,
+        now: Now,
+        it: &Understood<S>,
+        at: Position,
+        answer: &dyn Fn() -> Vec<u8>,
+    ) -> Option<Arc<Reply>> {
         let (client, sequence) = (it.request.client, it.request.sequence);
         if !self.may_reply(now, client) {
-            return;
+            return None;
         }
-        let bytes = bind(answer, it.name).unwrap_or_default();
-        if let Some(quota) = self.stale.get_mut(&client) {
-            quota.spend(bytes.len());
-        }
-        let reply = self.signer.reply(client, sequence, self.council.at(), &bytes, true);
-        effects.extend(reply.map(Arc::new).map(Effect::Reply));
+        let mut bytes = answer();
+        bytes.extend_from_slice(it.name.bytes());
+        self.stale.get_mut(&client)?.spend(bytes.len());
+        self.signer.reply(client, sequence, at, &bytes, true).map(Arc::new)
     }
 
     /// Whether the requests that wait are worth a position. A position costs the same votes for one request as for many. So while

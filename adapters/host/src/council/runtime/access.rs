@@ -37,6 +37,8 @@ pub struct Access {
     verifier: Arc<Verifier>,
     /// The quota of each member and client for packets that wait. A new connection does not reset it.
     quotas: BTreeMap<Speaker, Quota>,
+    /// The same for the clients that the group lists and the file does not.
+    added: Mutex<BTreeMap<ClientId, Quota>>,
     /// When the log last said that a peer was refused.
     reported: Mutex<BTreeMap<Speaker, Instant>>,
 }
@@ -57,7 +59,14 @@ impl Access {
         let clients = config.clients.iter().map(|it| Speaker::Client(ClientId::new(it.id)));
         let clients = clients.map(|it| (it, Quota::new(FROM_CLIENT, REQUESTS)));
         let quotas = members.chain(clients).collect();
-        Self { me: config.me, group: config.group, verifier, quotas, reported: Mutex::default() }
+        Self {
+            me: config.me,
+            group: config.group,
+            verifier,
+            quotas,
+            added: Mutex::default(),
+            reported: Mutex::default(),
+        }
     }
 
     /// The group whose frames are accepted.
@@ -74,6 +83,12 @@ impl Access {
     /// for the log.
     pub fn identify(&self, hello: &Hello, nonce: u64) -> Result<(Speaker, Quota), Option<String>> {
         match self.verifier.hello(hello, self.me, nonce) {
+            Ok(who @ Speaker::Client(client)) if !self.quotas.contains_key(&who) => {
+                let mut added = self.added.lock().unwrap_or_else(PoisonError::into_inner);
+                let quota =
+                    added.entry(client).or_insert_with(|| Quota::new(FROM_CLIENT, REQUESTS));
+                Ok((who, quota.clone()))
+            }
             Ok(who) => self.quotas.get(&who).map(|quota| (who, quota.clone())).ok_or(None),
             Err(_) => Err(self.explain(hello, nonce)),
         }

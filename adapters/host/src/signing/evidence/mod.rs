@@ -230,7 +230,7 @@ impl Evidence {
         }
         for ((bytes, signature), which) in self.statements.iter().zip(["first", "second"]) {
             let (bytes, signature) = (bytes.clone(), *signature);
-            let claim = Claim { from, key, bytes, signature, name: None, former: Vec::new() };
+            let claim = Claim { from, key: *key, bytes, signature, name: None, former: Vec::new() };
             if !claim.is_valid() {
                 return Err(NotProved(format!(
                     "member {from} has not signed the {which} statement: the signature is wrong"
