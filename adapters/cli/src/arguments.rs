@@ -367,6 +367,10 @@ pub(crate) enum Lease {
         /// List only leases whose name begins with this text [default: all].
         #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
         prefix: String,
+        /// With --council, in a group with `tolerates = "byzantine"`: list the leases as they were when the last epoch began. That
+        /// takes one round trip, and does not end the epoch.
+        #[arg(long, requires = "council", conflicts_with = "nodes")]
+        certified: bool,
         #[command(flatten)]
         group: LeaseGroup,
         /// Print one JSON object a line for each lease, instead of a table.
@@ -578,7 +582,7 @@ pub(crate) struct LeaseGroup {
     #[arg(long = "group", value_name = "N", default_value = "1", value_parser = number)]
     pub(crate) number: u64,
     /// Use a Byzantine group instead of --nodes: the configuration file of any of its members. In a group with
-    /// `tolerates = "byzantine"`, PBFT then orders the command; with --nodes, Raft does.
+    /// `tolerates = "byzantine"`, PBFT then orders the command or the read, and the members sign the answer; with --nodes, Raft does.
     #[arg(long, value_name = "FILE", requires = "key", conflicts_with_all = ["nodes", "number"])]
     pub(crate) council: Option<PathBuf>,
     /// With --council: the private key file of a client of that group, made by `quorate council key`.
@@ -636,7 +640,7 @@ fn drift(text: &str) -> Result<u32, String> {
     drift.ok_or_else(|| "write a whole number from 0 to 500000".to_owned())
 }
 
-fn name(text: &str) -> Result<Name, String> {
+pub(crate) fn name(text: &str) -> Result<Name, String> {
     Name::new(text).map_err(|error| error.to_string())
 }
 

@@ -11,7 +11,7 @@ use quorate::lease::{Change, Command, Event, Name, Response, Table, Token, custo
 use quorate::time::Span;
 use quorate_host::council::config::Config;
 use quorate_host::council::{Answered, Asked};
-use quorate_host::hybrid;
+use quorate_host::hybrid::{self, Certified};
 use quorate_host::lease::{Answer, Lease, Query};
 use quorate_std::ask::Asker;
 use quorate_std::client::Client;
@@ -22,6 +22,8 @@ use std::time::{Duration, Instant, SystemTime};
 
 /// How often a watch polls the group for new events.
 const POLL: Duration = Duration::from_millis(100);
+/// The same with signed answers: each poll ends an epoch.
+const SIGNED_POLL: Duration = Duration::from_secs(1);
 
 pub(crate) fn run(command: LeaseCommand) -> Verdict {
     match command {
@@ -74,8 +76,8 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
             })?;
             migrated((scope, token), to, &response, json)
         }
-        LeaseCommand::List { prefix, group, json } => {
-            list(&mut LeaseClient::connect(&group)?, prefix, json)
+        LeaseCommand::List { prefix, certified, group, json } => {
+            list(&mut LeaseClient::connect(&group)?, prefix, certified, json)
         }
         LeaseCommand::Limit { leases, group, json } => data::resize(group, leases, json),
         LeaseCommand::Watch { after, for_events, group, json } => {
@@ -90,23 +92,18 @@ enum LeaseClient {
     Raft(Box<Client<Table>>),
     /// Of a Byzantine group.
     Byzantine(Box<council::client::Client>),
-    /// Of a group that tolerates lying members: PBFT orders the commands, and Raft the queries.
-    Hybrid(Box<council::client::Client>, Box<Client<Table>>),
+    /// Of a group that tolerates lying members: PBFT orders the commands, and members sign the answers to queries.
+    Hybrid(Box<council::client::Client>),
 }
 
 impl LeaseClient {
     fn connect(group: &LeaseGroup) -> Result<Self, Failure> {
         if let (Some(file), Some(key)) = (&group.council, &group.key) {
             if let Ok(Some(config)) = hybrid::Config::load(file) {
-                let nodes: Vec<_> =
-                    config.node.members.iter().map(|it| it.address.clone()).collect();
-                let nodes = Client::new(&nodes, config.council.group, group.timeout);
-                let nodes = nodes.map_err(|error| Failure::Usage(error.to_string()))?;
-                let nodes = nodes.with_identity(group.identity.clone());
                 let asker = Asker::new(group.identity.clone());
                 let council = members::council(&config, &asker, group.timeout)?;
                 let client = asking::connect(&council, asker.identity(), key, group.timeout)?;
-                return Ok(Self::Hybrid(Box::new(client), Box::new(nodes)));
+                return Ok(Self::Hybrid(Box::new(client)));
             }
             let config = Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?;
             let client = asking::connect(&config, group.identity.as_ref(), key, group.timeout);
@@ -126,7 +123,7 @@ impl LeaseClient {
                 Answered::Done(response) => Ok(response),
                 Answered::Read(_) => Err(unexpected_answer()),
             },
-            Self::Hybrid(client, _) => {
+            Self::Hybrid(client) => {
                 match asking::decide(client, custody::Command::Lease(command))? {
                     custody::Response::Lease(response) => Ok(response),
                     _ => Err(unexpected_answer()),
@@ -138,9 +135,8 @@ impl LeaseClient {
     fn query(&mut self, query: Query) -> Result<Answer, Failure> {
         let _waiting = Waiting::show("waiting for an answer");
         match self {
-            Self::Raft(client) | Self::Hybrid(_, client) => {
-                client.query(query).map_err(Failure::from)
-            }
+            Self::Raft(client) => client.query(query).map_err(Failure::from),
+            Self::Hybrid(client) => Ok(asking::read(client, &query, true)?.answer),
             Self::Byzantine(client) => match asking::ask(client, &Asked::Read(query))? {
                 Answered::Read(answer) => Ok(answer),
                 Answered::Done(_) => Err(unexpected_answer()),
@@ -196,12 +192,19 @@ fn renew(
         other => return Err(refusal(scope, Some(token), &other)),
     };
     // The answer to a renewal does not contain the holder's name, so a query asks for it.
-    match client.query(Query::One { scope })? {
-        Answer::Lease(Some(lease)) if lease.token == token => {
-            show_held(scope, lease.holder, token, usable.left(duration), json)
-        }
-        _ => Err(refusal(scope, Some(token), &Response::NotHeld)),
+    let holder_in = |answer| match answer {
+        Answer::Lease(Some(lease)) if lease.token == token => Some(lease.holder),
+        _ => None,
+    };
+    let (query, mut holder) = (Query::One { scope }, None);
+    if let LeaseClient::Hybrid(client) = client {
+        holder = holder_in(asking::read(client, &query, false)?.answer);
     }
+    if holder.is_none() {
+        holder = holder_in(client.query(query)?);
+    }
+    let holder = holder.ok_or_else(|| refusal(scope, Some(token), &Response::NotHeld))?;
+    show_held(scope, holder, token, usable.left(duration), json)
 }
 
 fn release(client: &mut LeaseClient, scope: Name, token: Token, json: bool) -> Verdict {
@@ -217,10 +220,24 @@ fn release(client: &mut LeaseClient, scope: Name, token: Token, json: bool) -> V
     }
 }
 
-fn list(client: &mut LeaseClient, prefix: String, json: bool) -> Verdict {
-    let Answer::Leases(leases) = client.query(Query::List { prefix })? else {
-        return Err(unexpected_answer());
+fn list(client: &mut LeaseClient, prefix: String, certified: bool, json: bool) -> Verdict {
+    let query = Query::List { prefix };
+    let answer = match client {
+        LeaseClient::Hybrid(client) if certified => {
+            let waiting = Waiting::show("waiting for an answer");
+            let Certified { epoch, at, answer, .. } = asking::read(client, &query, false)?;
+            drop(waiting);
+            tell(&format!("as of entry {}, at the beginning of epoch {epoch}", at.entry.index));
+            answer
+        }
+        _ if certified => {
+            let line =
+                "only a group with `tolerates = \"byzantine\"` has epochs; leave out --certified";
+            return Err(Failure::Usage(line.to_owned()));
+        }
+        _ => client.query(query)?,
     };
+    let Answer::Leases(leases) = answer else { return Err(unexpected_answer()) };
     if json {
         return leases.iter().try_for_each(|lease| {
             let Lease { scope, holder, token, expires_at, .. } = *lease;
@@ -268,7 +285,11 @@ fn watch(client: &mut LeaseClient, after: Index, for_events: Option<u64>, json: 
             Answer::Leases(_) | Answer::Lease(_) => return Err(unexpected_answer()),
         }
         if left != Some(0) {
-            thread::sleep(POLL);
+            thread::sleep(if matches!(client, LeaseClient::Hybrid(_)) {
+                SIGNED_POLL
+            } else {
+                POLL
+            });
         }
     }
     Ok(())
@@ -308,7 +329,7 @@ fn migrated(
             readable(time_until(*free_at))
         ),
         custody::Response::NotListed => {
-            "the client speaks for no holder; use one that does, or add a [[client]] with a new `id` and `key` and a `holder` to all members' files".to_owned()
+            "the client speaks for no holder; use one that does, or give it one with `quorate council client`".to_owned()
         }
         _ => return Err(unexpected_answer()),
     }))

@@ -7,7 +7,7 @@ use quorate::lease::custody::{Command, Response};
 use quorate::lease::{Custody, Table};
 use quorate_host::council::config::Config;
 use quorate_host::council::{Answered, Asked};
-use quorate_host::hybrid::{Decided, Rules};
+use quorate_host::hybrid::{Certified, Decided, Rules};
 use quorate_host::lease::{Answer, Query};
 use quorate_host::signing::{Keys, PublicKey};
 use quorate_host::tls::Identity;
@@ -58,11 +58,28 @@ pub(crate) fn decide(client: &mut Client, command: Command) -> Result<Response, 
         Ok(Answered::Done(Decided::Done(response))) => Ok(response),
         Ok(Answered::Done(Decided::Said(answer))) => Err(Failure::Refused(match answer {
             group::Answer::Full => "too many critical commands wait; try again later".to_owned(),
+            group::Answer::NotAllowed => "this key may send no critical commands; use that of a [[client]] that is not locked out".to_owned(),
             other => format!("the group refused the command: {other:?}"),
         })),
         Ok(Answered::Read(_)) => Err(Failure::Refused("the answer is of another kind".to_owned())),
         Err(failure) => Err(failed(&failure)),
     }
+}
+
+/// Reads the leases of such a group, signed by more members than may lie: the newest, or those at the last opening.
+pub(crate) fn read(
+    client: &mut Client,
+    query: &Query,
+    is_newest: bool,
+) -> Result<Certified<Answer>, Failure> {
+    let read =
+        if is_newest { Client::read_newest::<Custody> } else { Client::read_certified::<Custody> };
+    read(client, query).map_err(|failure| match failure {
+        client::Failure::Unknown => Failure::NoAnswer(
+            "not enough members gave the same answer in time; those of version 0.1.0 sign no reads, and answer with --nodes".to_owned(),
+        ),
+        client::Failure::Meaningless => failed(&failure),
+    })
 }
 
 pub(super) fn failed(failure: &client::Failure) -> Failure {

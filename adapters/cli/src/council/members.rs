@@ -15,6 +15,7 @@ use quorate_host::hybrid::{
 };
 use quorate_host::trouble;
 use quorate_std::ask::Asker;
+use quorate_std::council::client::Client;
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -63,6 +64,27 @@ fn members_of(council: &CouncilConfig) -> Members {
     council.members.iter().map(|it| Slot::new(it.slot)).collect()
 }
 
+/// Reads the file of a group whose members or clients are to change.
+pub(super) fn load(file: &Path, what: &str) -> Result<Config, Failure> {
+    let config = Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?;
+    config.ok_or_else(|| {
+        let line = "change in this way only in a group with `tolerates = \"byzantine\"`";
+        Failure::Usage(format!("{}: {what} {line}", file.display()))
+    })
+}
+
+/// Connects to the present members, for commands.
+pub(super) fn as_operator(
+    config: &Config,
+    asker: &Asker,
+    key: &Path,
+    timeout: Duration,
+) -> Result<Client, Failure> {
+    let client = connect(&council(config, asker, timeout)?, asker.identity(), key, timeout)?;
+    client.may_command().map_err(Failure::Refused)?;
+    Ok(client)
+}
+
 /// Changes the members, and waits until the new ones take part.
 pub(crate) fn change(
     ids: &[u64],
@@ -71,11 +93,7 @@ pub(crate) fn change(
     key: &Path,
     timeout: Duration,
 ) -> Verdict {
-    let config = Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?;
-    let config = config.ok_or_else(|| {
-        let line = "members change in this way only in a group with `tolerates = \"byzantine\"`";
-        Failure::Usage(format!("{}: {line}", file.display()))
-    })?;
+    let config = load(file, "members")?;
     let known = config.node.member_ids();
     let slot = |id: &u64| {
         let place = known.iter().position(|it| it == id).and_then(|it| u8::try_from(it).ok());
@@ -90,8 +108,7 @@ pub(crate) fn change(
     let members: Members = ids.iter().map(slot).collect::<Result<_, _>>()?;
     let began = Instant::now();
     let _waiting = Waiting::show("waiting until the new members take part");
-    let mut client = connect(&council(&config, asker, timeout)?, asker.identity(), key, timeout)?;
-    client.may_command().map_err(Failure::Refused)?;
+    let mut client = as_operator(&config, asker, key, timeout)?;
     let asked = Asked::<_, ()>::Command(Decree::Change { members });
     match client.ask::<Rules<Custody>>(&asked).map(|it| it.1) {
         Ok(Answered::Done(Decided::Said(Answer::Noted))) => {}

@@ -1,6 +1,7 @@
 //! `quorate council`: runs a member of a Byzantine group (PBFT), and makes keys.
 
 pub(crate) mod asking;
+mod clients;
 pub(crate) mod evidence;
 pub(crate) mod hybrid_liar;
 mod leases;
@@ -83,6 +84,8 @@ pub(crate) enum Council {
         #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration)]
         timeout: Duration,
     },
+    /// Add a client to a group with `tolerates = "byzantine"`, change its key and its holder, or lock it out. No node needs a restart.
+    Client(clients::Change),
     /// Print the public key of a private key file, and create the file if it is missing.
     Key {
         /// The private key file: `key` in a member's data folder, or a file of your choice for a client.
@@ -103,6 +106,7 @@ pub(crate) fn run(command: Council) -> Verdict {
         Council::Members { ids, config, key, identity, timeout } => {
             members::change(&ids, &config, &Asker::new(identity), &key, timeout)
         }
+        Council::Client(change) => clients::run(change),
         Council::Key { file } => {
             let refused = |error: &dyn std::fmt::Display| Failure::Refused(error.to_string());
             if let Some(folder) = file.parent().filter(|it| *it != Path::new("")) {

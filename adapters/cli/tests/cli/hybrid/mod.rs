@@ -1,7 +1,9 @@
 //! Groups with Raft and PBFT, each node in its own process. The ids of the nodes begin at 11, so that none is also a slot.
 
+mod clients;
 mod lost_disk;
 mod nodes;
+mod reads;
 mod settings;
 mod speakers;
 mod words;

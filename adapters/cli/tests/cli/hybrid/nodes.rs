@@ -138,6 +138,14 @@ impl Nodes {
         self.log(id).lines().last().unwrap().to_owned()
     }
 
+    /// Waits until a new group has raised its rules and listed its clients, each with an epoch, and has a leader.
+    pub(super) fn await_clients(&self) {
+        await_some("the epoch that lists the clients", || {
+            let status = self.ask("status");
+            (status.code == Some(0) && status.out.contains("takes part in epoch 2")).then_some(())
+        });
+    }
+
     /// Waits until a node has applied an entry.
     pub(super) fn await_entries(&self, id: u64) {
         await_some("entries on the node", || {

@@ -1,0 +1,92 @@
+//! `quorate council client`: the operator adds a client to a group with Raft and PBFT, changes it, or locks it out.
+
+use super::asking::failed;
+use super::members::{as_operator, load};
+use crate::arguments::{duration, identity, name};
+use crate::output::{Waiting, plain, show};
+use crate::verdict::{Failure, Verdict};
+use clap::Args;
+use quorate::group::{Answer, Decree, Listing};
+use quorate::id::{ClientId, Slot};
+use quorate::lease::{Custody, Name};
+use quorate_host::council::{Answered, Asked};
+use quorate_host::hybrid::{Decided, Rules};
+use quorate_host::protocol::Service;
+use quorate_host::signing::{PublicKey, Roll};
+use quorate_host::tls::Identity;
+use quorate_std::ask::Asker;
+use std::path::PathBuf;
+use std::time::Duration;
+
+#[derive(Args, Debug)]
+pub(crate) struct Change {
+    /// The client's id, as in its [[client]].
+    #[arg(value_name = "ID", value_parser = clap::value_parser!(u32).range(1..))]
+    id: u32,
+    /// The client's public key from now on, as `quorate council key` prints it; required unless --remove is given.
+    #[arg(long, value_name = "HEX", value_parser = public_key, required_unless_present = "remove")]
+    public_key: Option<PublicKey>,
+    /// The lease holder for which the client speaks from now on [default: none].
+    #[arg(long, value_name = "NAME", value_parser = name)]
+    holder: Option<Name>,
+    /// Lock the client out.
+    #[arg(long, conflicts_with_all = ["public_key", "holder"])]
+    remove: bool,
+    /// The configuration file of any node.
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// The private key file of the operator, made by `quorate council key`.
+    #[arg(long, value_name = "FILE")]
+    key: PathBuf,
+    /// Reach the members over TLS: a PEM file with your certificate and its key, made by `quorate keys` [default: no TLS].
+    #[arg(long, value_name = "FILE", value_parser = identity)]
+    identity: Option<Identity>,
+    /// How long to wait for an answer, such as 10s or 2m.
+    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = duration)]
+    timeout: Duration,
+}
+
+fn public_key(text: &str) -> Result<PublicKey, String> {
+    let is_usable = |key: &PublicKey| Roll::new(&[(Slot::new(0), *key)]).is_ok();
+    let advice =
+        "this is no public key; give the 64 hexadecimal digits that `quorate council key` prints";
+    text.trim().parse().ok().filter(is_usable).ok_or_else(|| advice.to_owned())
+}
+
+pub(crate) fn run(change: Change) -> Verdict {
+    let Change { id, public_key, holder, remove, config, key, identity, timeout } = change;
+    let config = load(&config, "clients")?;
+    let _waiting = Waiting::show("waiting for an answer");
+    let mut operator = as_operator(&config, &Asker::new(identity), &key, timeout)?;
+    let client = ClientId::new(id.into());
+    let listing = Listing::new(
+        client,
+        public_key.map(|it| *it.bytes()),
+        holder,
+        Custody::list_client(client, holder),
+    );
+    let answer = operator.ask::<Rules<Custody>>(&Asked::Command(Decree::List(listing)));
+    let refusal = match answer.map(|it| it.1).map_err(|it| failed(&it)) {
+        Ok(Answered::Done(Decided::Said(Answer::Noted))) => {
+            return show(&match holder {
+                _ if remove => format!("client {id} is locked out"),
+                Some(holder) => format!("client {id} speaks for {}", plain(holder.as_str())),
+                None => format!("client {id} speaks for no holder"),
+            });
+        }
+        Ok(Answered::Done(Decided::Said(Answer::NotAllowed))) => {
+            "only the operator may change the clients; add `operator`, the public key, to [consensus_group]"
+        }
+        Ok(Answered::Done(Decided::Said(Answer::Full))) => {
+            "too many critical commands wait, or the group lists 4095 clients; try again, or take the id of a removed client"
+        }
+        Ok(_) => "the answer is of another kind",
+        Err(Failure::NoAnswer(line)) => {
+            let advice =
+                "a group takes this command only when `quorate status` shows rules 3 or higher";
+            return Err(Failure::NoAnswer(format!("{line}; {advice}")));
+        }
+        Err(other) => return Err(other),
+    };
+    Err(Failure::Refused(refusal.to_owned()))
+}
