@@ -46,9 +46,12 @@ pub(crate) struct Run {
     /// Print every event of the runs; useful with a single seed.
     #[arg(long)]
     pub(super) story: bool,
-    /// With --machine pbft or council: how many members lie [default: as many as the group tolerates].
+    /// With --machine pbft, council or group: how many members lie [default: as many as the group tolerates].
     #[arg(long, value_name = "N")]
     pub(super) liars: Option<usize>,
+    /// With --machine group: how many members the group begins with, 4 to 10 [default: each seed chooses 4 to 7].
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(4..=10))]
+    pub(super) members: Option<u8>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
@@ -153,6 +156,9 @@ impl Totals {
 impl Run {
     /// The first option that has no effect on this machine.
     fn unsupported(&self) -> Option<&'static str> {
+        if self.members.is_some() && self.machine != Machine::Group {
+            return Some("--members");
+        }
         let asked = match self.machine {
             Machine::Raft | Machine::Replica => vec![("--liars", self.liars.is_some())],
             Machine::Pbft

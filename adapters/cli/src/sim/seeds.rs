@@ -126,7 +126,10 @@ pub(super) fn run(asked: &Run) -> ExitCode {
     match asked.machine {
         Machine::Node => run_with(asked, nodes::run),
         Machine::Partition => run_with(asked, partition::run),
-        Machine::Group => run_with(asked, |seed, story| hybrid::run(seed, asked.liars, story)),
+        Machine::Group => run_with(asked, |seed, story| match asked.members {
+            Some(members) => hybrid::run_among(seed, members, asked.liars, story),
+            None => hybrid::run(seed, asked.liars, story),
+        }),
         Machine::Council => run_with(asked, |seed, story| hosted::run(seed, asked.liars, story)),
         Machine::Pbft | Machine::Raft | Machine::Replica => {
             run_with(asked, |seed, story| byzantine::run(seed, asked.liars, story))
@@ -171,6 +174,7 @@ fn tell_failure(asked: &Run, seed: u64, oracle: &str, what: &str, story: &str) {
         Err(error) => println!("the event log could not be written: {error}"),
     }
     let flag = asked.liars.map_or(String::new(), |liars| format!(" --liars {liars}"));
+    let flag = flag + &asked.members.map_or(String::new(), |it| format!(" --members {it}"));
     let end = seed + 1;
     let replay = format!("quorate sim run --machine {machine} --seeds {seed}..{end}{flag}");
     println!("sim: failed seed={seed} oracle={oracle} replay: {replay}");

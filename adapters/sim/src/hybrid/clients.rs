@@ -1,6 +1,6 @@
 //! The clients: some send normal commands to the leader, others critical ones to all members.
 
-use super::ledger::CRITICAL;
+use super::ledger::{CRITICAL, INFLATE};
 use super::member::{Packet, Request};
 use super::site::Site;
 use crate::swarm::oracle::Verdict;
@@ -208,9 +208,27 @@ impl Site {
         Ok(())
     }
 
-    /// Lets a member that believes to lead begin a read.
+    /// Sends the leaders the command that makes the state too large.
+    pub(super) fn inflate(&mut self) -> Verdict {
+        self.clients.count += 1;
+        let (client, sequence) = (ClientId::new(60_000), self.clients.count);
+        let command = replica::Request::Command { client, sequence, command: INFLATE };
+        let requests = &[replica::Request::Open { client }, command];
+        for at in 0..self.all.len() {
+            self.step_group(at, Input::Replica(replica::Input::Submit { requests }))?.ok();
+        }
+        Ok(())
+    }
+
+    /// Lets a member that believes to lead begin a read, and all correct ones answer a signed read.
     pub(super) fn read(&mut self) -> Verdict {
         for at in 0..self.all.len() {
+            let (slot, is_correct) = (self.all[at].slot, self.is_correct(at));
+            if let Some(process) = self.all[at].process.as_mut().filter(|_| is_correct)
+                && let Some(state) = process.certified.follow(&process.group)
+            {
+                self.oracle.signs(slot, process.group.opening().epoch, state)?;
+            }
             let leads = self.all[at].process.as_ref();
             if leads.is_some_and(|it| it.group.replica().raft().leads()) {
                 self.step_group(at, Input::Replica(replica::Input::Read))?.ok();

@@ -19,6 +19,10 @@ pub(super) const CRITICAL: u64 = 1 << 40;
 pub(super) const FORGED: u64 = 1 << 50;
 /// The command with which a leader removes the lease when it has run out.
 const EXPIRE: u64 = 0;
+/// The normal command that makes the state larger than a snapshot may be, until the next critical one.
+pub(super) const INFLATE: u64 = 1 << 30 | 1;
+/// The most bytes of a snapshot.
+pub(super) const LARGEST: usize = 1 << 20;
 /// How long the lease lasts.
 pub(super) const LEASE: Span = Span::secs(1);
 
@@ -35,12 +39,13 @@ pub(super) struct Applied {
 pub(super) struct Ledger {
     pub(super) commands: Vec<Applied>,
     custody: Custody,
+    is_inflated: bool,
 }
 
 impl Ledger {
     pub(super) fn new(rules: RulesNumber) -> Self {
         let custody = Custody::with_rules(custody::Config::new(Config::default()), BOARD, rules);
-        Self { commands: Vec::new(), custody }
+        Self { commands: Vec::new(), custody, is_inflated: false }
     }
 
     /// How often a client's command took effect. A lying leader can copy a critical command, which then is a normal one.
@@ -93,6 +98,7 @@ impl StateMachine for Ledger {
             is_certified: at.is_certified(),
             stamp: at.stamp,
         });
+        self.is_inflated = (self.is_inflated || *command == INFLATE) && !at.is_certified();
         let command = self.lease_command(client, at, *command).map(custody::Command::Lease);
         let response = command.map(|it| self.custody.apply_for(client, at, &it));
         let is_granted =
@@ -109,6 +115,9 @@ impl StateMachine for Ledger {
     }
 
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        if self.is_inflated {
+            sink.put(&vec![0; LARGEST])?;
+        }
         let commands = self.commands.iter().map(|it| ((it.command, it.is_certified), it.stamp));
         commands.collect::<Vec<_>>().encode(sink)?;
         self.custody.snapshot(sink)
@@ -117,6 +126,7 @@ impl StateMachine for Ledger {
     fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
         let commands: Vec<_> = Vec::decode(&mut bytes)?;
         self.custody.restore(bytes)?;
+        self.is_inflated = false;
         let applied = |((command, is_certified), stamp)| Applied { command, is_certified, stamp };
         self.commands = commands.into_iter().map(applied).collect();
         Ok(())

@@ -3,7 +3,7 @@
 use super::ledger::Ledger;
 use super::oracle::Moment;
 use quorate::council::{self, Council};
-use quorate::group::{Charter, Decree, Fetch, Group, Segment, council_interval};
+use quorate::group::{CertifiedState, Charter, Decree, Fetch, Group, Segment, council_interval};
 use quorate::hlc;
 use quorate::id::{ClientId, Digest, EntryId, Index, Members, Slot, View};
 use quorate::limits::SERVER;
@@ -69,6 +69,8 @@ pub(super) type Record = (Write, Vec<Entry<u64>>);
 /// What is durable.
 #[derive(Clone, Default, Debug)]
 pub(super) struct Disk {
+    /// How far the group's time was behind the civil clock.
+    pub(super) held_back: quorate::time::Span,
     pub(super) log: Vec<Record>,
     pub(super) snapshots: Vec<(Snapshot, Vec<u8>)>,
     pub(super) council: Vec<pbft::Write>,
@@ -129,6 +131,8 @@ pub(super) struct Process {
     pub(super) accepted: BTreeMap<ClientId, (u64, Index)>,
     /// The last snapshot that it has given to its disk.
     pub(super) stored: Option<Snapshot>,
+    /// The state for signed reads.
+    pub(super) certified: CertifiedState<Ledger>,
 }
 
 impl Process {
@@ -171,6 +175,7 @@ impl Process {
             reads: VecDeque::new(),
             accepted: BTreeMap::new(),
             stored: None,
+            certified: CertifiedState::new(Ledger::new(rules)),
         }
     }
 }

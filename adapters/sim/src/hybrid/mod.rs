@@ -65,7 +65,13 @@ pub struct Report {
 /// many as the group tolerates.
 #[must_use]
 pub fn run(seed: u64, liars: Option<usize>, with_story: bool) -> Report {
-    let members = [4, 4, 5, 6, 7][(seed % 5) as usize];
+    run_among(seed, [4, 4, 5, 6, 7][(seed % 5) as usize], liars, with_story)
+}
+
+/// Runs a seed as [`run`] does, with so many members: 4 to 10.
+#[must_use]
+pub fn run_among(seed: u64, members: u8, liars: Option<usize>, with_story: bool) -> Report {
+    let members = members.clamp(4, 10);
     let tolerated = quorum::liars(members.into());
     let liars = liars.unwrap_or(if (seed / 5).is_multiple_of(2) { 0 } else { tolerated });
     let liars = liars.min(usize::from(members) - 1);
@@ -96,7 +102,9 @@ fn inject_faults(site: &mut Site) -> Verdict {
     // Each run has some of the faults, and some of them often.
     let rates: Vec<u64> = (0..8).map(|_| site.rng.below(3) * site.rng.below(12)).collect();
     let critical = 1 + site.rng.below(20);
-    let changes = site.rng.below(2) * site.rng.below(5);
+    // A node that joins after the clocks were set forward knows only civil time.
+    let (sets_clocks, inflates) = (site.rng.below(4) == 0, site.rng.below(4) == 0);
+    let changes = site.rng.below(2) * site.rng.below(5) * u64::from(!sets_clocks);
     site.lies.is_silent = site.rng.below(3) == 0;
     site.lies.are_constant = site.rng.below(4) == 0;
     site.lies.withhold = site.rng.below(5) == 0;
@@ -150,6 +158,10 @@ fn inject_faults(site: &mut Site) -> Verdict {
             site.flood()?;
         } else if happens(changes) {
             site.change_members();
+        } else if happens(2 * u64::from(sets_clocks && site.set_forward == 0)) {
+            site.set_clocks_forward();
+        } else if happens(8 * u64::from(inflates)) {
+            site.inflate()?;
         } else if happens(60) {
             site.lie();
         } else {

@@ -12,8 +12,9 @@
 //! | G7 | the timestamp of a critical command is not before its client sent it, by the slowest clock |
 //! | G8 | no two clients hold the lease at once, each counting from when it sent its critical command |
 //! | G9 | a member stores a state once |
+//! | G10 | all signed reads of one epoch see the same state: that of the replicas when they have applied its opening |
 
-use super::ledger::{CRITICAL, LEASE};
+use super::ledger::{CRITICAL, LEASE, Ledger};
 use super::member::{Machine, Member, Packet, Rules};
 use super::site::EPOCH;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
@@ -52,6 +53,8 @@ pub(super) struct Oracle {
     responses: BTreeMap<(ClientId, u64), (u64, bool)>,
     /// The client that holds the lease by its own count, and until when.
     holder: Option<(ClientId, u64)>,
+    /// The state at the beginning of each epoch.
+    states: BTreeMap<u32, Ledger>,
 }
 
 /// The entries of a member's log in a range.
@@ -93,6 +96,7 @@ impl Oracle {
             sent: BTreeMap::new(),
             responses: BTreeMap::new(),
             holder: None,
+            states: BTreeMap::new(),
         }
     }
 
@@ -153,6 +157,10 @@ impl Oracle {
     pub(super) fn stepped(&mut self, member: &Member) -> Verdict {
         let Some(process) = &member.process else { return Ok(()) };
         let group = &process.group;
+        let epoch = group.opening().epoch;
+        if let Some(state) = group.certified_state().filter(|_| !self.states.contains_key(&epoch)) {
+            self.signs(member.slot, epoch, state)?;
+        }
         if !self.has_liars {
             let commit = group.replica().raft().commit();
             let known = self.committed.last_key_value().map_or(Index::ZERO, |it| *it.0);
@@ -177,6 +185,14 @@ impl Oracle {
             })?;
         }
         Ok(())
+    }
+
+    /// A correct member would sign a read of this state.
+    pub(super) fn signs(&mut self, slot: Slot, epoch: u32, state: &Ledger) -> Verdict {
+        let known = self.states.entry(epoch).or_insert_with(|| state.clone());
+        ensure(known == state, "G10", || {
+            format!("n{slot} has another state for reads of epoch {epoch}")
+        })
     }
 
     /// A client sends a critical command, for the first time or again.

@@ -1,17 +1,17 @@
 //! The simulated group: members with their disks and clocks, and the packets under way.
 
 use super::clients::Clients;
+use super::ledger::LARGEST;
 use super::liar::Lies;
 use super::marks::{Mark, Marks};
 use super::member::{Disk, Effect, Founding, Member, Packet, Process, Request, Task};
 use super::oracle::Oracle;
 use crate::swarm::oracle::{Verdict, Violation};
 use quorate::id::{Digest, Members, Slot, View};
-use quorate::limits::SERVER;
 use quorate::pbft::ViewChange;
 use quorate::rng::Rng;
 use quorate::rules::RulesNumber;
-use quorate::time::{Instant, Now, Wall};
+use quorate::time::{Instant, Now, Span, Wall};
 use quorate::{Event, Machine, Outbox};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
@@ -65,6 +65,8 @@ pub(super) struct Site {
     /// How many bytes the state of the log may have.
     pub(super) largest_state: usize,
     pub(super) rules: RulesNumber,
+    /// How far all civil clocks were set forward, in microseconds.
+    pub(super) set_forward: u64,
     /// The payloads, view-change messages and states of the council. Its hosts would check their digests.
     pub(super) payloads: BTreeMap<Digest, Vec<Request>>,
     pub(super) requests: BTreeMap<Digest, Request>,
@@ -122,8 +124,9 @@ impl Site {
             sent: 0,
             delays: Delays { packet: 500, jitter: 1_000, disk: 1_000, snapshot: 0, lost: 0 },
             cuts: BTreeSet::new(),
-            largest_state: SERVER.snapshot,
+            largest_state: LARGEST,
             rules: RulesNumber::NEWEST,
+            set_forward: 0,
             payloads: BTreeMap::new(),
             requests: BTreeMap::new(),
             views: BTreeMap::new(),
@@ -170,12 +173,28 @@ impl Site {
     }
 
     pub(super) fn time_of(&self, at: usize) -> Now {
-        let wall = (EPOCH + self.now).saturating_add_signed(self.all[at].offset);
+        let wall = (EPOCH + self.now + self.set_forward).saturating_add_signed(self.all[at].offset);
         Now::both(Instant::from_micros(self.now), Wall::from_micros(wall))
+    }
+
+    /// Sets all civil clocks forward by an hour, unless more members would take that for the time than may be faulty: those that
+    /// are down, or have appended nothing since they started.
+    pub(super) fn set_clocks_forward(&mut self) {
+        self.set_forward = 3_600_000_000;
+        let notices = |slot: &Slot| {
+            let (at, is_correct) = (slot.position(), !self.liars.contains(*slot));
+            let process = self.all[at].process.as_ref().filter(|_| is_correct);
+            process.is_some_and(|it| it.group.replica().held_back(self.time_of(at)) > Span::ZERO)
+        };
+        if self.members.iter().filter(|it| !notices(it)).count() >= self.weak() {
+            self.set_forward = 0;
+        }
+        self.log(|| "the clocks may have been set forward".to_owned());
     }
 
     /// Starts a member from its disk.
     pub(super) fn start(&mut self, at: usize) -> Verdict {
+        let now = self.time_of(at);
         let member = &mut self.all[at];
         let Some(founding) = member.disk.founding else { return Ok(()) };
         if member.process.is_some() || member.is_dead {
@@ -183,8 +202,9 @@ impl Site {
         }
         member.boot += 1;
         let (disk, largest) = (&member.disk, (self.largest_state, self.rules));
-        let process =
+        let mut process =
             Process::start(member.slot, founding, member.boot, disk, &self.states, largest);
+        process.group = process.group.with_time_held_back(now, disk.held_back);
         member.process = Some(process);
         let slot = member.slot;
         self.log(|| format!("n{slot} starts"));
@@ -194,10 +214,10 @@ impl Site {
     /// A member's process ends. Some of its first pending writes may still become durable.
     pub(super) fn crash(&mut self, at: usize) {
         let kept = self.rng.below(self.all[at].pending.len() as u64 + 1) as usize;
+        let now = self.time_of(at);
         let member = &mut self.all[at];
-        if member.process.take().is_none() {
-            return;
-        }
+        let Some(process) = member.process.take() else { return };
+        member.disk.held_back = process.group.replica().held_back(now);
         for (_, task) in std::mem::take(&mut member.pending).into_iter().take(kept) {
             member.disk.store(task);
         }
