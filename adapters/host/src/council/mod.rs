@@ -33,7 +33,7 @@ pub use member::{Done, Effect, Member};
 pub type Seat<S> = Member<S>;
 pub use status::{MemberStatus, MemberSummary, StatusQuestion};
 pub(crate) use store::{Beginning, open_after, state_in};
-pub use store::{OpenError, Store, Task, open, open_on};
+pub use store::{OpenError, Store, Task, open, open_on, open_with_segments};
 pub use wire::{Heard, Packet, Payload, Understood, check};
 
 use serde::de::DeserializeOwned;

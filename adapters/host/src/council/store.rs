@@ -250,7 +250,7 @@ pub(crate) fn open_after<S: Service>(
         folder.map_err(|error: disk::Error| OpenError::Folder(error.to_string()))
     };
     let disks = (disk("log")?, disk("states")?);
-    let (member, store) = recover(config, beginning, keys, disks, state)?;
+    let (member, store) = recover(config, beginning, keys, disks, SEGMENT, state)?;
     let convicted = EvidenceFolder::new(&config.data, member.verifier()).accused();
     let seen = Seen::open(folder.join("seen"), config.machine(0).members);
     Ok((member.with_convicted(convicted).with_seen(seen), Store { _lock: Some(lock), ..store }))
@@ -267,7 +267,19 @@ pub fn open_on<S: Service, D: Disk>(
     states: D,
     state: S,
 ) -> Result<(Member<S>, Store<D>), OpenError> {
-    recover(config, Beginning::default(), keys, (log, states), state)
+    open_with_segments(config, keys, (log, states), SEGMENT, state)
+}
+
+/// Like [`open_on`], with log segments of this length. A simulator would spend most of its time filling long ones with zeros.
+#[doc(hidden)]
+pub fn open_with_segments<S: Service, D: Disk>(
+    config: &Config,
+    keys: Keys,
+    disks: (D, D),
+    segment_bytes: u64,
+    state: S,
+) -> Result<(Member<S>, Store<D>), OpenError> {
+    recover(config, Beginning::default(), keys, disks, segment_bytes, state)
 }
 
 fn recover<S: Service, D: Disk>(
@@ -275,13 +287,14 @@ fn recover<S: Service, D: Disk>(
     beginning: Beginning,
     keys: Keys,
     (log, states): (D, D),
+    segment_bytes: u64,
     state: S,
 ) -> Result<(Member<S>, Store<D>), OpenError> {
     let roll = config.roll().map_err(OpenError::Roll)?;
     let scope = config.scope(&roll);
     let states = Snapshots::open(states).map_err(OpenError::State)?;
     let mut entries: Result<Vec<Entry>, postcard::Error> = Ok(Vec::new());
-    let options = Options { segment_bytes: SEGMENT, salt: config.salt() };
+    let options = Options { segment_bytes, salt: config.salt() };
     let (log, _) = Log::open(log, options, |record| {
         let (log::Record::Base(bytes) | log::Record::Batch(bytes)) = record;
         if let Ok(known) = &mut entries {
