@@ -28,11 +28,16 @@
 
 #[cfg(feature = "swarm")]
 pub mod byzantine;
+#[cfg(feature = "swarm")]
+mod choices;
 pub mod cluster;
 pub mod disk;
 pub mod disk_states;
 #[cfg(feature = "swarm")]
 pub mod explore;
+#[cfg(feature = "swarm")]
+#[doc(hidden)]
+pub mod fuzz;
 #[cfg(feature = "swarm")]
 pub mod history;
 #[cfg(feature = "swarm")]

@@ -1,6 +1,6 @@
 //! Changes a message as a liar might. It sees the message only through serde, so it covers every field of every type.
 
-use quorate::rng::Rng;
+use crate::choices::Choices;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -15,13 +15,13 @@ const LONGEST: u64 = 300;
 pub(crate) fn mutated<T: Serialize + DeserializeOwned>(
     message: &T,
     other: &T,
-    rng: &mut Rng,
+    rng: &mut Choices,
 ) -> Option<T> {
     let (tree, other) = (serde_json::to_value(message).ok()?, serde_json::to_value(other).ok()?);
     (0..TRIES).find_map(|_| T::deserialize(changed(tree.clone(), &other, rng)).ok())
 }
 
-fn changed(mut tree: Value, other: &Value, rng: &mut Rng) -> Value {
+fn changed(mut tree: Value, other: &Value, rng: &mut Choices) -> Value {
     for _ in 0..=rng.below(3) {
         let path = any_path(&tree, rng);
         let Some(part) = tree.pointer_mut(&path) else { continue };
@@ -36,7 +36,7 @@ fn changed(mut tree: Value, other: &Value, rng: &mut Rng) -> Value {
 }
 
 /// The path of a part. Each step down is drawn by itself, so that the bytes of a digest weigh no more than a number.
-fn any_path(mut tree: &Value, rng: &mut Rng) -> String {
+fn any_path(mut tree: &Value, rng: &mut Choices) -> String {
     let mut path = String::new();
     loop {
         let next = match tree {
@@ -61,7 +61,7 @@ fn is_record(items: &[Value]) -> bool {
 }
 
 /// Changes a part. Returns its number or its length, before and after.
-fn change(part: &mut Value, rng: &mut Rng) -> Option<(u64, u64)> {
+fn change(part: &mut Value, rng: &mut Choices) -> Option<(u64, u64)> {
     match part {
         Value::Bool(it) => *it = !*it,
         Value::Number(number) => {
@@ -80,7 +80,7 @@ fn change(part: &mut Value, rng: &mut Rng) -> Option<(u64, u64)> {
     None
 }
 
-fn other_number(old: u64, rng: &mut Rng) -> u64 {
+fn other_number(old: u64, rng: &mut Choices) -> u64 {
     let bit = 1 << rng.below(64);
     match rng.below(10) {
         0..3 => old.wrapping_add(1),
@@ -95,7 +95,7 @@ fn other_number(old: u64, rng: &mut Rng) -> u64 {
 }
 
 /// Cuts a list short, or continues it with copies of its last item in which one number rises.
-fn resize(items: &mut Vec<Value>, rng: &mut Rng) {
+fn resize(items: &mut Vec<Value>, rng: &mut Choices) {
     let Some(last) = items.last().filter(|_| rng.below(2) == 0).cloned() else {
         return items.truncate(rng.below(items.len().max(1) as u64) as usize);
     };
@@ -128,7 +128,8 @@ mod tests {
     #[test]
     fn every_field_changes_and_a_count_can_follow_its_list() {
         type Message = (u8, bool, Option<u64>, u32, Vec<u64>);
-        let (message, mut rng): (Message, _) = ((9, false, Some(5), 2, vec![70, 71]), Rng::new(1));
+        let (message, mut rng): (Message, _) =
+            ((9, false, Some(5), 2, vec![70, 71]), Choices::new(1));
         let all: Vec<_> =
             (0..10_000).filter_map(|_| mutated(&message, &message, &mut rng)).collect();
         let occurs = |is_meant: fn(&Message) -> bool| all.iter().any(is_meant);

@@ -111,6 +111,40 @@ mod council {
     }
 }
 
+mod fuzz {
+    use quorate::rng::Rng;
+    use quorate_sim::fuzz::{Input, council, degraded, group, reconcile, replica};
+
+    fn random(seed: u64, length: usize) -> Vec<u8> {
+        let mut rng = Rng::new(seed);
+        (0..length).map(|_| rng.draw() as u8).collect()
+    }
+
+    #[test]
+    fn the_bytes_decide_a_run_and_also_its_end() {
+        let first = random(1, 600);
+        let second = [&first[..400], &random(2, 200)].concat();
+        for run in [replica, council, group, degraded, reconcile] {
+            let [one, again, other] =
+                [&first, &first, &second].map(|bytes| run(Input { bytes, ..Input::default() }));
+            assert_eq!((&one.violation, &other.violation), (&None, &None));
+            assert!(one == again && one.hash != other.hash);
+        }
+    }
+
+    /// The negative control: with too many liars, the oracles must find a violation.
+    #[test]
+    fn two_liars_of_four_violate_a_guarantee() {
+        for run in [council, group] {
+            assert!((0..40).any(|seed| {
+                let input =
+                    Input { bytes: &random(seed, 2_000), has_two_liars: true, with_story: false };
+                run(input).violation.is_some()
+            }));
+        }
+    }
+}
+
 mod sensing {
     use quorate_sim::sensing::{Network, run};
 

@@ -7,13 +7,13 @@ use super::options::{Lie, Options};
 use super::oracle::{Broken, Oracle, Verdict};
 use super::received::Received;
 use super::{Report, SECOND};
+use crate::choices::Choices;
 use crate::cluster::{Disk, Stimulus, Subject};
 use crate::pbft::{Book, Kept, Packet, Peer, Record, Setup, What, payload};
 use quorate::hlc::Stamp;
 use quorate::id::{Digest, Members, Slot};
 use quorate::pbft::Message;
 use quorate::pbft::statement::CLIENT;
-use quorate::rng::Rng;
 use quorate::time::{Instant, Now, Span, Wall};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
@@ -65,7 +65,7 @@ pub(super) struct ByzantineGroup {
     pub(super) processes: Vec<Process>,
     pub(super) liars: BTreeMap<Slot, Liar>,
     pub(super) marks: Marks,
-    pub(super) rng: Rng,
+    pub(super) rng: Choices,
     pub(super) events: u64,
     pub(super) is_calm: bool,
     /// A sample of all packets that were ever sent.
@@ -92,7 +92,7 @@ impl ByzantineGroup {
         setup.config.turn = options.turn.map(Span::micros);
         setup.book.is_strict();
         let members = setup.config.members;
-        let mut rng = Rng::new(seed);
+        let mut rng = Choices::new(seed);
         let liar = |(slot, lies): &(Slot, Vec<Lie>)| (*slot, Liar::new(*slot, lies.clone()));
         let mut group = Self {
             now: SECOND,

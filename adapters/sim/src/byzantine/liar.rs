@@ -6,12 +6,12 @@ use super::SECOND;
 use super::group::{ByzantineGroup, is_vote};
 use super::options::Lie;
 use super::oracle::Verdict;
+use crate::choices::Choices;
 use crate::pbft::{Packet, What, payload};
 use quorate::id::{Digest, Index, Members, Slot, View};
 use quorate::pbft::{
     Checkpoint, Claims, Message, Phase, Prepared, Stable, Status, Value, ViewChange, Vote,
 };
-use quorate::rng::Rng;
 use std::rc::Rc;
 
 /// The packets that a silent liar does not send.
@@ -47,7 +47,7 @@ impl Liar {
         self.lies.contains(&lie)
     }
 
-    fn redraw_silence(&mut self, rng: &mut Rng) {
+    fn redraw_silence(&mut self, rng: &mut Choices) {
         let mutes = [Mute::Everything, Mute::Votes, Mute::Commits, Mute::Views, Mute::Nothing];
         self.mute = mutes[rng.below(5) as usize];
         self.mute_to = Members::from_bits(rng.draw() as u32);
@@ -60,7 +60,7 @@ impl Liar {
         packet: &Packet,
         to: Slot,
         is_fooled: bool,
-        rng: &mut Rng,
+        rng: &mut Choices,
     ) -> Option<(u64, Packet)> {
         if to == self.slot || packet.by != self.slot {
             return Some((0, packet.clone()));
@@ -112,7 +112,7 @@ impl Liar {
 
 /// Changes the claims of a view-change message: removes prepared values, or adds values that were
 /// not prepared.
-fn change_claims(by: Slot, change: &mut ViewChange, is_fooled: bool, rng: &mut Rng) {
+fn change_claims(by: Slot, change: &mut ViewChange, is_fooled: bool, rng: &mut Choices) {
     match rng.below(6) {
         0 => change.claims = Claims::new(),
         3 if change.claims.len() > 1 => {

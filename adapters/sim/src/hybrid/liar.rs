@@ -7,6 +7,7 @@ use super::member::{Packet, Request};
 use super::site::Site;
 use super::step::digest_of;
 use super::unscripted::Overheard;
+use crate::choices::Choices;
 use crate::swarm::oracle::Verdict;
 use quorate::council;
 use quorate::group::{Point, Report};
@@ -15,7 +16,6 @@ use quorate::id::{Digest, EntryId, Index, Slot, Term};
 use quorate::pbft::{self, Phase, Vote};
 use quorate::raft::Message;
 use quorate::replica::{self, Body, Entry, Header};
-use quorate::rng::Rng;
 use quorate::time::Span;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -46,7 +46,7 @@ pub(super) struct Lies {
 
 /// What liars report: a log that is cut off, or one that ends in an entry that no member has. All liars invent the same
 /// entry, so that one liar too many has the support of `f + 1`.
-pub(super) fn false_report(report: &mut Report, rng: &mut Rng) {
+pub(super) fn false_report(report: &mut Report, rng: &mut Choices) {
     let count = report.points.len();
     match rng.below(4) {
         0 => report.points.truncate(rng.below(count as u64 + 1) as usize),

@@ -14,6 +14,7 @@ mod oracle;
 #[cfg(test)]
 mod recovery;
 mod site;
+pub(crate) mod steered;
 mod step;
 mod succession;
 #[cfg(test)]
@@ -115,6 +116,9 @@ fn inject_faults(site: &mut Site) -> Verdict {
     // In some runs one member is away from some time on.
     let (absent, leaves) = (site.rng.below(site.all.len() as u64) as usize, site.rng.below(800));
     for round in 0..400 {
+        if site.rng.is_spent() {
+            break;
+        }
         if round >= leaves && site.is_correct(absent) {
             site.crash(absent);
         }

@@ -6,10 +6,10 @@ use super::liar::Lies;
 use super::marks::{Mark, Marks};
 use super::member::{Disk, Effect, Founding, Member, Packet, Process, Request, Task};
 use super::oracle::Oracle;
+use crate::choices::Choices;
 use crate::swarm::oracle::{Verdict, Violation};
 use quorate::id::{Digest, Members, Slot, View};
 use quorate::pbft::ViewChange;
-use quorate::rng::Rng;
 use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now, Span, Wall};
 use quorate::{Event, Machine, Outbox};
@@ -49,7 +49,7 @@ pub(super) struct Delays {
 #[derive(Debug)]
 pub(super) struct Site {
     pub(super) now: u64,
-    pub(super) rng: Rng,
+    pub(super) rng: Choices,
     /// The newest members that were decided.
     pub(super) members: Members,
     /// All members there have been, and those that may still join.
@@ -114,7 +114,7 @@ impl Site {
         let correct = members.len() - liars;
         let mut site = Self {
             now: 1_000_000,
-            rng: Rng::new(seed),
+            rng: Choices::new(seed),
             members,
             all: Vec::new(),
             change: None,
@@ -262,9 +262,11 @@ impl Site {
             } else {
                 self.delays.packet + self.rng.below(self.delays.jitter + 1)
             };
-            self.sent += 1;
-            let flight = Flight { from, to, generation, packet };
-            self.flights.insert((self.now + delay, self.sent), flight);
+            for late in self.rng.copies(from != to) {
+                self.sent += 1;
+                let flight = Flight { from, to, generation, packet: Rc::clone(&packet) };
+                self.flights.insert((self.now + delay + late, self.sent), flight);
+            }
         }
     }
 

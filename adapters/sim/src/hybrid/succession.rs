@@ -19,7 +19,7 @@ impl Site {
     /// The operator asks for other members: one more, one less, or one for another. At most `f` of the new ones lie.
     pub(super) fn change_members(&mut self) {
         let all: Members = self.all.iter().filter(|it| !it.is_dead).map(|it| it.slot).collect();
-        let pick = |rng: &mut quorate::rng::Rng, of: Members| {
+        let pick = |rng: &mut crate::choices::Choices, of: Members| {
             of.iter().nth(rng.below(of.len().max(1) as u64) as usize)
         };
         let mut members = self.members;

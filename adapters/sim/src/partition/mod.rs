@@ -8,7 +8,9 @@ mod clients;
 pub mod marks;
 mod member;
 mod oracle;
+pub(crate) mod reconcilers;
 mod site;
+pub(crate) mod steered;
 mod step;
 #[cfg(test)]
 mod tests;
@@ -63,6 +65,9 @@ fn inject_faults(site: &mut Site) -> Verdict {
     // Each run has some of the faults, and some of them often.
     let rates: Vec<u64> = (0..7).map(|_| site.rng.below(3) * site.rng.below(6)).collect();
     for _ in 0..400 {
+        if site.rng.is_spent() {
+            break;
+        }
         let any = site.rng.below(members as u64) as usize;
         let mut roll = site.rng.below(120);
         let mut happens = |rate: u64| {

@@ -10,6 +10,7 @@
 //! | P6 | a member takes changes only without a quorum, for a limited time and up to a limited size, and no command that needs a quorum |
 
 use super::member::{Member, Process, config};
+use crate::choices::Choices;
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Verdict, ensure};
 use quorate::crdt::VersionVector;
@@ -17,7 +18,6 @@ use quorate::data::{Command, Data, Text};
 use quorate::group::Mergeable;
 use quorate::id::Index;
 use quorate::lease::Name;
-use quorate::rng::Rng;
 use quorate::{Refused, StateMachine};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -98,7 +98,7 @@ pub(super) fn shown(process: &Process) -> &Data {
 
 impl Oracle {
     /// The next request of a client.
-    pub(super) fn invent(&mut self, rng: &mut Rng) -> usize {
+    pub(super) fn invent(&mut self, rng: &mut Choices) -> usize {
         let nth = self.requests.len();
         let some = |what, of: usize| name(&format!("{what}{of}"));
         let inserted = |it: &usize| matches!(self.requests[*it].aim, Aim::Element(..));

@@ -5,12 +5,12 @@ use super::marks::{Mark, Marks};
 use super::member::{Disk, Member, Process, Tenure};
 use super::oracle::Oracle;
 use super::step::{Effect, Packet};
+use crate::choices::Choices;
 use crate::swarm::oracle::{Verdict, Violation};
 use quorate::Machine;
 use quorate::id::{Index, Members};
 use quorate::raft::Change;
 use quorate::replica;
-use quorate::rng::Rng;
 use quorate::time::{Instant, Now, Wall};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -44,7 +44,7 @@ pub(super) const CALM: Delays = Delays { jitter: 1_000, disk: 1_000, lost: 0, do
 #[derive(Debug)]
 pub(super) struct Site {
     pub(super) now: u64,
-    pub(super) rng: Rng,
+    pub(super) rng: Choices,
     pub(super) all: Vec<Member>,
     /// The side of each member. Packets do not pass from one side to another.
     pub(super) sides: Vec<u64>,
@@ -61,7 +61,7 @@ pub(super) struct Site {
 
 impl Site {
     pub(super) fn new(seed: u64, members: usize, with_story: bool) -> Self {
-        let mut rng = Rng::new(seed);
+        let mut rng = Choices::new(seed);
         let member = |slot| Member {
             slot,
             since: Index::ZERO,

@@ -56,7 +56,7 @@ pub(super) enum Effect {
     Merge(Command),
 }
 
-fn bytes_of(value: &impl Codec) -> Vec<u8> {
+pub(super) fn bytes_of(value: &impl Codec) -> Vec<u8> {
     let mut bytes = Vec::new();
     value.encode(&mut bytes).expect("a vector takes any number of bytes");
     bytes
@@ -117,10 +117,10 @@ impl Site {
             return;
         }
         let since = (self.all[from].since, self.all[to].since);
-        let copies = 1 + u64::from(self.rng.below(1_000) < self.delays.doubled);
-        for _ in 0..copies {
+        let second = (self.rng.below(1_000) < self.delays.doubled).then_some(0);
+        for late in self.rng.copies(true).chain(second) {
             self.sent += 1;
-            let due = self.now + 500 + self.rng.below(self.delays.jitter + 1);
+            let due = self.now + 500 + late + self.rng.below(self.delays.jitter + 1);
             let flight = Flight { from, to, since, packet: Rc::clone(packet) };
             self.flights.insert((due, self.sent), flight);
         }

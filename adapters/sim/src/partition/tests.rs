@@ -1,11 +1,11 @@
 use super::*;
+use crate::choices::Choices;
 use crate::swarm::oracle::Verdict;
 use oracle::{Answer, Attempt, Oracle};
 use quorate::crdt::Actor;
 use quorate::data::{Command, Data};
 use quorate::group::Degraded;
 use quorate::id::{EntryId, Index, Slot, Term};
-use quorate::rng::Rng;
 use quorate::{Position, StateMachine, hlc::Stamp};
 
 const ALONE: Answer = Answer::Alone { at: 0 };
@@ -22,7 +22,7 @@ fn apply(state: &mut Data, index: u64, command: &Command) {
 
 /// The next request whose command is as wanted, accepted once and answered.
 fn answered(oracle: &mut Oracle, is_meant: fn(&Command) -> bool) -> usize {
-    let mut rng = Rng::new(1);
+    let mut rng = Choices::new(1);
     loop {
         let request = oracle.invent(&mut rng);
         if is_meant(oracle.command(request)) {

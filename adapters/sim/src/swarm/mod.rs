@@ -20,6 +20,7 @@
 //! | [`states`], [`difference`] | checks of your own state machine; where two of its states differ |
 //! | [`marks`], [`counts`] | events that must happen in some run, and totals |
 //! | [`run`], `script`, `shrink`, `story` | a run from a seed or from a list of actions, its reduction, and its event log |
+//! | `steered` | a short run from the bytes of a fuzzer |
 
 pub mod action;
 pub mod apps;
@@ -53,6 +54,7 @@ mod script;
 mod settle;
 mod shrink;
 pub mod states;
+pub(crate) mod steered;
 mod store;
 mod story;
 #[cfg(test)]

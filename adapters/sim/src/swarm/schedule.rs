@@ -12,8 +12,8 @@ use super::options::Options;
 use super::oracle::Verdict;
 use super::process::{Call, scope_of};
 use super::store::Trouble;
+use crate::choices::Choices;
 use quorate::lease::holder;
-use quorate::rng::Rng;
 use quorate::time::Span;
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
@@ -88,7 +88,7 @@ pub struct Schedule<H: Hosted> {
     pub options: Options,
     /// Every action so far, if they are recorded.
     pub actions: Option<Vec<Action>>,
-    pub(super) rng: Rng,
+    pub(super) rng: Choices,
     pub(super) now: u64,
     queue: BinaryHeap<Planned>,
     order: u64,
@@ -137,8 +137,13 @@ impl<H: Hosted> Schedule<H> {
 
     /// The run of a seed, with all members just started.
     pub fn new(seed: u64, options: Options) -> Self {
+        Self::with_choices(seed, options, Choices::new(fold(seed, &"schedule")))
+    }
+
+    /// The same, with another source of choices.
+    pub(super) fn with_choices(seed: u64, options: Options, rng: Choices) -> Self {
         let group = Self::group_of(seed, &options);
-        let mut schedule = Self::beside(group, seed, options);
+        let mut schedule = Self { rng, ..Self::beside(group, seed, options) };
         for slot in 0..schedule.world.members.len() as u8 {
             schedule.plan_tick(slot);
         }
@@ -172,7 +177,7 @@ impl<H: Hosted> Schedule<H> {
             world: group,
             options,
             actions: None,
-            rng: Rng::new(fold(seed, &"schedule")),
+            rng: Choices::new(fold(seed, &"schedule")),
             now: 0,
             queue: BinaryHeap::new(),
             order: 0,

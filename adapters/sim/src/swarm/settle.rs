@@ -15,9 +15,9 @@ use super::oracle::{Verdict, ensure};
 use super::schedule::Schedule;
 use super::store::Kept;
 use super::story::ALL_LANES;
+use crate::choices::Choices;
 use crate::trace::What as Shape;
 use quorate::id::{Members, Slot};
-use quorate::rng::Rng;
 
 /// Time limits, in election timeouts. Members that were elected and could not commit double their
 /// timeout up to five times, and the random part can double it again. One election may therefore
@@ -39,7 +39,7 @@ impl<H: Hosted> Schedule<H> {
     pub fn settle(&mut self) -> Verdict {
         // A fresh random number generator, so that a shortened run recovers in the same way as the
         // long one.
-        self.rng = Rng::new(fold(self.seed, &"settle"));
+        self.rng = Choices::new(fold(self.seed, &"settle"));
         self.heal()?;
         // Until then, a leader may still step down because of messages that were lost during the
         // faults.

@@ -7,14 +7,14 @@ use super::super::oracle::{Verdict, broken};
 use super::clients::{CLIENTS, Client, client_keys, clients};
 use super::journal::Journal;
 use super::oracle::Oracle;
+use crate::choices::Choices;
 use crate::disk::SimDisk;
 use crate::swarm::hash::fold;
 use quorate::event::Event;
 use quorate::id::{GroupId, Index, Members, Slot};
-use quorate::rng::Rng;
 use quorate::time::{Instant, Now, Span, Wall};
 use quorate_host::council::config::{self, Config};
-use quorate_host::council::{Effect, Member, Packet, Store, Task, check, open_on};
+use quorate_host::council::{Effect, Member, Packet, Store, Task, check, open_with_segments};
 use quorate_host::signing::{Keys, Signer, Vault, Verifier};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
@@ -22,6 +22,8 @@ use std::sync::Arc;
 
 /// The wall-clock time when a run begins: an arbitrary day in 2026.
 const EPOCH: u64 = 1_790_000_000 * SECOND;
+/// The length of a log segment.
+const SEGMENT: u64 = 32 << 10;
 
 /// A process that runs one host, and its disks. A liar may run several, all with the same key.
 pub(super) struct Process {
@@ -54,7 +56,7 @@ pub(super) struct Flight {
 pub(super) struct HostedGroup {
     pub(super) now: u64,
     pub(super) options: Options,
-    pub(super) rng: Rng,
+    pub(super) rng: Choices,
     pub(super) members: Members,
     pub(super) configs: Vec<Config>,
     pub(super) processes: Vec<Process>,
@@ -114,7 +116,7 @@ impl HostedGroup {
         let signer = |it: &(Slot, Vec<Lie>)| {
             (it.0, Signer::new(keys_of(it.0), &roll, scope, it.0).expect("its own key"))
         };
-        let mut rng = Rng::new(seed ^ 0x0bed_1e55);
+        let mut rng = Choices::new(seed ^ 0x0bed_1e55);
         let mut group = Self {
             now: SECOND,
             members,
@@ -176,9 +178,9 @@ impl HostedGroup {
             return Ok(());
         }
         let (slot, config) = (process.slot, &self.configs[process.slot.position()]);
-        let (log, states) = (process.log.clone(), process.states.clone());
-        let (member, store) = match open_on(config, keys_of(slot), log, states, Journal::default())
-        {
+        let disks = (process.log.clone(), process.states.clone());
+        let opened = open_with_segments(config, keys_of(slot), disks, SEGMENT, Journal::default());
+        let (member, store) = match opened {
             Ok(opened) => opened,
             Err(why) => return broken("H5", format!("{slot} cannot restart: {why}")),
         };
@@ -202,7 +204,7 @@ impl HostedGroup {
             let _ = host.store.perform(host.tasks.into_iter().map(|it| it.1));
         }
         for disk in [&process.log, &process.states] {
-            disk.crash(&mut self.rng);
+            disk.crash(self.rng.generator());
         }
         let slot = process.slot;
         if self.is_correct(at) {
@@ -346,9 +348,11 @@ impl HostedGroup {
             }
             let late = if self.rng.below(1_000) < late { 3 * SECOND } else { 0 };
             let arrives = self.now + delay + latency + self.rng.below(jitter) + late;
-            self.sent += 1;
-            let flight = Flight { from, to: at, packet: Arc::clone(packet) };
-            self.flights.insert((arrives, self.sent), flight);
+            for later in self.rng.copies(from != to) {
+                self.sent += 1;
+                let flight = Flight { from, to: at, packet: Arc::clone(packet) };
+                self.flights.insert((arrives + later, self.sent), flight);
+            }
         }
     }
 

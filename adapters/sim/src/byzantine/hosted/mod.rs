@@ -24,6 +24,7 @@ mod group;
 mod journal;
 mod liar;
 mod oracle;
+pub(crate) mod steered;
 
 use super::marks::Mark;
 use super::options::Options;
@@ -59,7 +60,7 @@ fn inject_faults(group: &mut HostedGroup) -> Verdict {
     }
     let end = group.now + group.options.span / 2;
     let death = group.now + group.rng.below(group.options.span / 2);
-    while group.now < end {
+    while group.now < end && !group.rng.is_spent() {
         if let Some(mortal) = group.options.mortal.filter(|_| group.now >= death) {
             kill(group, mortal);
         }
