@@ -47,6 +47,8 @@ mod mutation;
 #[cfg(feature = "swarm")]
 pub mod nodes;
 #[cfg(feature = "swarm")]
+mod overheard;
+#[cfg(feature = "swarm")]
 pub mod partition;
 pub mod pbft;
 #[cfg(feature = "swarm")]

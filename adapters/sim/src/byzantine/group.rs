@@ -1,6 +1,7 @@
 //! The simulated group: members with their disks and clocks, and the packets in flight. Delays of
 //! packets and disks are drawn here; the caller injects the faults.
 
+use super::habits::Habits;
 use super::liar::Liar;
 use super::marks::{Mark, Marks};
 use super::options::{Lie, Options};
@@ -9,6 +10,7 @@ use super::received::Received;
 use super::{Report, SECOND};
 use crate::choices::Choices;
 use crate::cluster::{Disk, Stimulus, Subject};
+use crate::overheard::Overheard;
 use crate::pbft::{Book, Kept, Packet, Peer, Record, Setup, What, payload};
 use quorate::hlc::Stamp;
 use quorate::id::{Digest, Members, Slot};
@@ -64,6 +66,9 @@ pub(super) struct ByzantineGroup {
     pub(super) oracle: Oracle,
     pub(super) processes: Vec<Process>,
     pub(super) liars: BTreeMap<Slot, Liar>,
+    /// If set, the liars also lie without a script.
+    pub(super) habits: Option<Habits>,
+    pub(super) overheard: Overheard<Rc<Packet>>,
     pub(super) marks: Marks,
     pub(super) rng: Choices,
     pub(super) events: u64,
@@ -100,6 +105,8 @@ impl ByzantineGroup {
             book: setup.book.clone(),
             processes: Vec::new(),
             liars: options.liars.iter().map(liar).collect(),
+            habits: None,
+            overheard: Overheard::default(),
             marks: Marks::default(),
             events: 0,
             is_calm: false,

@@ -158,6 +158,7 @@ impl ByzantineGroup {
             for lie in lies {
                 self.act(at, lie)?;
             }
+            self.invent(at)?;
         }
         Ok(())
     }

@@ -13,13 +13,15 @@
 //! |---|---|
 //! | [`options`] | the settings that are drawn from the seed |
 //! | `group`, `network`, `step` | the members with their disks and clocks; the network; one step of a member |
-//! | `liar` | the behaviour of liars |
+//! | `liar` | the scripts of liars |
+//! | `unscripted`, `habits` | lies without a script, and how often liars tell them |
 //! | [`oracle`], `received` | the guarantees |
 //! | [`marks`] | counters of situations that should occur in some run |
 //! | [`hosted`] | the same groups with everything that a server runs |
 //! | [`twins`] | all partitions of a group in which one member runs twice |
 
 mod group;
+mod habits;
 pub mod hosted;
 mod liar;
 pub mod marks;
@@ -31,6 +33,7 @@ mod step;
 #[cfg(test)]
 mod tests;
 pub mod twins;
+mod unscripted;
 
 use group::ByzantineGroup;
 use marks::{Mark, Marks};
@@ -68,7 +71,9 @@ pub struct Report {
 
 /// Runs a seed with `liars` liars; `None` means as many as the group tolerates.
 pub fn run(seed: u64, liars: Option<usize>, with_story: bool) -> Report {
-    let mut group = ByzantineGroup::new(seed, Options::of(seed, liars), with_story);
+    let (options, habits) = habits::settings(seed, liars);
+    let mut group = ByzantineGroup::new(seed, options, with_story);
+    group.habits = habits;
     let broken = inject_faults(&mut group, seed).and_then(|()| require_progress(&mut group)).err();
     group.report(seed, broken)
 }

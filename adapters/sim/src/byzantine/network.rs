@@ -60,7 +60,9 @@ impl ByzantineGroup {
             // The machine has signed the packet, even if it is not sent.
             self.oracle.says(slot, &packet.what)?;
         }
-        for to in to.shared(self.processes[at].reachable.with(slot)).iter() {
+        self.overhear(&Rc::new(packet.clone()));
+        let to = self.improvise(at, to.shared(self.processes[at].reachable.with(slot)), packet)?;
+        for to in to.iter() {
             // Liars know each other, and send each other the first version.
             let is_fooled = self.fooled.contains(to) && !self.liars.contains_key(&to);
             let Some(liar) = self.liars.get(&slot) else { continue };
@@ -99,6 +101,9 @@ impl ByzantineGroup {
             if !is_own && (is_cut || !is_reachable || self.rng.below(1_000) < self.options.lost) {
                 continue;
             }
+            let is_hidden = matches!(packet.what, What::Request(_)) && !self.is_correct(at);
+            let habits = self.habits.filter(|_| is_hidden);
+            let delay = delay + habits.map_or(0, |it| it.hide_request(&mut self.rng));
             let copies = if self.rng.below(1_000) < self.options.doubled { 2 } else { 1 };
             for _ in 0..copies {
                 let late = if self.rng.below(1_000) < self.options.late { 3 * SECOND } else { 0 };

@@ -143,6 +143,7 @@ impl ByzantineGroup {
                 }
                 let packet = Rc::new(packet);
                 self.remember(&packet);
+                self.overhear(&packet);
                 self.transmit(slot, to, &packet, 0);
             }
             Effect::Send(to, packet) => self.send_as_liar(at, to, &packet)?,

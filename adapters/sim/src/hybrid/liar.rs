@@ -6,8 +6,8 @@ use super::marks::Mark;
 use super::member::{Packet, Request};
 use super::site::Site;
 use super::step::digest_of;
-use super::unscripted::Overheard;
 use crate::choices::Choices;
+use crate::overheard::Overheard;
 use crate::swarm::oracle::Verdict;
 use quorate::council;
 use quorate::group::{Point, Report};
@@ -38,7 +38,7 @@ pub(super) struct Lies {
     pub(super) withhold: bool,
     /// As primaries they propose nothing before this time.
     pauses_until: u64,
-    pub(super) overheard: Overheard,
+    pub(super) overheard: Overheard<Rc<Packet>>,
     /// The payloads that lying primaries proposed to some members, each with the one that the others got.
     equivocations: BTreeMap<Digest, Digest>,
     count: u64,

@@ -14,9 +14,6 @@ use std::hash::Hash;
 use std::mem::discriminant;
 use std::rc::Rc;
 
-/// How many messages of each kind the liars remember.
-const REMEMBERED: usize = 6;
-
 /// What a member can say on its own authority. The other packets contain signatures of other members.
 #[derive(Clone, Serialize, Deserialize)]
 enum Claim {
@@ -46,11 +43,7 @@ impl Claim {
     }
 }
 
-/// The messages that the liars have overheard, by kind. The first of each kind is the newest.
-#[derive(Default, Debug)]
-pub(super) struct Overheard(Vec<(u64, Vec<Rc<Packet>>)>);
-
-/// A number for the kind of a packet. Liars choose a kind first, so that rare ones are as likely as heartbeats.
+/// A number for the kind of a packet.
 fn kind_of(packet: &Packet) -> u64 {
     let kind = |inner: &dyn Fn(u64) -> u64| inner(hash(0, &discriminant(packet)));
     match packet {
@@ -75,21 +68,12 @@ impl Site {
         if self.liars.is_empty() || self.lies.are_over {
             return;
         }
-        let (kind, all) = (kind_of(packet), &mut self.lies.overheard.0);
-        let Some((_, known)) = all.iter_mut().find(|it| it.0 == kind) else {
-            return all.push((kind, vec![Rc::clone(packet); REMEMBERED]));
-        };
-        // Each place is replaced a quarter as often as the one before, so some messages are old.
-        let places = 1 + self.rng.draw().trailing_zeros() as usize / 2;
-        known.iter_mut().take(places).for_each(|it| *it = Rc::clone(packet));
+        self.lies.overheard.add(kind_of(packet), packet, &mut self.rng);
     }
 
     /// A packet that the liars remember: most often the newest of its kind.
     fn remembered(&mut self, kind: Option<u64>) -> Option<Rc<Packet>> {
-        let all = &self.lies.overheard.0;
-        let any = all.get(self.rng.below(all.len().max(1) as u64) as usize);
-        let (_, known) = all.iter().find(|it| Some(it.0) == kind).or(any)?;
-        known.get((self.rng.below(2) * self.rng.below(REMEMBERED as u64)) as usize).cloned()
+        self.lies.overheard.any(kind, &mut self.rng)
     }
 
     /// The packet in the name of a liar, most often with changes.

@@ -18,6 +18,8 @@ use std::sync::Arc;
 
 /// The number of clients. The last one is faulty if the settings have faulty clients.
 pub(super) const CLIENTS: u64 = 3;
+/// The number of further clients, whose keys the liars without a script have.
+pub(super) const ROGUES: u64 = 2;
 
 /// A client and its current request.
 pub(super) struct Client {
@@ -121,9 +123,10 @@ impl HostedGroup {
             let bytes = asked.to_bytes().expect("it has a form");
             let request = Request::sign(&client.keys, &scope, client.id, sequence, &bytes);
             self.oracle.asks(what);
-            let packet = Packet::Request(Box::new(request.expect("it is short")));
+            let packet = Arc::new(Packet::Request(Box::new(request.expect("it is short"))));
+            self.overhear(to, &packet);
             // Clients have their own connections, which partitions do not cut.
-            self.transmit(to, to, &Arc::new(packet), 0);
+            self.transmit(to, to, &packet, 0);
         }
     }
 
@@ -132,6 +135,8 @@ impl HostedGroup {
         let at = self.clients.iter().position(|it| it.id == reply.client);
         // A refusal is no answer.
         let Some(at) = at.filter(|_| !reply.is_stale) else { return Ok(()) };
+        let lie = self.false_reply(from, reply);
+        let reply = lie.as_ref().unwrap_or(reply);
         let (sequence, position) =
             (reply.sequence, Position { entry: reply.entry, stamp: reply.stamp });
         let reply = match self.signers.get(&from).filter(|_| self.tells(from, Lie::States)) {

@@ -1,14 +1,17 @@
 //! The simulated group: the hosts, their disks, and the network between them.
 
 use super::super::SECOND;
+use super::super::habits::Habits;
 use super::super::marks::{Mark, Marks};
 use super::super::options::{Lie, Options};
 use super::super::oracle::{Verdict, broken};
-use super::clients::{CLIENTS, Client, client_keys, clients};
+use super::clients::{CLIENTS, Client, ROGUES, client_keys, clients};
 use super::journal::Journal;
 use super::oracle::Oracle;
+use super::signatures::Signatures;
 use crate::choices::Choices;
 use crate::disk::SimDisk;
+use crate::overheard::Overheard;
 use crate::swarm::hash::fold;
 use quorate::event::Event;
 use quorate::id::{GroupId, Index, Members, Slot};
@@ -62,6 +65,10 @@ pub(super) struct HostedGroup {
     pub(super) processes: Vec<Process>,
     pub(super) liars: BTreeMap<Slot, Vec<Lie>>,
     pub(super) signers: BTreeMap<Slot, Signer>,
+    /// If set, the liars also lie without a script.
+    pub(super) habits: Option<Habits>,
+    pub(super) overheard: Overheard<Arc<Packet>>,
+    pub(super) signatures: Signatures,
     /// The members to which liars send the second version of a message.
     pub(super) fooled: Members,
     pub(super) dead: Option<Slot>,
@@ -97,7 +104,7 @@ fn configs(options: &Options, members: Members) -> Vec<Config> {
         data: std::path::PathBuf::new(),
         group: GroupId::new(1),
         members: members.iter().map(member).collect(),
-        clients: (0..CLIENTS).map(client).collect(),
+        clients: (0..CLIENTS + ROGUES).map(client).collect(),
         timeout: Span::secs(1),
         turn: options.turn.map(Span::micros),
         depth: 4,
@@ -123,6 +130,9 @@ impl HostedGroup {
             processes: Vec::new(),
             liars: options.liars.iter().cloned().collect(),
             signers: options.liars.iter().map(signer).collect(),
+            habits: None,
+            overheard: Overheard::default(),
+            signatures: Signatures::default(),
             fooled: Members::from_bits(rng.draw() as u32),
             dead: None,
             island: members,
@@ -309,6 +319,7 @@ impl HostedGroup {
     fn send(&mut self, at: usize, to: Members, packet: &Arc<Packet>) {
         let Process { slot, reachable, .. } = self.processes[at];
         self.remember(slot, packet);
+        self.overhear(slot, packet);
         match &**packet {
             Packet::NewView(it) if it.from != slot => {
                 self.marks.hit(Mark::Relayed);
@@ -318,7 +329,7 @@ impl HostedGroup {
             Packet::Request(_) => self.marks.hit(Mark::Forward),
             _ => {}
         }
-        for to in to.shared(reachable).iter() {
+        for to in self.improvise(slot, to.shared(reachable), packet).iter() {
             if let Some((delay, packet)) = self.changed_packet(slot, to, packet) {
                 self.transmit(slot, to, &packet, delay);
             }
@@ -346,6 +357,9 @@ impl HostedGroup {
             if from != to && self.rng.below(1_000) < lost {
                 continue;
             }
+            let is_hidden = matches!(**packet, Packet::Request(_)) && !self.is_correct(at);
+            let habits = self.habits.filter(|_| is_hidden);
+            let delay = delay + habits.map_or(0, |it| it.hide_request(&mut self.rng));
             let late = if self.rng.below(1_000) < late { 3 * SECOND } else { 0 };
             let arrives = self.now + delay + latency + self.rng.below(jitter) + late;
             for later in self.rng.copies(from != to) {

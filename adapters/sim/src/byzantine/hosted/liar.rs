@@ -144,6 +144,7 @@ impl HostedGroup {
                     _ => {}
                 }
             }
+            self.invent(slot);
         }
         Ok(())
     }

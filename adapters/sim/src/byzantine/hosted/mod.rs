@@ -13,7 +13,7 @@
 //! | H4 | only liars are accused, and anybody with the public keys can verify the accusation; correct members send only valid messages |
 //! | H5 | a member can restart from everything that a crash can leave on its disk |
 //! | H6 | no member stores more signatures, payloads and states than the documented limits |
-//! | H7 | after all faults except the liars have ended, every request is answered and all correct members catch up |
+//! | H7 | after all faults except the liars have ended, every request of a correct client is answered and all correct members catch up, within 400 s |
 //! | H8 | a member can prove its stable checkpoint and its view-change message |
 //!
 //! Clocks are correct here, and links are cut only in both directions. The other runs test the
@@ -24,7 +24,9 @@ mod group;
 mod journal;
 mod liar;
 mod oracle;
+mod signatures;
 pub(crate) mod steered;
+mod unscripted;
 
 use super::marks::Mark;
 use super::options::Options;
@@ -47,7 +49,9 @@ pub const NEVER: [Mark; 8] = [
 
 /// Runs a seed with `liars` liars; `None` means as many as the group tolerates.
 pub fn run(seed: u64, liars: Option<usize>, with_story: bool) -> Report {
-    let mut group = HostedGroup::new(seed, Options::of(seed, liars), with_story);
+    let (options, habits) = super::habits::settings(seed, liars);
+    let mut group = HostedGroup::new(seed, options, with_story);
+    group.habits = habits;
     let broken = inject_faults(&mut group).and_then(|()| require_progress(&mut group)).err();
     let HostedGroup { events, hash, marks, options, story, now, .. } = group;
     Report { seed, events, hash, span: now - SECOND, marks, options, broken, story }

@@ -1,5 +1,6 @@
 //! A short run of four members in which the bytes of a fuzzer make the choices.
 
+use super::super::habits::Habits;
 use super::super::options::{Lie, Options};
 use super::group::HostedGroup;
 use super::{inject_faults, require_progress};
@@ -29,6 +30,7 @@ pub fn council(input: Input<'_>) -> Outcome {
         ..Options::of(seed, Some(0))
     };
     let mut group = HostedGroup::new(seed, options, input.with_story);
+    group.habits = (!input.has_two_liars).then(|| Habits::draw(&mut choices));
     group.rng = choices;
     let broken = inject_faults(&mut group).and_then(|()| require_progress(&mut group)).err();
     let violation = broken.map(|it| Violation { oracle: it.promise, what: it.what });

@@ -1,0 +1,185 @@
+//! Lies without a script: a liar sends any packet that a member or a client has sent, at any time, with any field changed.
+//! Clients that keep to no rule sign the requests that it changes.
+
+use super::super::habits::{Treatment, almost_a_timeout, kind_of_message, receivers};
+use super::super::marks::Mark;
+use super::clients::{CLIENTS, ROGUES, client_keys};
+use super::group::HostedGroup;
+use super::oracle::command;
+use crate::mutation::mutated;
+use crate::swarm::hash::fold;
+use quorate::id::{ClientId, Digest, Members, Slot, View};
+use quorate::pbft::{Message, Stable, ViewChange};
+use quorate::state_machine::Position;
+use quorate_host::council::{Asked, Packet};
+use quorate_host::signing::{Reply, Request, payload_digest};
+use serde::{Deserialize, Serialize};
+use std::mem::discriminant;
+use std::sync::Arc;
+
+/// The beginning of each digest that names a part of a state.
+const PART_MARK: &[u8] = b"stateprt";
+/// The length of each part but the last.
+const PART: usize = 512 << 10;
+
+/// What a packet says, without the signatures of members.
+#[derive(Serialize, Deserialize)]
+enum Claim {
+    Message(Message, Option<Vec<Request>>),
+    ViewChange(ViewChange),
+    NewView(View, Vec<(Slot, ViewChange)>),
+    Stable(Stable),
+    Request(u64, Vec<u8>),
+    /// Any packet with all its fields. A change breaks its signatures.
+    Whole(Packet),
+}
+
+impl Claim {
+    fn of(packet: &Packet) -> Self {
+        match packet {
+            Packet::Message(it, payload) => {
+                Self::Message(it.what, payload.as_deref().and_then(Request::read_all))
+            }
+            Packet::ViewChange(it) => Self::ViewChange(it.change.what.clone()),
+            Packet::NewView(it) => Self::NewView(it.view, it.changes.to_vec()),
+            Packet::Stable(it) => Self::Stable(it.stable),
+            Packet::Request(it) => Self::Request(it.sequence, it.command.to_vec()),
+            _ => Self::Whole(packet.clone()),
+        }
+    }
+}
+
+fn kind_of(packet: &Packet) -> u64 {
+    match packet {
+        Packet::Message(it, payload) => kind_of_message(&it.what, payload.is_some()),
+        _ => fold(0, &discriminant(packet)),
+    }
+}
+
+impl HostedGroup {
+    /// The liars learn of a packet that a member or a client sends to anyone.
+    pub(super) fn overhear(&mut self, from: Slot, packet: &Arc<Packet>) {
+        if self.habits.is_none() {
+            return;
+        }
+        self.overheard.add(kind_of(packet), packet, &mut self.rng);
+        self.signatures.collect(packet);
+        if let Packet::NeedPayload(name) = **packet
+            && name.bytes().starts_with(PART_MARK)
+        {
+            self.send_piece(from, name);
+        }
+    }
+
+    /// A liar answers the request for a part of a state: with one byte of a state, with all of it, or with a part of a state
+    /// that has no end. It answers at once or just before a timeout.
+    fn send_piece(&mut self, to: Slot, name: Digest) {
+        let nth = self.rng.below(2 * self.liars.len() as u64) as usize;
+        let Some(from) = self.liars.keys().nth(nth).copied() else { return };
+        if from == to || self.dead == Some(from) {
+            return;
+        }
+        let kind = fold(0, &discriminant(&Packet::State(self.configs[0].machine(0).floor, vec![])));
+        let state = match self.overheard.any(Some(kind), &mut self.rng).as_deref() {
+            Some(Packet::State(_, bytes)) => bytes.clone(),
+            _ => vec![0; 2],
+        };
+        let (length, piece) = match self.rng.below(3) {
+            0 => (state.len(), state.into_iter().take(1).collect()),
+            1 => (state.len(), state),
+            _ => (64 * PART, vec![0; PART]),
+        };
+        let packet = Packet::Payload(name, [&(length as u64).to_le_bytes()[..], &piece].concat());
+        let delay = self.rng.below(2) * almost_a_timeout(&mut self.rng);
+        self.send_lie(from, Members::only(to), Some(packet), delay);
+    }
+
+    /// If the sender is a liar, it changes or delays a packet of its host for some receivers. Returns the other receivers.
+    pub(super) fn improvise(&mut self, from: Slot, to: Members, packet: &Packet) -> Members {
+        let Some(habits) = self.habits.filter(|_| self.liars.contains_key(&from)) else {
+            return to;
+        };
+        let (lie, delay) = match habits.treat(&mut self.rng) {
+            Treatment::True => return to,
+            Treatment::Changed => (self.falsified(from, packet), 0),
+            Treatment::Late(delay) => (Some(packet.clone()), delay),
+        };
+        let some = receivers(to.without(from), &mut self.rng);
+        self.send_lie(from, some, lie, delay);
+        to.minus(some)
+    }
+
+    /// A liar sends packets that it has overheard, most often with changes.
+    pub(super) fn invent(&mut self, from: Slot) {
+        for _ in 0..self.habits.map_or(0, |it| it.inventions(&mut self.rng)) {
+            let Some(packet) = self.overheard.any(None, &mut self.rng) else { break };
+            let is_replay = self.rng.below(8) == 0;
+            let lie =
+                if is_replay { Some((*packet).clone()) } else { self.falsified(from, &packet) };
+            let to = receivers(self.members.without(from), &mut self.rng);
+            self.send_lie(from, to, lie, 0);
+        }
+    }
+
+    fn send_lie(&mut self, from: Slot, to: Members, lie: Option<Packet>, delay: u64) {
+        self.marks.hit(Mark::Lied);
+        let Some(lie) = lie.map(Arc::new) else { return };
+        // A request can also arrive on a connection of a client.
+        let is_of_client = matches!(*lie, Packet::Request(_)) && self.rng.below(2) == 0;
+        for to in to.iter() {
+            self.transmit(if is_of_client { to } else { from }, to, &lie, delay);
+        }
+    }
+
+    /// The packet with changes, with all signatures that the liar can make or has overheard.
+    fn falsified(&mut self, by: Slot, packet: &Packet) -> Option<Packet> {
+        let other = self.overheard.any(Some(kind_of(packet)), &mut self.rng);
+        let is_whole = self.rng.below(16) == 0;
+        let [claim, other] = [packet, other.as_deref().unwrap_or(packet)]
+            .map(|it| if is_whole { Claim::Whole(it.clone()) } else { Claim::of(it) });
+        let claim = mutated(&claim, &other, &mut self.rng)?;
+        let (signer, known) = (self.signers.get(&by)?, &self.signatures);
+        Some(match claim {
+            Claim::Message(mut message, requests) => {
+                let payload = requests.and_then(|it| Request::write_all(&it));
+                if let (Message::Vote(vote), Some(payload)) = (&mut message, &payload)
+                    && self.rng.below(8) > 0
+                {
+                    vote.value.digest = payload_digest(payload);
+                }
+                Packet::Message(*signer.message(message), payload)
+            }
+            Claim::ViewChange(it) => Packet::ViewChange(Box::new(known.change(signer, by, it))),
+            Claim::NewView(view, changes) => {
+                let new_view = known.new_view(signer, &self.verifier, view, changes)?;
+                Packet::NewView(Box::new(new_view))
+            }
+            Claim::Stable(it) => Packet::Stable(known.stable(signer, it)),
+            Claim::Request(sequence, bytes) => {
+                Packet::Request(Box::new(self.rogue_request(sequence, bytes)?))
+            }
+            Claim::Whole(it) => it,
+        })
+    }
+
+    /// A request of a client that keeps to no rule. Its command follows from its number, so that H3 holds for it too.
+    fn rogue_request(&mut self, sequence: u64, mut bytes: Vec<u8>) -> Option<Request> {
+        let client = CLIENTS + self.rng.below(ROGUES);
+        if let Ok(Asked::<u64, ()>::Command(_)) = postcard::from_bytes(&bytes) {
+            let what = command(client, fold(1, &sequence) >> 18, self.rng.below(2));
+            self.oracle.asks(what);
+            bytes = Asked::<u64, ()>::Command(what).to_bytes()?;
+        }
+        let scope = self.configs[0].scope(&self.configs[0].roll().ok()?);
+        Request::sign(&client_keys(client), &scope, ClientId::new(client), sequence, &bytes)
+    }
+
+    /// What a liar without a script answers a client instead of the truth.
+    pub(super) fn false_reply(&mut self, from: Slot, reply: &Reply) -> Option<Reply> {
+        let (habits, signer) = (self.habits?, self.signers.get(&from)?);
+        let Treatment::Changed = habits.treat(&mut self.rng) else { return None };
+        let said = (reply.sequence, reply.entry, reply.stamp, reply.result.to_vec());
+        let (sequence, entry, stamp, result) = mutated(&said, &said, &mut self.rng)?;
+        signer.reply(reply.client, sequence, Position { entry, stamp }, &result, false)
+    }
+}
