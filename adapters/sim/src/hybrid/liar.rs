@@ -39,6 +39,8 @@ pub(super) struct Lies {
     /// As primaries they propose nothing before this time.
     pauses_until: u64,
     pub(super) overheard: Overheard<Rc<Packet>>,
+    /// The hashes of the certificates that the liars have overheard.
+    pub(super) signed: std::collections::BTreeSet<u64>,
     /// The payloads that lying primaries proposed to some members, each with the one that the others got.
     equivocations: BTreeMap<Digest, Digest>,
     count: u64,

@@ -6,7 +6,7 @@ use super::site::Site;
 use crate::mutation::mutated;
 use quorate::council::Work;
 use quorate::group::{Checkpoint, Decree, Fetch, Segment, client_of};
-use quorate::id::Slot;
+use quorate::id::{Members, Slot, View};
 use quorate::pbft;
 use quorate::replica::{Entry, Header};
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,7 @@ use std::hash::Hash;
 use std::mem::discriminant;
 use std::rc::Rc;
 
-/// What a member can say on its own authority. The other packets contain signatures of other members.
+/// What a member can say. The last three contain signatures of other members, which a liar can only copy.
 #[derive(Clone, Serialize, Deserialize)]
 enum Claim {
     Raft(Header, Vec<Entry<u64>>),
@@ -24,6 +24,9 @@ enum Claim {
     State(Vec<u8>),
     Vote(pbft::Message),
     Decree(u64, Decree<u64>),
+    ViewChange(pbft::ViewChange),
+    NewView(View, Vec<(Slot, pbft::ViewChange)>),
+    Stable(pbft::Stable),
 }
 
 impl Claim {
@@ -38,8 +41,27 @@ impl Claim {
             Packet::Request(Request { sequence, work: Work::Command(it), .. }) => {
                 Self::Decree(sequence, it)
             }
+            Packet::ViewChange(it) => Self::ViewChange(it),
+            Packet::NewView(view, changes) => Self::NewView(view, changes),
+            Packet::Stable(it) => Self::Stable(it),
             _ => return None,
         })
+    }
+}
+
+/// The parts of a packet that need the signatures of members that are not among these liars, as hashes.
+fn signed_parts(packet: &Packet, liars: Members) -> Vec<u64> {
+    let certificates = |it: &pbft::ViewChange| -> Vec<_> {
+        it.claims.iter().map(|it| hash(1, it)).chain([hash(2, &it.stable)]).collect()
+    };
+    match packet {
+        Packet::Stable(it) => vec![hash(2, it)],
+        Packet::ViewChange(it) => certificates(it),
+        Packet::NewView(_, changes) => {
+            let of_others = changes.iter().filter(|it| !liars.contains(it.0)).map(|it| hash(3, it));
+            changes.iter().flat_map(|it| certificates(&it.1)).chain(of_others).collect()
+        }
+        _ => Vec::new(),
     }
 }
 
@@ -68,6 +90,7 @@ impl Site {
         if self.liars.is_empty() || self.lies.are_over {
             return;
         }
+        self.lies.signed.extend(signed_parts(packet, self.liars));
         self.lies.overheard.add(kind_of(packet), packet, &mut self.rng);
     }
 
@@ -84,7 +107,10 @@ impl Site {
             claim = mutated(&claim, other.as_ref().unwrap_or(&claim), &mut self.rng)?;
         }
         self.marks.hit(Mark::Lied);
-        Some(match claim {
+        let lie = match claim {
+            Claim::ViewChange(it) => Packet::ViewChange(it),
+            Claim::NewView(view, changes) => Packet::NewView(view, changes),
+            Claim::Stable(it) => Packet::Stable(it),
             Claim::Raft(header, entries) => Packet::Raft(header, entries),
             Claim::Fetch(it) => Packet::Fetch(it),
             Claim::Segment(it, entries) => Packet::Segment(it, entries),
@@ -99,7 +125,20 @@ impl Site {
                 sequence,
                 work: Work::Command(it),
             }),
-        })
+        };
+        self.can_sign(by, &lie).then_some(lie)
+    }
+
+    /// Whether the liars have all signatures in a packet. Those of one council do not count in the next.
+    fn can_sign(&self, by: Slot, lie: &Packet) -> bool {
+        let process = self.all[by.position()].process.as_ref();
+        if let Packet::NewView(view, _) = lie
+            && process.is_none_or(|it| it.council.pbft().primary_of(*view) != by)
+        {
+            return false;
+        }
+        let is_known = |it: &u64| self.oracle.generation() == 0 && self.lies.signed.contains(it);
+        signed_parts(lie, self.liars).iter().all(is_known)
     }
 
     /// A liar sends something that it has overheard.
