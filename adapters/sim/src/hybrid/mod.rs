@@ -218,15 +218,16 @@ fn require_progress(site: &mut Site) -> Verdict {
     site.oracle.finish(correct)
 }
 
-/// Whether all correct members have the same state, of the newest epoch.
+/// Whether all correct members have the same state, and take part in the newest epoch.
 fn are_equal(site: &Site) -> bool {
     let members = site.all.iter().filter(|it| site.members.contains(it.slot));
     let mut states = members.filter_map(|it| it.process.as_ref()).map(|it| {
         let replica = it.group.replica();
-        (it.group.opening().epoch, replica.applied(), replica.state())
+        ((it.group.opening().epoch, it.group.mode()), replica.applied(), replica.state())
     });
     let first = states.next();
-    first.is_some_and(|it| it.0 == site.oracle.epoch()) && states.all(|it| Some(it) == first)
+    first.is_some_and(|it| it.0 == (site.oracle.epoch(), Mode::Open))
+        && states.all(|it| Some(it) == first)
 }
 
 fn wait(site: &mut Site, missing: &str, is_done: impl Fn(&Site) -> bool) -> Verdict {
