@@ -1,7 +1,7 @@
 //! What [`group`](crate::group) tells a replica in a group whose members may lie: which epoch counts, which entries
 //! are certified, and to which of them it must go back.
 
-use super::{Entry, FromRaft, Output, Replica, Sessions, Snapshot, SnapshotBytes, Source};
+use super::{Entry, Evicted, FromRaft, Output, Replica, Sessions, Snapshot, SnapshotBytes, Source};
 use crate::codec::Malformed;
 use crate::hlc::Stamp;
 use crate::id::{EntryId, Index, Members, Slot, Term};
@@ -15,6 +15,7 @@ impl<S: StateMachine> Replica<S> {
     /// The same replica in a group whose members may lie. It takes snapshots only when it is told to.
     pub(crate) fn among_liars(mut self) -> Self {
         self.raft = self.raft.among_liars();
+        self.evicted = Some(Evicted::new());
         self
     }
 

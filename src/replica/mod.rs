@@ -28,6 +28,7 @@
 mod backup;
 mod duplicate;
 mod entry;
+mod evicted;
 mod liars;
 mod members;
 mod oldest;
@@ -62,6 +63,7 @@ use crate::raft::{self, Raft, Read, Receipt, Snapshot, Write};
 use crate::state_machine::{Position, StateMachine};
 use crate::time::{Instant, Now, Span, Wall};
 use entry::Window;
+use evicted::Evicted;
 use pace::Pace;
 use raft_outbox::{RaftOutbox, Source};
 use session::Sessions;
@@ -311,6 +313,8 @@ pub struct Replica<S: StateMachine> {
     /// The group's time, if the state measures time. Otherwise it stays unknown, and civil time counts.
     pace: Pace,
     sessions: Sessions<S::Response>,
+    /// `None` unless members may lie.
+    evicted: Option<Evicted<S::Response>>,
     state: S,
     applied: Position,
     /// The roster as of the last applied entry, and its aims.
@@ -379,6 +383,7 @@ impl<S: StateMachine> Replica<S> {
             clock: Clock::new(clock),
             pace: Pace::new(clock.max_offset),
             sessions: Sessions::new(),
+            evicted: None,
             state,
             applied: Position { entry: EntryId::ZERO, stamp: Stamp::ZERO },
             roster: Roster::new(),
@@ -567,7 +572,12 @@ impl<S: StateMachine> Replica<S> {
     /// sessions can be evicted. A request to open a session has the number zero.
     #[must_use]
     pub fn outcome(&self, client: ClientId, sequence: u64) -> Outcome<'_, S::Response> {
+        let evicted = self.evicted.as_ref().filter(|_| client_behind(client).is_some());
         match self.sessions.outcome(client, sequence) {
+            Outcome::NoSession if evicted.is_some() => {
+                let response = evicted.and_then(|it| it.response(client, sequence));
+                response.map_or(Outcome::NoSession, Outcome::Done)
+            }
             // The command may have taken effect just before its session was evicted.
             Outcome::NoSession if self.evicted_in_step && sequence > 0 => Outcome::Superseded,
             outcome => outcome,
@@ -934,10 +944,15 @@ impl<S: StateMachine> Replica<S> {
                 if self.roster.apply(index, command) {
                     out.event(Event::RosterChanged { at: index });
                 }
-            } else if let Some((client, used)) =
+            } else if let Some((client, session)) =
                 self.sessions.apply(&mut self.state, at, &entry.body, most, &mut next_session)
             {
-                self.evicted_in_step |= used > before;
+                self.evicted_in_step |= session.used > before;
+                if let (Some(evicted), Some(_), Some((sequence, response))) =
+                    (&mut self.evicted, client_behind(client), session.into_last())
+                {
+                    evicted.keep(client, sequence, response);
+                }
                 out.event(Event::SessionEvicted { client });
             }
             self.applied = at;

@@ -39,10 +39,15 @@ pub(super) struct Session<R> {
     /// The response to the last command.
     response: Option<R>,
     /// The index of the client's last entry.
-    used: Index,
+    pub(super) used: Index,
 }
 
 impl<R> Session<R> {
+    /// The number of the last command, and its response.
+    pub(super) fn into_last(self) -> Option<(u64, R)> {
+        Some((self.sequence, self.response?))
+    }
+
     /// Stores the response to the session's newest command.
     pub(super) fn answer(&mut self, sequence: u64, response: R, at: Index) {
         *self = Self { sequence, response: Some(response), used: at };
@@ -85,7 +90,7 @@ impl<R: Codec> Sessions<R> {
         body: &Body<S::Command>,
         most: usize,
         next: &mut usize,
-    ) -> Option<(ClientId, Index)> {
+    ) -> Option<(ClientId, Session<R>)> {
         match body {
             Body::Barrier => state.leader_changed(at),
             Body::Change | Body::Roster(_) => {}
@@ -107,13 +112,13 @@ impl<R: Codec> Sessions<R> {
     }
 
     /// Opens a session, or keeps the open one. If there are `most` sessions already, it evicts one, and
-    /// returns that client and the index of its last entry.
+    /// returns that session with its client.
     pub(super) fn open(
         &mut self,
         client: ClientId,
         at: Index,
         most: usize,
-    ) -> Option<(ClientId, Index)> {
+    ) -> Option<(ClientId, Session<R>)> {
         if let Some(session) = self.sessions.get_mut(&client) {
             session.used = at;
             return None;
@@ -124,7 +129,7 @@ impl<R: Codec> Sessions<R> {
     }
 
     /// Evicts the session whose last entry is the oldest.
-    fn evict(&mut self) -> Option<(ClientId, Index)> {
+    fn evict(&mut self) -> Option<(ClientId, Session<R>)> {
         loop {
             if self.oldest.is_empty() {
                 let all = self.sessions.iter().map(|(client, session)| (session.used, *client));
@@ -132,8 +137,7 @@ impl<R: Codec> Sessions<R> {
             }
             let (used, client) = self.oldest.pop()?;
             if self.sessions.get(&client).is_some_and(|session| session.used == used) {
-                self.sessions.remove(&client);
-                return Some((client, used));
+                return Some((client, self.sessions.remove(&client)?));
             }
         }
     }
@@ -225,7 +229,8 @@ mod tests {
             let oldest = sessions.sessions.iter().min_by_key(|(_, session)| session.used);
             let oldest = oldest.map(|(client, session)| (*client, session.used));
             let is_full = sessions.sessions.len() == ROOM;
-            assert_eq!(sessions.open(client, at, ROOM), oldest.filter(|_| is_full));
+            let evicted = sessions.open(client, at, ROOM).map(|(client, it)| (client, it.used));
+            assert_eq!(evicted, oldest.filter(|_| is_full));
         }
         assert_eq!(sessions.sessions.len(), ROOM);
     }

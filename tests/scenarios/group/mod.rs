@@ -8,5 +8,6 @@ mod fetching;
 mod leases;
 mod reads;
 mod room;
+mod sessions;
 mod states;
 mod world;
