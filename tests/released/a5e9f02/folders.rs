@@ -299,9 +299,13 @@ fn nodes_of_a_hybrid_group_have_their_logs_and_their_charter() {
     let open = |node| {
         let config = hybrid::Config::load(&stored.file(node)).unwrap().unwrap();
         let state: Hybrid = Beside::new(lease::custody(config.holders.clone()).unwrap());
+        // Of these nodes only the council's part is stored. A node does not start without its own part, so they get an empty one.
+        let lacks_log = node == 2 || node == 3;
+        if lacks_log {
+            store::open(&config.node, lease::table(), stored.after(0)).unwrap();
+        }
         let opened = hybrid::open(&config, state, stored.after(0)).unwrap();
-        // Of these nodes only the council's part is stored.
-        if node == 2 || node == 3 {
+        if lacks_log {
             return opened.council;
         }
         let mut replica = opened.core.group().replica().clone();

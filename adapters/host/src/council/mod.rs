@@ -19,6 +19,7 @@ mod caller;
 pub mod config;
 mod identities;
 mod member;
+mod new_mark;
 pub mod runtime;
 mod status;
 mod store;
@@ -27,6 +28,7 @@ mod wire;
 pub use caller::{Call, Caller};
 pub use identities::{NoAnswer, identities};
 pub use member::{Done, Effect, Member};
+pub(crate) use new_mark::NewMark;
 
 /// The former name of [`Member`].
 #[deprecated(note = "renamed to `Member`")]

@@ -252,7 +252,7 @@ pub(crate) fn open_after<S: Service>(
     let disks = (disk("log")?, disk("states")?);
     let (member, store) = recover(config, beginning, keys, disks, SEGMENT, state)?;
     let convicted = EvidenceFolder::new(&config.data, member.verifier()).accused();
-    let seen = Seen::open(folder.join("seen"), config.machine(0).members);
+    let seen = Seen::open(config.data.join("seen"), config.machine(0).members);
     Ok((member.with_convicted(convicted).with_seen(seen), Store { _lock: Some(lock), ..store }))
 }
 

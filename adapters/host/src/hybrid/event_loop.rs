@@ -192,6 +192,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
                 "this node has taken part before, but its log is empty: its data were lost, and it must not go on as it is; {REPLACE}"
             )));
         }
+        if let Some(failed) = self.member.council().failure_to_join() {
+            return Err(failed.into());
+        }
         let goes_on = self.member.turn(clock.now(), node_events.into_iter(), &mut self.effects)?;
         // A thread that ended without a report has panicked. Its last reports are still handled first.
         if self.disk_is_gone && is_idle {
@@ -246,8 +249,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
             Event::Packet(from, Packet::Council(packet), reservation) => {
                 self.check(Speaker::Member(from), packet, reservation);
             }
-            // A node that has lost its disk could contradict its former votes.
-            Event::Packet(_, Packet::Log(_), _) if self.member.council().doubts_node() => {}
+            // A node that has lost its disk could contradict its former votes, and report a log that lacks what it acknowledged.
+            Event::Packet(..) if self.member.council().doubts_node() => {}
             Event::Packet(from, packet, _reservation) => {
                 return self.member.receive(now, from, packet, effects);
             }

@@ -21,6 +21,7 @@ mod core;
 mod event_loop;
 mod generation;
 mod held_back;
+mod history;
 mod holders;
 mod listing;
 mod member;
@@ -54,6 +55,7 @@ use quorate::limits::Limits;
 use quorate::time::Now;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::path::PathBuf;
 use words::{Names, REPLACE, with_own_advice};
 
 /// The subfolder of the data folder that has the node's log.
@@ -81,6 +83,8 @@ pub enum StartError {
     Settings(crate::config::Error),
     /// This member is removed in the configuration file and has no key there, but the node has not learned of the removal.
     Removed(NodeId),
+    /// The council's data show that the node has run, but this folder, which had the node's log, has no data.
+    LostLog(PathBuf),
     /// The record of the clients' holders cannot be used.
     Holders(snapshot::Error),
     /// The record of how far the group's time is held back cannot be used.
@@ -109,6 +113,12 @@ impl fmt::Display for StartError {
                 f,
                 "node {node} has `removed = true` in the file, but this node has not learned of the removal yet; put `council` \
                  and `key` back into that [[member]] until it has logged that the members have changed"
+            ),
+            Self::LostLog(folder) => write!(
+                f,
+                "this node has run before, but its data in {} are missing, so it no longer knows what it promised to its group; \
+                 put that folder back if it was moved. If its data were lost, {REPLACE}",
+                folder.display()
             ),
             Self::Holders(error) => write!(f, "the record of the clients' holders: {error}"),
             Self::HeldBack(error) => write!(f, "the record of the group's time: {error}"),
@@ -190,6 +200,7 @@ pub fn open<S: Service<Command: Codec>>(
     state: S,
     now: Now,
 ) -> Result<Opened<S>, StartError> {
+    let mark = history::check(config)?;
     let AmongLiars { replica, store, newest } =
         store::open_among_liars(&config.node, state, now).map_err(StartError::Node)?;
     let generation = Generations::open(&config.council.data)?.newest_or_first(config)?;
@@ -220,8 +231,8 @@ pub fn open<S: Service<Command: Codec>>(
     let mut council = council.map_err(StartError::Council)?;
     let listed = council.0.council().state().charter().clients();
     holders::check(&config, listed, group.replica().raft().log().start())?;
-    if is_empty {
-        council.0.set_node_is_empty();
+    if is_empty || mark.is_some() {
+        council.0.doubt_node(mark).map_err(history::failed)?;
     }
     let book = book_with(generation.members(), &config, store.book());
     let core = GroupCore::new(group, &generation, config.node.member_ids());

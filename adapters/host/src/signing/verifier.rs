@@ -104,7 +104,7 @@ impl Verifier {
     }
 
     /// What all signatures are bound to.
-    pub(super) const fn scope(&self) -> &Scope {
+    pub(crate) const fn scope(&self) -> &Scope {
         &self.scope
     }
 
@@ -181,6 +181,15 @@ impl Verifier {
         wanted(wants)?;
         self.member(&message.what.into(), message.from, &message.signature)?;
         Ok(Checked(message))
+    }
+
+    /// Whether a member has signed a message in this scope, with the key that it has now.
+    pub(crate) fn was_signed_in(&self, scope: &Scope, message: &Signed<Message>) -> bool {
+        let Signed { from, what, signature } = *message;
+        let bytes = signed_bytes(&what.into(), scope, from);
+        self.roll.member(from).is_some_and(|key| {
+            Claim { from, key: *key, bytes, signature, name: None, former: Vec::new() }.is_valid()
+        })
     }
 
     /// Checks messages that the machine wants, in batches. Each result is the same as that of a single check.

@@ -1329,6 +1329,21 @@ fn a_lost_member_is_replaced_and_the_others_keep_what_they_know() {
     }
 }
 
+// Its votes were signed for the former keys of the members.
+#[test]
+fn a_lost_disk_is_known_although_another_member_was_replaced_since_it_ran() {
+    let mut world = World::new();
+    assert!(matches!(world.acquire(1), Response::Granted { .. }));
+    lose_disk(&mut world, 3);
+    replace(&mut world, 2);
+    for slot in 0..4 {
+        world.crash(slot);
+        world.start(slot);
+    }
+    world.pass(Span::secs(1));
+    assert!(has_lost_disk(&world, 3) && !has_lost_disk(&world, 2));
+}
+
 // More new members than the group tolerates liars could outvote what the others know.
 #[test]
 fn the_next_member_can_be_replaced_only_when_the_first_has_caught_up() {

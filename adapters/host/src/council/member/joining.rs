@@ -8,18 +8,25 @@
 //!   signature, so no lying member can stop a new one.
 //! - **A quorum is enough**, because it shares a correct member with each quorum that has counted a vote of the
 //!   lost disk, unless more than `f` members lie or lost their disks.
-//! - **The member of a [hybrid](crate::hybrid) node also stops at its own status message**, if the node's log is empty too.
-//!   The node votes in Raft without signing, but only after this member has begun, and so has sent its status to all.
+//! - **A vote from before the replacement of another member counts too.** The answer names the scope in which it was signed.
+//! - **The member of a [hybrid](crate::hybrid) node with a [new](NewMark) data folder stops at any message of its own**, also at one
+//!   from before a change of the members. The node votes in Raft without signing, but only after this member has begun, and so has
+//!   sent its status to all. The member removes the mark before it signs anything, so no crash leaves a signature beside the mark.
 //!
 //! The question is a request for the payload with the digest [`QUESTION`], and the answer is that payload.
 //! Members of the first release ignore the question. They count as having answered after one timeout. That release has no
 //! hybrid nodes.
 
+use super::seen::Scoped;
 use super::{Effect, Member};
+use crate::council::NewMark;
 use crate::council::store::{Entry, Task};
 use crate::council::wire::{Heard, MOST_PAYLOAD, Packet, Understood};
+use crate::disk;
+use crate::hybrid::is_generation_of;
 use crate::protocol::Service;
 use crate::signing::{FormerKeys, Signed};
+use crate::store::DiskFailed;
 use quorate::council::Input;
 use quorate::id::{ClientId, Digest, Members, Slot};
 use quorate::pbft::Message;
@@ -32,7 +39,7 @@ use std::sync::{Arc, PoisonError};
 /// The digest in the question. No payload has it.
 pub(in crate::council) const QUESTION: Digest = Digest::new(*b"quorate: what do you have of me?");
 
-/// What a member answers.
+/// What a member answers. An `Option<Scoped>` follows it, which older programs neither send nor read.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Introduction {
     /// The newest message that the one that asks has signed.
@@ -44,8 +51,11 @@ struct Introduction {
 /// The state of a member that has asked.
 pub(super) struct Joining<S: Service> {
     asked_at: Instant,
-    /// Whether the member belongs to a hybrid node whose log is empty too.
-    is_of_empty_node: bool,
+    /// Whether the member belongs to a hybrid node that is new, or whose log is empty too.
+    doubts_node: bool,
+    /// The mark of such a node if it is new, and why the mark could not be removed.
+    mark: Option<NewMark>,
+    failure: Option<String>,
     /// When each other member was first heard.
     heard: BTreeMap<Slot, Instant>,
     answers: BTreeMap<Slot, Introduction>,
@@ -57,7 +67,9 @@ impl<S: Service> Joining<S> {
     pub(super) const fn new() -> Self {
         Self {
             asked_at: Instant::ORIGIN,
-            is_of_empty_node: false,
+            doubts_node: false,
+            mark: None,
+            failure: None,
             heard: BTreeMap::new(),
             answers: BTreeMap::new(),
             requests: BTreeMap::new(),
@@ -78,14 +90,36 @@ const fn is_vote(signed: &Signed<Message>) -> bool {
 }
 
 impl<S: Service> Member<S> {
-    /// Says that the member belongs to a hybrid node whose log is empty.
-    pub(crate) fn set_node_is_empty(&mut self) {
-        self.joining.iter_mut().for_each(|it| it.is_of_empty_node = true);
+    /// Says that the member belongs to a hybrid node that has this mark, or an empty log.
+    pub(crate) fn doubt_node(&mut self, mark: Option<NewMark>) -> Result<(), disk::Error> {
+        match &mut self.joining {
+            Some(joining) => (joining.doubts_node, joining.mark) = (true, mark),
+            // An older program, which does not know the mark, has taken part with this folder.
+            None => mark.iter().try_for_each(NewMark::remove)?,
+        }
+        Ok(())
+    }
+
+    /// Why the member has stopped instead of taking part, if its disk is the reason.
+    pub(crate) fn failure_to_join(&self) -> Option<DiskFailed> {
+        self.joining.as_ref()?.failure.clone().map(DiskFailed)
+    }
+
+    /// Whether this member has signed the message, and its disk would remember that.
+    fn proves_loss(&self, message: &Scoped) -> bool {
+        let (signed, scope) = (&message.signed, message.scope());
+        let group = self.verifier.scope().group;
+        let counts = if self.joining.as_ref().is_some_and(|it| it.mark.is_some()) {
+            is_generation_of(scope.group, group)
+        } else {
+            is_vote(signed) && scope.group == group
+        };
+        counts && signed.from == self.me && self.verifier.was_signed_in(&scope, signed)
     }
 
     /// Whether it is still open if the node of this member has lost its disk. The node must not take part in Raft meanwhile.
     pub(crate) fn doubts_node(&self) -> bool {
-        self.joining.as_ref().is_some_and(|it| it.is_of_empty_node)
+        self.joining.as_ref().is_some_and(|it| it.doubts_node)
     }
 
     /// Asks the members that have not answered.
@@ -109,10 +143,13 @@ impl<S: Service> Member<S> {
             Heard::Sign(sign) => self.on_detector_message(now, from, sign, effects),
             Heard::NeedPayload(QUESTION) => self.introduce(now, from, effects),
             Heard::Payload(it) if it.digest == QUESTION && it.bytes.len() <= MOST_PAYLOAD => {
-                let Ok(answer) = postcard::from_bytes::<Introduction>(&it.bytes) else { return };
-                let counts = |it: &Signed<Message>| is_vote(it) || self.doubts_node();
-                let own = answer.signed.filter(|it| it.from == self.me && counts(it));
-                if own.is_some_and(|own| self.verifier.message(own, true).is_ok()) {
+                let Ok((answer, rest)) = postcard::take_from_bytes::<Introduction>(&it.bytes)
+                else {
+                    return;
+                };
+                let present = answer.signed.map(|it| Scoped::new(it, self.verifier.scope()));
+                let seen = postcard::from_bytes::<Option<Scoped>>(rest).ok().flatten();
+                if present.iter().chain(&seen).any(|it| self.proves_loss(it)) {
                     self.has_lost_disk = true;
                     // The machine stops for good.
                     self.feed(now, Input::PersistFailed, effects);
@@ -137,14 +174,19 @@ impl<S: Service> Member<S> {
     pub(super) fn join(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let config = self.council.pbft().config();
         let (needed, timeout) = (config.quorum().saturating_sub(1), config.timeout);
-        let Some(joining) = self.joining.as_ref().filter(|_| !self.has_lost_disk) else { return };
+        let has_stopped = self.has_lost_disk || self.council.pbft().stopped().is_some();
+        let Some(joining) = self.joining.as_mut().filter(|_| !has_stopped) else { return };
         let is_silent = |(slot, since): &(&Slot, &Instant)| {
             !joining.answers.contains_key(slot) && now.mono >= since.after(timeout)
         };
         let silent = joining.heard.iter().filter(is_silent).count();
-        let silent = if joining.is_of_empty_node { 0 } else { silent };
+        let silent = if joining.doubts_node { 0 } else { silent };
         if joining.answers.len().saturating_add(silent) < needed {
             return;
+        }
+        if let Err(error) = joining.mark.iter().try_for_each(NewMark::remove) {
+            joining.failure = Some(error.to_string());
+            return self.disk_failed(now, effects);
         }
         for keys in self.supported_former_keys() {
             // A key that this member cannot use is not listed by a correct member.
@@ -177,7 +219,8 @@ impl<S: Service> Member<S> {
     pub(super) fn introduce(&mut self, now: Now, to: Slot, effects: &mut Vec<Effect>) {
         let answer =
             Introduction { signed: self.message_of(to), former: self.verifier.former_keys() };
-        let Ok(bytes) = postcard::to_stdvec(&answer) else { return };
+        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner).of(to);
+        let Ok(bytes) = postcard::to_stdvec(&(answer, seen)) else { return };
         if self.may_serve(now, to, bytes.len()) {
             let packet = Arc::new(Packet::Payload(QUESTION, bytes));
             effects.push(Effect::Send(Members::only(to), packet));
@@ -185,13 +228,14 @@ impl<S: Service> Member<S> {
     }
 
     /// Remembers the newest vote of a member, also one that is of no use to the machine.
-    /// The disk gets its first vote since this member started, or its status if there is nothing else.
+    /// The disk gets its first vote since this member started, or its status if there is nothing else of this council.
     pub(super) fn note_message(&self, signed: &Signed<Message>) {
         let mut votes = self.votes.lock().unwrap_or_else(PoisonError::into_inner);
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         let is_first_vote = is_vote(signed) && votes.insert(signed.from, *signed).is_none();
-        if is_first_vote || seen.of(signed.from).is_none() {
-            seen.keep(*signed);
+        let scope = self.verifier.scope();
+        if is_first_vote || seen.of(signed.from).is_none_or(|it| it.scope().group != scope.group) {
+            seen.keep(Scoped::new(*signed, scope));
         }
     }
 
@@ -205,6 +249,7 @@ impl<S: Service> Member<S> {
     fn message_of(&self, from: Slot) -> Option<Signed<Message>> {
         let votes = self.votes.lock().unwrap_or_else(PoisonError::into_inner);
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner).of(from);
+        let seen = seen.filter(|it| it.scope() == *self.verifier.scope()).map(|it| it.signed);
         let vote = votes.get(&from).copied().or(seen.filter(is_vote));
         vote.or_else(|| self.vault.signed_by(from)).or(seen)
     }
