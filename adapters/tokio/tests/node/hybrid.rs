@@ -1,9 +1,10 @@
 //! Tests of groups that tolerate lying members, with nodes on tokio and nodes on threads.
 
 use crate::ports::free_addresses;
-use quorate::lease::{Command, Name, Response, Table};
+use quorate::id::ClientId;
+use quorate::lease::{Command, Name, Response, Table, custody};
 use quorate::time::Span;
-use quorate_host::lease::table;
+use quorate_host::lease::{custody, table};
 use quorate_host::settings::Settings;
 use quorate_host::signing::Keys;
 use quorate_host::trouble;
@@ -14,7 +15,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
@@ -113,6 +114,45 @@ async fn nodes_on_tokio_and_on_threads_form_one_group() {
     first.shutdown().await.unwrap();
     second.shutdown().await.unwrap();
     end(fourth).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lease_of_critical_commands_is_renewed_and_is_lost_in_time_without_a_quorum() {
+    let (folder, name) = (tempfile::tempdir().unwrap(), |it| Name::new(it).unwrap());
+    let mut nodes = Vec::new();
+    for config in &configs(folder.path()) {
+        let state = custody([(ClientId::new(7), name("ann"))]).unwrap();
+        nodes.push(
+            Node::start(config, Settings::default(), state, None, log(config)).await.unwrap(),
+        );
+    }
+    let critical = nodes[0].critical(Keys::open(&folder.path().join("client")).unwrap()).unwrap();
+    // The start of the group must not use up the lease's time.
+    critical.propose(custody::Command::Lease(acquire("first", "ann"))).await.unwrap();
+
+    let lasts = Duration::from_secs(5);
+    let mut door = critical.lease(name("door"), name("ann"), lasts).await.unwrap();
+    sleep(lasts + Duration::from_secs(1)).await;
+    let bobs = nodes[0].handle().propose(custody::Command::Lease(acquire("door", "bob"))).await;
+    assert!(matches!(bobs, Ok(custody::Response::Lease(Response::Held { .. }))), "{bobs:?}");
+    assert!(!door.left().is_zero(), "it was renewed");
+
+    for node in nodes.split_off(2) {
+        node.shutdown().await.unwrap();
+    }
+    let alone = Instant::now();
+    loop {
+        let passed = alone.elapsed();
+        if door.left().is_zero() {
+            break;
+        }
+        assert!(passed < lasts, "the holder must stop before the lease runs out in the table");
+        sleep(Duration::from_millis(10)).await;
+    }
+    assert!(timeout(lasts, door.lost()).await.is_ok());
+    for node in nodes {
+        node.shutdown().await.unwrap();
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
