@@ -43,20 +43,21 @@
 //! quotes (see [`tidy`]).
 //!
 //! An invalid file is refused before the node starts. The error is one line that names the place and says
-//! what to do. A key that is valid but has no effect on this kind of node is named in the log.
+//! what to do. A key that is valid but has no effect on this kind of node is named in the log when the node starts.
 
 #![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod address;
+mod source;
 mod tolerance;
 pub(crate) mod unused;
 pub(crate) mod values;
 
 pub use address::{address, check_address};
+pub(crate) use source::Source;
 pub(crate) use tolerance::Tolerance;
 
-use crate::console::tell;
 use crate::folder::StateLimits;
 use crate::text::{plain, tidy};
 use crate::tls::Identity;
@@ -161,8 +162,8 @@ impl fmt::Display for Error {
 impl std::error::Error for Error {}
 
 impl Config {
-    /// Reads a configuration file. A file with `[tls]` is refused, because a node that is started with this alone has no TLS:
-    /// use [`settings::load`](crate::settings::load). Other keys that have no effect on such a node are logged.
+    /// Reads a configuration file. A file with `[tls]`, `sessions` or `leases` is refused, because a `Config` has none of
+    /// them: use [`settings::load`](crate::settings::load).
     ///
     /// # Errors
     /// [`Error`], whose text is one line: the place, what is wrong, and what to do.
@@ -174,27 +175,15 @@ impl Config {
     }
 
     /// Reads a configuration from `text`. Errors name the file `file`, and a relative data folder is resolved
-    /// against `folder`.
+    /// against `folder`. The process remembers the text, so that a node of `quorate-std` or `quorate-tokio` has its `[tls]`.
     ///
     /// # Errors
     /// As [`load`](Config::load).
     pub fn parse(file: &str, text: &str, folder: &Path) -> Result<Self, Error> {
-        let (config, text) = (Self::parse_part(file, text, folder)?, tidy(text));
-        let tables = parse_file(&text).map_err(|wrong| wrong.located(file, &text))?;
-        let mut lines = unused::in_plain_group(&tables, &config.node.data);
-        // Not refused, because the caller may have an identity of its own.
-        let tls = "[tls] has no effect here: the node has TLS only if the program gives it an identity in its settings";
-        lines.extend(tables.tls.as_ref().map(|_| tls.to_owned()));
-        for line in lines.into_iter().chain(unused::without_settings(&tables)) {
-            tell(format_args!("{file}: {line}"));
-        }
-        Ok(config)
-    }
-
-    /// As [`parse`](Self::parse), for a caller that reads the other keys itself.
-    pub(crate) fn parse_part(file: &str, text: &str, folder: &Path) -> Result<Self, Error> {
         let text = tidy(text);
-        read(&text, folder).map_err(|wrong| wrong.located(file, &text))
+        let config = read(&text, folder).map_err(|wrong| wrong.located(file, &text))?;
+        Source::new(file, &text, folder).remember(&config.node);
+        Ok(config)
     }
 
     /// The members' numbers, ascending: a number's place in this list is the member's slot.

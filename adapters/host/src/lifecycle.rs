@@ -23,6 +23,8 @@ pub enum StartError {
     },
     /// The operating system could not start a thread.
     Threads(std::io::Error),
+    /// The certificate that the configuration file names cannot be used.
+    Settings(crate::config::Error),
 }
 
 impl StartError {
@@ -36,7 +38,7 @@ impl StartError {
                     | folder::Error::OtherFormat { .. }
                     | folder::Error::NotOurs { .. }
                     | folder::Error::OtherLimits { .. }
-            ))
+            )) | Self::Settings(_)
         )
     }
 }
@@ -45,6 +47,7 @@ impl fmt::Display for StartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Open(error) => error.fmt(f),
+            Self::Settings(error) => error.fmt(f),
             Self::Listen { address, error } => {
                 write!(f, "cannot listen on {address}: {error}; choose another address or port")
             }

@@ -1,6 +1,6 @@
 //! What a node's configuration file says beside its [`Config`].
 
-use crate::config::{self, Config, Error};
+use crate::config::{self, Config, Error, Source, unused};
 use crate::folder::StateLimits;
 use crate::rules::Policy;
 use crate::tls::Identity;
@@ -32,7 +32,7 @@ pub struct Settings {
 /// As [`Config::load`].
 pub fn load(path: &Path) -> Result<(Config, Settings), Error> {
     let (file, text) = config::read_file(path)?;
-    let config = Config::parse_part(&file, &text, path.parent().unwrap_or(Path::new("")))?;
+    let config = Config::parse(&file, &text, path.parent().unwrap_or(Path::new("")))?;
     Ok((config, Settings::load(path)?))
 }
 
@@ -56,5 +56,33 @@ impl Settings {
             settings.degraded.longest = Span::millis(millis);
         }
         Ok(settings)
+    }
+
+    /// The settings with which a node runs that tolerates only crashes: these, and the `[tls]` and `max_divergence_duration_ms` of its
+    /// file where these have the default. Its file is the last one that this process has read for its data folder, or else for its id
+    /// and address. A host calls this when it starts a node.
+    ///
+    /// # Errors
+    /// [`Error`] if the certificate cannot be read.
+    pub fn complete(mut self, config: &Config) -> Result<Self, Error> {
+        let Some(source) = Source::of(config) else { return Ok(self) };
+        if let Some(file) = source.tables() {
+            if self.unused.is_empty() {
+                self.unused = unused::in_plain_group(&file, &config.node.data);
+            }
+            // The file's limits do not count, because a data folder keeps those with which it was begun.
+            if self.state == StateLimits::default() {
+                self.unused.extend(unused::without_limits(&file));
+            }
+        }
+        source.complete(self)
+    }
+
+    /// The same settings for a node that takes no changes without a quorum. They name the keys of its file that have no effect then.
+    #[must_use]
+    pub fn without_merging(mut self, config: &Config) -> Self {
+        let file = Source::of(config).and_then(|it| it.tables());
+        self.unused.extend(file.as_ref().and_then(unused::without_merging));
+        self
     }
 }

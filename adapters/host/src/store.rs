@@ -11,7 +11,8 @@
 //! with zeros, through [`Store::ahead`], because that would delay writes more often.
 
 use crate::book::{self, Book, Entry, Page};
-use crate::config::{Config, LAN_MS, Member, NodeConfig};
+use crate::config::{Config, LAN_MS, Member, NodeConfig, Source, unused};
+use crate::console::{Level, Line};
 use crate::degraded;
 use crate::disk::{self, Disk, RealDisk};
 use crate::files;
@@ -195,7 +196,8 @@ impl fmt::Display for DiskFailed {
 
 impl std::error::Error for DiskFailed {}
 
-/// Recovers a node's replica from its data folder, or creates one there.
+/// Recovers a node's replica from its data folder, or creates one there. Logs the keys of its file that have no effect on a node
+/// without [`Settings`].
 ///
 /// # Errors
 /// [`OpenError`]; nothing on the disk was changed.
@@ -217,6 +219,12 @@ pub fn open_recorded<S: Service>(
     now: Now,
     recorder: Option<&mut Recorder>,
 ) -> Result<(Replica<S>, Store), OpenError> {
+    if let Some(file) = Source::of(config).and_then(|it| it.tables()) {
+        let lines = unused::in_plain_group(&file, &config.node.data);
+        for line in lines.into_iter().chain(unused::without_settings(&file)) {
+            Line::new(Level::Warn, line).by(NodeId::new(config.node.id)).log();
+        }
+    }
     open_on(config, disks_of(config, None)?, state, now, recorder)
 }
 
@@ -235,7 +243,10 @@ pub fn open_with<S: Service>(
 }
 
 /// The disks of a node's data folder. Without `limits`, those count with which the node has begun.
-fn disks_of(config: &Config, limits: Option<StateLimits>) -> Result<Disks<RealDisk>, OpenError> {
+pub(crate) fn disks_of(
+    config: &Config,
+    limits: Option<StateLimits>,
+) -> Result<Disks<RealDisk>, OpenError> {
     let identity = Identity { group: config.group.id, node: config.node.id };
     let mut folder = Folder::open(&config.node.data, identity).map_err(OpenError::Folder)?;
     membership_of(config, &mut folder)?;

@@ -60,7 +60,8 @@ impl Stop {
 }
 
 impl Node {
-    /// Starts a node from its data folder. If the folder is empty, the node begins there.
+    /// Starts a node from its data folder. If the folder is empty, the node begins there. If `config` was read from a file with
+    /// `[tls]`, the node has that certificate.
     ///
     /// # Errors
     /// [`StartError`]. Then nothing on the disk was changed, and no thread is running.
@@ -79,11 +80,11 @@ impl Node {
         state: S,
         file: Option<&Path>,
     ) -> Result<Self, StartError> {
-        Self::start_core(config, &Settings::default(), state, file, |replica, _| Ok(replica))
+        Self::start_with(config, &Settings::default(), state, file)
     }
 
     /// Starts a node as [`start_recorded`](Node::start_recorded) does, with all settings of its file. Those for a group without
-    /// a quorum have no meaning here.
+    /// a quorum have no effect here, and the log says so.
     ///
     /// # Errors
     /// As [`start`](Node::start).
@@ -93,7 +94,9 @@ impl Node {
         state: S,
         file: Option<&Path>,
     ) -> Result<Self, StartError> {
-        Self::start_core(config, settings, state, file, |replica, _| Ok(replica))
+        let settings = settings.clone().complete(config).map_err(StartError::Settings)?;
+        let settings = settings.without_merging(config);
+        Self::start_core(config, &settings, state, file, |replica, _| Ok(replica))
     }
 
     /// Starts a node as [`start_with`](Node::start_with) does. Without a quorum it answers clients that
@@ -107,6 +110,7 @@ impl Node {
         state: S,
         file: Option<&Path>,
     ) -> Result<Self, StartError> {
+        let settings = settings.complete(config).map_err(StartError::Settings)?;
         let degraded = settings.degraded;
         Self::start_core(config, &settings, state, file, |replica, wake| {
             let opened = Aside::open(&config.node.data, wake).map_err(OpenError::Aside)?;

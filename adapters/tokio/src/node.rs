@@ -49,7 +49,8 @@ pub struct Node<S: Service> {
 }
 
 impl<S: Service> Node<S> {
-    /// Starts a node from its data folder. If the folder is empty, the node begins there.
+    /// Starts a node from its data folder. If the folder is empty, the node begins there. If `config` was read from a file with
+    /// `[tls]`, the node has that certificate.
     ///
     /// # Errors
     /// [`StartError`]. Then nothing on the disk was changed.
@@ -67,12 +68,11 @@ impl<S: Service> Node<S> {
         state: S,
         recorder: Option<Recorder>,
     ) -> Result<Self, StartError> {
-        Self::start_core(config, &Settings::default(), state, recorder, |replica, _| Ok(replica))
-            .await
+        Self::start_with(config, &Settings::default(), state, recorder).await
     }
 
     /// Starts a node as [`start_recorded`](Node::start_recorded) does, with all settings of its file. Those for a group without
-    /// a quorum have no meaning here.
+    /// a quorum have no effect here, and the log says so.
     ///
     /// # Errors
     /// As [`start`](Node::start).
@@ -82,7 +82,9 @@ impl<S: Service> Node<S> {
         state: S,
         recorder: Option<Recorder>,
     ) -> Result<Self, StartError> {
-        Self::start_core(config, settings, state, recorder, |replica, _| Ok(replica)).await
+        let settings = settings.clone().complete(config).map_err(StartError::Settings)?;
+        let settings = settings.without_merging(config);
+        Self::start_core(config, &settings, state, recorder, |replica, _| Ok(replica)).await
     }
 
     /// Starts a node as [`start_with`](Node::start_with) does. Without a quorum it answers requests that
@@ -99,6 +101,7 @@ impl<S: Service> Node<S> {
     where
         S: Mergeable,
     {
+        let settings = settings.complete(config).map_err(StartError::Settings)?;
         let degraded = settings.degraded;
         Self::start_core(config, &settings, state, recorder, |replica, wake| {
             let opened = Aside::open(&config.node.data, wake).map_err(OpenError::Aside)?;

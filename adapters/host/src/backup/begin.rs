@@ -146,7 +146,8 @@ impl<S: Service + Mergeable> Survivor<S> {
         if folder::check_empty(data).is_ok() {
             return Err(is_empty());
         }
-        let (mut replica, store) = store::open(config, state, now)?;
+        let disks = store::disks_of(config, None)?;
+        let (mut replica, store) = store::open_on(config, disks, state, now, None)?;
         replica.apply_whole_log();
         if replica.applied().entry.index == Index::ZERO {
             return Err(is_empty());

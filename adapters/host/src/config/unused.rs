@@ -44,14 +44,37 @@ pub(crate) fn in_plain_group(file: &File, data: &Path) -> Vec<String> {
         line([("bft_threshold", has(|it| it.bft_threshold.is_some()))], &why),
         line(of_group.into_iter().chain(for_liars(file)), FOR_LIARS),
         line([("[groups]", file.groups.is_some())], many),
+        for_holders(file),
     ];
     lines.into_iter().flatten().collect()
 }
 
-/// For such a node if it is started without [`Settings`](crate::settings::Settings).
-pub(super) fn without_settings(file: &File) -> Option<String> {
-    let line = "`max_divergence_duration_ms` has no effect unless this program also reads the file with `Settings::load`";
-    group_of(file)?.max_divergence_duration_ms.as_ref().map(|_| line.to_owned())
+/// For such a node if its settings have no limits of the state.
+pub(crate) fn without_limits(file: &File) -> Option<String> {
+    let why = "this program starts the node without limits; it must pass both results of `settings::load` to `Node::start_with`, \
+               and found a new group with empty data folders";
+    line(limits(file), why)
+}
+
+/// For such a node if its host opens it without [`Settings`](crate::settings::Settings).
+pub(crate) fn without_settings(file: &File) -> Option<String> {
+    let keys = [("[tls]", file.has_tls()), divergence(file)].into_iter().chain(limits(file));
+    let why = "this host opens the node without settings; unless it reads such keys itself, it must use `settings::load` and \
+               `store::open_with`";
+    line(keys, why)
+}
+
+/// For a node of any kind that is started for a state that does not merge.
+pub(crate) fn without_merging(file: &File) -> Option<String> {
+    let why = "this node takes no changes without a quorum; remove it, or start the node with `Node::start_mergeable`";
+    line([divergence(file)], why)
+}
+
+/// For a node of any kind.
+fn for_holders(file: &File) -> Option<String> {
+    let line = "`[lease]` has no effect on the node: it counts only in a service that passes `config::lease_drift` to its holders; \
+                if none does, remove it, and give `quorate lease` the option --clock-drift";
+    file.lease.as_ref().map(|_| line.to_owned())
 }
 
 /// For a node whose group tolerates lying members.
@@ -69,7 +92,7 @@ pub(crate) fn among_liars(file: &File, data: &Path) -> Vec<String> {
             "only `quorate council members` removes a member of a group that tolerates lying members; remove it",
         ),
         line(
-            [("sessions", group.sessions.is_some()), ("leases", group.leases.is_some())],
+            limits(file),
             "a group that tolerates lying members has fixed limits; delete the line, or found a group with \
              `tolerates = \"crash\"`",
         ),
@@ -78,6 +101,7 @@ pub(crate) fn among_liars(file: &File, data: &Path) -> Vec<String> {
              with them, write `tolerates = \"crash\"`"
                 .to_owned()
         }),
+        for_holders(file),
     ];
     lines.into_iter().flatten().collect()
 }
@@ -86,7 +110,8 @@ pub(crate) fn among_liars(file: &File, data: &Path) -> Vec<String> {
 pub(crate) fn in_many_groups(file: &File) -> Vec<String> {
     let advertise = [("advertise", file.node.get_ref().advertise.is_some())];
     let why = "nodes with [groups] reach each other at the addresses of [[member]]; remove it";
-    [line(for_liars(file), FOR_LIARS), line(advertise, why)].into_iter().flatten().collect()
+    let lines = [line(for_liars(file), FOR_LIARS), line(advertise, why), for_holders(file)];
+    lines.into_iter().flatten().collect()
 }
 
 const FOR_LIARS: &str =
@@ -94,6 +119,16 @@ const FOR_LIARS: &str =
 
 fn group_of(file: &File) -> Option<&GroupTable> {
     file.consensus_group.as_ref().map(Spanned::get_ref)
+}
+
+fn limits(file: &File) -> [(&'static str, bool); 2] {
+    let has = |key: fn(&GroupTable) -> bool| group_of(file).is_some_and(key);
+    [("sessions", has(|it| it.sessions.is_some())), ("leases", has(|it| it.leases.is_some()))]
+}
+
+fn divergence(file: &File) -> (&'static str, bool) {
+    let is_given = group_of(file).is_some_and(|it| it.max_divergence_duration_ms.is_some());
+    ("max_divergence_duration_ms", is_given)
 }
 
 /// The keys outside of `[consensus_group]` that only a group with lying members uses, and whether the file has each.

@@ -39,6 +39,9 @@ impl<S: Service> Driver<S> {
             Ask::Submit(_) => return, // `work_on` submits these together.
             Ask::Query(query) => return self.read(group, Reading::Query(from, query), io),
             Ask::Status if from.1 == trouble::FIGURES => ReplyBody::Busy(self.figures(replica)),
+            Ask::Status if from.1 == trouble::UNUSED && !self.settings.unused.is_empty() => {
+                ReplyBody::Busy(self.settings.unused.join("\n"))
+            }
             Ask::Status => ReplyBody::Status(self.status(group, replica)),
             Ask::Members => ReplyBody::Members(self.members(replica)),
             Ask::Join { .. } | Ask::Leave { .. } => ReplyBody::Rejected(

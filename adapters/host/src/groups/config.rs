@@ -45,7 +45,8 @@ pub struct Config {
     pub election_timeout: Span,
     /// When the node agrees to raise the [rules number](crate::rules). No file says this.
     pub rules: Policy,
-    /// The keys of the file that have no effect on such a node, in lines that say why. The node logs them.
+    /// The keys of the file that have no effect on such a node, in lines that say why. The node logs them, and shows them in
+    /// its status.
     pub unused: Vec<String>,
 }
 
@@ -56,8 +57,7 @@ impl Config {
     /// As [`config::Config::load`].
     pub fn load(path: &Path) -> Result<Option<Self>, Error> {
         let (file, text) = read_file(path)?;
-        let node =
-            config::Config::parse_part(&file, &text, path.parent().unwrap_or(Path::new("")))?;
+        let node = config::Config::parse(&file, &text, path.parent().unwrap_or(Path::new("")))?;
         let read = parse_file(&text).and_then(|tables| read(node, &tables));
         read.map_err(|wrong| wrong.located(&file, &text))
     }
@@ -67,7 +67,7 @@ impl Config {
     /// # Errors
     /// As [`load`](Self::load).
     pub fn parse(file: &str, text: &str, folder: &Path) -> Result<Option<Self>, Error> {
-        let node = config::Config::parse_part(file, text, folder)?;
+        let node = config::Config::parse(file, text, folder)?;
         let text = crate::text::tidy(text);
         let read = parse_file(&text).and_then(|tables| read(node, &tables));
         read.map_err(|wrong| wrong.located(file, &text))

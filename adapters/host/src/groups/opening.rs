@@ -56,6 +56,8 @@ pub struct Settings<S> {
     slots: Vec<Option<NodeId>>,
     pub(super) election_timeout: Span,
     pub(super) limits: Limits,
+    /// The lines about the keys of the file that have no effect.
+    pub(super) unused: Vec<String>,
     boot: u64,
     state: Box<dyn Fn() -> S + Send>,
 }
@@ -229,6 +231,7 @@ pub fn open_on<S: Service, D: Disk>(
         slots: Vec::new(),
         election_timeout: config.election_timeout,
         limits: LIMITS,
+        unused: config.unused.clone(),
         boot: contents.boot,
         state: Box::new(state),
     };

@@ -27,16 +27,16 @@
 use super::words::Names;
 use super::{NODE, StartError};
 use crate::config::{
-    self, Error, File, Tolerance, parse_file, read_address, read_file, unused, wrong,
+    self, Error, File, Source, Tolerance, parse_file, read_address, read_file, unused, wrong,
 };
 use crate::council::config::{Client, Config as CouncilConfig, Member, check_key};
 use crate::settings::Settings;
 use crate::signing::PublicKey;
-use quorate::group::{OPERATOR, client_of, degraded};
+use quorate::group::{OPERATOR, client_of};
 use quorate::id::{ClientId, GroupId, Slot};
 use quorate::lease::Name;
 use quorate::time::Span;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// The window of the council. A quarter of it, one position, is the interval of its checkpoints, as a group requires
 /// ([`quorate::group::council_interval`]).
@@ -62,14 +62,6 @@ pub struct Config {
     source: Source,
 }
 
-/// The file, for what only a node that starts reads of it: clients use it too, and lack the node's certificate.
-#[derive(Clone, Debug)]
-struct Source {
-    name: String,
-    text: String,
-    folder: PathBuf,
-}
-
 impl Config {
     /// Reads a configuration file. `None` if the group tolerates only crashes.
     ///
@@ -81,9 +73,9 @@ impl Config {
     pub fn load(path: &Path) -> Result<Option<Self>, Error> {
         let (file, text) = read_file(path)?;
         let folder = path.parent().unwrap_or(Path::new(""));
-        let node = config::Config::parse_part(&file, &text, folder)?;
+        let node = config::Config::parse(&file, &text, folder)?;
         let tables = parse_file(&text).map_err(|wrong| wrong.located(&file, &text))?;
-        let source = Source { name: file.clone(), text: text.clone(), folder: folder.to_owned() };
+        let source = Source::new(&file, &text, folder);
         read(node, &tables, source).map_err(|wrong| wrong.located(&file, &text))
     }
 
@@ -92,18 +84,15 @@ impl Config {
     ///
     /// # Errors
     /// [`StartError::Settings`] if the certificate cannot be read.
-    pub fn complete(&self, mut settings: Settings) -> Result<Settings, StartError> {
-        let Source { name, text, folder } = &self.source;
-        let located = |wrong: config::Wrong| StartError::Settings(wrong.located(name, text));
-        if settings.identity.is_none() {
-            settings.identity = config::identity_in(text, folder).map_err(located)?;
-        }
-        if let Some(millis) = config::divergence_in(text).map_err(located)?
-            && settings.degraded.longest == degraded::Config::default().longest
-        {
-            settings.degraded.longest = Span::millis(millis);
-        }
-        Ok(settings)
+    pub fn complete(&self, settings: Settings) -> Result<Settings, StartError> {
+        self.source.complete(settings).map_err(StartError::Settings)
+    }
+
+    /// The same configuration for a node that takes no changes without a quorum. It names the keys that have no effect then.
+    #[must_use]
+    pub fn without_merging(mut self) -> Self {
+        self.unused.extend(self.source.tables().as_ref().and_then(unused::without_merging));
+        self
     }
 
     /// The clients of critical commands, with their keys.

@@ -114,7 +114,8 @@ impl Node {
         logger: Logger,
     ) -> Result<Self, StartError> {
         let settings = config.complete(settings).map_err(StartError::Hybrid)?;
-        Self::start_core(config, settings, state, rewriter, logger, |core, _| Ok(core))
+        let config = config.clone().without_merging();
+        Self::start_core(&config, settings, state, rewriter, logger, |core, _| Ok(core))
     }
 
     /// Starts a node as [`start`](Self::start) does. Without a quorum it answers clients that

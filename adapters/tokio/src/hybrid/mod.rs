@@ -119,7 +119,8 @@ impl<S: Service<Command: Codec>> Node<S> {
         logger: Logger,
     ) -> Result<Self, StartError> {
         let settings = config.complete(settings).map_err(StartError::Hybrid)?;
-        Self::start_core(config, settings, state, rewriter, logger, |core, _| Ok(core)).await
+        let config = config.clone().without_merging();
+        Self::start_core(&config, settings, state, rewriter, logger, |core, _| Ok(core)).await
     }
 
     /// Starts a node as [`start`](Self::start) does. Without a quorum it answers requests that
