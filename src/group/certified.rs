@@ -123,7 +123,6 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                 // Give the others the time to install the opening too: they ignore candidates until then.
                 self.campaign_at = Some(now.mono.after(self.replica.raft().config().heartbeat));
             }
-            self.confirm_time(now);
             out.event(Event::EpochOpened { epoch: self.opening.epoch });
         }
         self.replica.certify(now, end.entry, out)

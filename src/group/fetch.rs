@@ -302,7 +302,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             && (segment.after.term..=goal.entry.term).contains(&segment.term)
             && !entries.iter().any(|it| is_too_new::<S>(it, self.rules))
             // A timestamp far ahead would stop this member's clock. A liar can make timestamps fall along the log.
-            && entries.iter().all(|it| it.stamp <= goal.stamp || self.replica.clock().check(now, it.stamp).is_ok());
+            && entries.iter().all(|it| it.stamp <= goal.stamp || self.replica.accepts_stamp(now, it.stamp));
         if !is_wanted {
             return Ok(());
         }

@@ -475,7 +475,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
         let mode = if is_steady { Mode::Open } else { self.mode() };
         let out = &mut GroupOutbox { out, is_silent: mode != Mode::Open };
         match (&input, mode) {
-            (Input::Charter(charter), _) => self.learn(charter),
+            (Input::Charter(charter), _) => self.learn(now, charter),
             (&Input::Request { client, sequence }, _) => self.expect(client, sequence),
             (Input::Wish, _) => self.is_asked_to_close = true,
             (&Input::Fetch { from, request }, _) => self.send_segment(from, request, out),
@@ -523,10 +523,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Takes over what the charter says.
     #[inline(never)]
-    fn learn(&mut self, charter: &Charter<S::Command, H>) {
+    fn learn(&mut self, now: Now, charter: &Charter<S::Command, H>) {
         let me = self.me();
         if charter.opening().epoch != self.opening.epoch {
             self.opening = charter.opening().clone();
+            self.follow_opening(now);
             (self.campaign_at, self.is_asked_to_close) = (None, false);
             (self.is_contradicted, self.expected, self.suspects) = (false, None, None);
         }
@@ -633,7 +634,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
         self.take_checkpoint(out);
         self.hash_log();
-        self.return_to_civil_time(now);
+        self.wish_for_civil_time(now);
         self.close(now, out)?;
         self.campaign(now, out)?;
         self.watch_progress();

@@ -2,6 +2,7 @@
 //! although no leader is believed.
 
 use super::{Command, Group, HashFunction, Mode};
+use crate::hlc::Stamp;
 use crate::state_machine::StateMachine;
 use crate::time::{Now, Span};
 
@@ -15,23 +16,18 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self
     }
 
-    /// Takes the time of the opening if the reports have decided it. The timestamp of its base may be a liar's.
-    pub(super) fn confirm_time(&mut self, now: Now) {
-        if self.opening.stamp > self.opening.base.stamp.plus(1) {
-            self.replica.confirm_time(now, self.opening.stamp);
-        }
+    /// Takes the time of a new opening. It is that of the reports, unless the timestamp of its base is later.
+    pub(super) fn follow_opening(&mut self, now: Now) {
+        let (stamp, base) = (self.opening.stamp, self.opening.base.stamp);
+        self.replica.follow_opening(now, stamp, stamp > base.plus(1));
+        self.left_at = Stamp::ZERO;
     }
 
-    /// If the state measures nothing, all members return to civil time at the same opening. They ask for one.
-    pub(super) fn return_to_civil_time(&mut self, now: Now) {
-        let is_held_back = self.replica.held_back(now) > Span::ZERO;
-        if !is_held_back || self.mode() != Mode::Open || self.replica.state().due().is_some() {
-            return;
-        }
-        if self.replica.raft().log().last() == self.opening.end.entry {
-            self.replica.release_time();
-        } else {
-            self.is_asked_to_close = true;
-        }
+    /// A member that measures nothing reports civil time, so the next opening may return to it. The member wishes for that opening.
+    /// It does not return by itself: it may lack a lease that the others have.
+    pub(super) fn wish_for_civil_time(&mut self, now: Now) {
+        self.is_asked_to_close |= self.replica.held_back(now) > Span::ZERO
+            && self.mode() == Mode::Open
+            && self.replica.measures_nothing();
     }
 }

@@ -91,24 +91,32 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
-    /// The group's time, as this replica knows it.
+    /// The time that this replica reports for the next opening. It is civil time if that would end nothing early.
     pub(crate) fn time(&self, now: Now) -> Stamp {
-        match self.pace.contradiction(self.monotonic(now)) {
-            Some(time) => Stamp::at_millis(time.as_millis()),
-            None => self.clock.clone().stamp(now).unwrap_or(self.clock.last()),
-        }
+        let is_held_back = self.distrusts_timestamps(now) && !self.measures_nothing();
+        // Not the clock's next timestamp, which a liar's entry has moved.
+        let held = self.stamping_time(now).wall.filter(|_| is_held_back);
+        let civil = || self.clock.clone().stamp(now).unwrap_or(self.clock.last());
+        held.map_or_else(civil, |it| Stamp::at_millis(it.as_millis()))
     }
 
-    /// Whether the group's time is held back so far that entries are checked against it and do not move it. A liar could
-    /// otherwise end every lease with a timestamp of civil time.
+    /// Whether the group's time is held back among liars. Entries are then checked against it and do not move it, because a liar
+    /// could end every lease with a timestamp of civil time.
     #[inline]
     pub(super) fn distrusts_timestamps(&self, now: Now) -> bool {
-        S::MEASURES_TIME && self.raft.has_liars() && self.pace.is_apart(now)
+        S::MEASURES_TIME && self.raft.has_liars() && self.pace.is_held_back(now)
     }
 
-    /// Takes a time that a correct member has reported.
-    pub(crate) fn confirm_time(&mut self, now: Now, time: Stamp) {
-        self.pace.confirmed(self.monotonic(now), time);
+    /// Whether a timestamp that no opening has certified is not too far ahead.
+    #[inline]
+    pub(crate) fn accepts_stamp(&self, now: Now, stamp: Stamp) -> bool {
+        let now = if self.distrusts_timestamps(now) { self.pace.steady(now) } else { now };
+        self.clock.check(now, stamp).is_ok()
+    }
+
+    /// Takes the timestamp of an opening, and whether the reports have decided it.
+    pub(crate) fn follow_opening(&mut self, now: Now, stamp: Stamp, is_reported: bool) {
+        self.pace.opened(self.monotonic(now), stamp, is_reported);
     }
 
     /// Keeps the group's time so far behind the civil clock, as it was before a restart.
@@ -116,11 +124,6 @@ impl<S: StateMachine> Replica<S> {
         if S::MEASURES_TIME {
             self.pace.hold_back(self.monotonic(now), by, self.clock.last());
         }
-    }
-
-    /// Lets the group's time go to civil time.
-    pub(crate) const fn release_time(&mut self) {
-        self.pace.release();
     }
 
     /// Drops all entries after `last`, and goes back to the state of the snapshot at the log start, or to

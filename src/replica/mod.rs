@@ -905,15 +905,18 @@ impl<S: StateMachine> Replica<S> {
         self.due_at = self.next_due(now);
     }
 
-    /// Lets timestamps follow the civil clock. If the state measures nothing, and no entry that waits could
-    /// change that, the leader may go to civil time at once. Where members may lie, all go there at an opening.
+    /// Lets timestamps follow the civil clock. If nothing is measured, the leader may go to civil time at once. Where members may
+    /// lie, only an opening does that.
     fn follow_civil_time(&mut self, now: Now) {
-        let has_applied_all = self.applied.entry.index == self.raft.log().last().index;
-        let decides = self.raft.leads() && !self.raft.has_liars();
-        if decides && has_applied_all && self.state.due().is_none() {
+        if self.raft.leads() && !self.raft.has_liars() && self.measures_nothing() {
             self.pace.release();
         }
         self.pace.follow(now);
+    }
+
+    /// Whether the state measures no time, and no entry that waits could change that.
+    pub(crate) fn measures_nothing(&self) -> bool {
+        self.applied.entry.index == self.raft.log().last().index && self.state.due().is_none()
     }
 
     /// Stops for good, and reports it to clients whose requests or reads wait. (If Raft itself stops, it does

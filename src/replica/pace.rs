@@ -21,7 +21,7 @@
 //!   member that leads after it goes on from that time. Where members may lie, no member follows such entries.
 //!
 //! Where members may lie, a restarted member cannot learn from a leader that the time is held back, so its host remembers
-//! that. A member whose time is [`APART`] from its civil clock follows no leader at all, only the openings of epochs.
+//! that. While the time is held back, a member follows no leader at all, only the openings of epochs.
 
 use crate::hlc::Stamp;
 use crate::time::{Instant, Now, Span, Wall};
@@ -57,7 +57,7 @@ impl Pace {
     /// Follows the civil clock while that agrees with monotonic time. To be called in every step.
     pub(super) fn follow(&mut self, now: Now) {
         let (Some(wall), Some(time)) = (now.wall, self.time(now)) else { return };
-        if self.agree(wall, time) {
+        if wall <= later(time, self.max_offset) && time <= later(wall, self.max_offset) {
             self.known = Some((wall, now.mono));
         }
     }
@@ -75,27 +75,29 @@ impl Pace {
         }
     }
 
-    /// Whether the group's time is so far behind civil time that a timestamp cannot be meant for both.
-    pub(super) fn is_apart(&self, now: Now) -> bool {
-        now.wall.zip(self.time(now)).is_some_and(|(wall, time)| later(time, APART) < wall)
+    /// Whether timestamps do not follow the civil clock.
+    pub(super) fn is_held_back(&self, now: Now) -> bool {
+        self.steady(now).wall != now.wall
     }
 
-    /// The group's time, if the civil clock was set forward or back and says something else.
-    pub(super) fn contradiction(&self, now: Now) -> Option<Wall> {
-        self.time(now).filter(|time| now.wall.is_some_and(|wall| !self.agree(wall, *time)))
-    }
-
-    /// Takes a time that a correct member has reached. If the civil clock agrees with it, that clock was set right. If it is far
-    /// ahead, the group has returned to civil time.
-    pub(super) fn confirmed(&mut self, now: Now, stamp: Stamp) {
+    /// Takes the timestamp of an opening. Unless members have reported it, a liar may have put it `max_offset` ahead.
+    pub(super) fn opened(&mut self, now: Now, stamp: Stamp, is_reported: bool) {
         let (Some(wall), Some(time), named) = (now.wall, self.time(now), wall_of(stamp)) else {
             return;
         };
-        if self.agree(wall, named) || later(time, APART) < named {
-            self.known = Some((wall, now.mono));
-        } else if named > time {
-            self.known = Some((named, now.mono));
-        }
+        let is_leap = is_reported || named > later(time, self.max_offset.times(2));
+        let halfway = Wall::from_micros(wall.as_micros().midpoint(time.as_micros()));
+        let next = if later(wall, self.max_offset) < time {
+            // The civil clock was set back. If it is set right again, the time must not jump.
+            wall.max(named)
+        } else if is_leap && named > time && named > halfway {
+            wall // The group has returned to civil time.
+        } else if is_reported {
+            time.max(named)
+        } else {
+            time
+        };
+        self.known = Some((next, now.mono));
     }
 
     /// Goes on so far behind civil time, unless the log shows that the group is much further: then the clock was set back since.
@@ -109,10 +111,6 @@ impl Pace {
     /// Forgets the group's time, because nothing is being measured: the next timestamp is civil time.
     pub(super) const fn release(&mut self) {
         self.known = None;
-    }
-
-    fn agree(&self, one: Wall, other: Wall) -> bool {
-        one <= later(other, self.max_offset) && other <= later(one, self.max_offset)
     }
 
     fn time(&self, now: Now) -> Option<Wall> {

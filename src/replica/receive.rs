@@ -131,14 +131,13 @@ impl<S: StateMachine> Replica<S> {
         let mut index = prev.index;
         let mut admitted = 0_u32;
         let commit = if self.raft.has_liars() { Index::ZERO } else { commit };
-        let now = if self.distrusts_timestamps(now) { self.pace.steady(now) } else { now };
         self.from_raft.refusing = None;
         for entry in entries {
             index = index.next();
             if index > end || entry.stamp <= last_stamp {
                 break;
             }
-            if index > commit && self.clock.check(now, entry.stamp).is_err() {
+            if index > commit && !self.accepts_stamp(now, entry.stamp) {
                 out.event(Event::StampTooEarly { index });
                 self.from_raft.refusing = Some(term);
                 break;

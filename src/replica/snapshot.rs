@@ -307,11 +307,11 @@ impl<S: StateMachine> Replica<S> {
     }
 }
 
-/// Reads the parts of a snapshot with at most so many sessions. The last part is the state machine's.
-pub(super) fn decode<R: Codec>(
-    mut bytes: &[u8],
-    most: usize,
-) -> Result<(Position, Sessions<R>, Roster, &[u8]), Malformed> {
+/// The parts of a snapshot. The last one is the state machine's.
+type Parts<'a, R> = (Position, Sessions<R>, Roster, &'a [u8]);
+
+/// Reads the parts of a snapshot with at most so many sessions.
+pub(super) fn decode<R: Codec>(mut bytes: &[u8], most: usize) -> Result<Parts<'_, R>, Malformed> {
     let at = Position { entry: EntryId::decode(&mut bytes)?, stamp: Stamp::decode(&mut bytes)? };
     Configuration::decode(&mut bytes)?;
     let sessions = Sessions::decode(&mut bytes, most)?;

@@ -1,8 +1,11 @@
 //! Civil clocks that are set while a lease is held.
 
 use super::states::{ANN, BOB, acquire, custody, is_granted};
-use super::world::{LIAR, SMALL, World};
-use quorate::lease::Custody;
+use super::world::{LIAR, Packet, SMALL, World};
+use quorate::group::{Decree, Input, client_of};
+use quorate::hlc::Stamp;
+use quorate::id::{ClientId, Slot};
+use quorate::lease::{self, Custody, custody::Command};
 use quorate::replica::Body;
 use quorate::time::Span;
 
@@ -37,11 +40,119 @@ fn members_that_restart_after_the_clocks_were_set_forward_end_no_lease() {
 
 #[test]
 fn a_liar_cannot_use_clocks_that_were_set_forward() {
+    for by in [9_000, HOUR] {
+        let mut world = World::new(SMALL, custody);
+        grant_to_ann(&mut world, 10);
+        world.clocks_set_by = by;
+        world.run(1_500);
+        world.forge(vec![Body::Due(Command::Lease(lease::Command::Expire))], world.stamp());
+        world.is_up[LIAR] = false;
+        assert!(!is_bob_granted(&mut world), "{by} ms");
+    }
+}
+
+/// Whether a client is granted a lease if the council hears these two members, and the liar with this time.
+fn is_granted_by(
+    world: &mut World<Custody>,
+    heard: [usize; 2],
+    time: Stamp,
+    (client, command): (ClientId, Command),
+) -> bool {
+    world.is_heard = std::array::from_fn(|it| heard.contains(&it));
+    let (epoch, sequence) = (world.charter.opening().epoch, world.critical(client, command));
+    let own = u64::from(world.groups[LIAR].opening().epoch);
+    let Decree::Report(mut report) = world.groups[LIAR].decree(2 * own + 2) else {
+        panic!("no report")
+    };
+    (report.epoch, report.time) = (epoch, time);
+    world.order(client_of(Slot::new(LIAR as u8)), &Decree::Report(report));
+    world.run(400);
+    world.is_heard = [true; 4];
+    is_granted(Some(world.response(1, client, sequence).expect("an answer")))
+}
+
+/// Bob asks while the liar and the first member report the latest times that they can.
+fn assert_first_member_holds_back(world: &mut World<Custody>) {
+    let civil = world.stamp();
+    assert!(!is_granted_by(world, [0, 1], civil, (BOB, acquire("door", "bob", 10))));
+}
+
+#[test]
+fn a_member_that_is_cut_off_does_not_return_to_civil_time_alone() {
+    let mut world = World::new(SMALL, custody);
+    world.passes = Box::new(|from, to, _| from != 0 && to != 0);
+    (0..4).for_each(|at| world.step(at, Input::Wish));
+    world.run(1_000);
+    assert!(world.submit(acquire("other", "ann", 600)));
+    world.run(100);
+    world.clocks_set_by = HOUR;
+    world.run(600);
+    world.passes = Box::new(|_, _, _| true);
+    world.run(1_000);
+    grant_to_ann(&mut world, 600);
+    assert_first_member_holds_back(&mut world);
+}
+
+#[test]
+fn false_timestamps_in_fetched_entries_do_not_make_a_restarted_member_forget_the_time() {
     let mut world = World::new(SMALL, custody);
     grant_to_ann(&mut world, 600);
     world.clocks_set_by = HOUR;
-    world.forge(vec![Body::Barrier], world.stamp());
-    world.is_up[LIAR] = false;
+    world.run(500);
+    let civil = world.stamp();
+    world.passes =
+        Box::new(|from, to, it| to != 0 || (from == LIAR && matches!(it, Packet::Segment(..))));
+    world.rewrite = Box::new(move |from, it| {
+        if let (LIAR, Packet::Segment(_, entries)) = (from, it) {
+            entries.iter_mut().for_each(|it| it.stamp = civil);
+        }
+        true
+    });
+    world.run(1_000);
+    assert!(world.submit(acquire("other", "ann", 600)));
+    world.run(100);
+    world.is_heard[0] = false;
+    world.critical(ANN, acquire("third", "ann", 600));
+    world.run(2_400);
+    world.restart(0, custody());
+    world.passes = Box::new(|_, _, _| true);
+    world.rewrite = Box::new(|_, _| true);
+    world.run(4_000);
+    assert_first_member_holds_back(&mut world);
+}
+
+/// The liar's entry is ahead of the reports, so the timestamp of the opening is not theirs.
+#[test]
+fn a_member_that_has_missed_the_return_to_civil_time_learns_of_it_from_any_opening() {
+    let mut world = World::new(SMALL, custody);
+    grant_to_ann(&mut world, 2);
+    world.clocks_set_by = HOUR;
+    world.run(200);
+    world.is_up[0] = false;
+    world.run(10_000);
+    let (raft, stamp) = (world.groups[1].replica().raft(), world.stamp().after(Span::millis(200)));
+    world.forge_after((raft.term(), raft.log().last()), vec![Body::Barrier], stamp);
+    assert!(is_granted_by(&mut world, [1, 2], Stamp::ZERO, (ANN, acquire("other", "ann", 600))));
+    world.is_up[0] = true;
+    world.tell_charter();
+    world.run(30_000);
+    assert!(is_granted_by(&mut world, [0, 1], Stamp::ZERO, (ANN, acquire("door", "ann", 20))));
+    world.is_heard[0] = false;
+    assert!(!is_bob_granted(&mut world));
+}
+
+#[test]
+fn members_that_restart_after_the_clocks_were_set_back_end_no_lease() {
+    let mut world = World::new(SMALL, custody);
+    world.run(30_000);
+    world.clocks_set_by = -25_000;
+    for at in [0, 1] {
+        world.restart(at, custody());
+        world.run(500);
+    }
+    world.is_heard[3] = false;
+    grant_to_ann(&mut world, 10);
+    world.is_heard = [false, true, true, true];
     assert!(!is_bob_granted(&mut world));
 }
 

@@ -155,8 +155,17 @@ impl<S: StateMachine<Command: Command>> World<S> {
     /// The liar sends the other members entries of the next term, with timestamps from this one on.
     pub(super) fn forge(&mut self, bodies: Vec<Body<S::Command>>, stamp: Stamp) {
         let raft = self.groups[0].replica().raft();
-        let (term, prev, count) =
-            (raft.term().next().unwrap(), raft.log().last(), bodies.len() as u32);
+        self.forge_after((raft.term(), raft.log().last()), bodies, stamp);
+    }
+
+    /// The same, after this term and entry.
+    pub(super) fn forge_after(
+        &mut self,
+        (term, prev): (Term, EntryId),
+        bodies: Vec<Body<S::Command>>,
+        stamp: Stamp,
+    ) {
+        let (term, count) = (term.next().unwrap(), bodies.len() as u32);
         let entry = |(body, nth)| Entry { stamp: stamp.plus(nth), body };
         let entries: Vec<_> = bodies.into_iter().zip(0..).map(entry).collect();
         let message =

@@ -13,7 +13,7 @@ use quorate::group::{
 };
 use quorate::id::{Index, Members, Slot, View};
 use quorate::replica::{self, Entry, Replica};
-use quorate::time::{Instant, Now};
+use quorate::time::{Instant, Now, Span};
 use quorate::{Event, Machine, Outbox, Refused};
 
 /// What the group wants beside the outputs of its replica, with everything that they refer to.
@@ -53,6 +53,8 @@ pub(super) struct CouncilView {
     /// The members that are proved to lie.
     pub(super) accused: Members,
     pub(super) rules: Standing,
+    /// How far its last timestamp is ahead of the node's civil clock.
+    pub(super) ahead: Span,
 }
 
 impl CouncilView {
@@ -80,7 +82,15 @@ impl CouncilView {
         } else {
             format!("; proved to lie: node {}", accused.join(", "))
         };
-        format!("{primary}, {committed} positions are committed, {waiting} requests wait{liars}")
+        let clock = match self.ahead.as_millis() / 1_000 {
+            0..2 => String::new(),
+            secs => format!(
+                "; its last timestamp is {secs} s ahead of this clock: correct the clock, or wait that long"
+            ),
+        };
+        format!(
+            "{primary}, {committed} positions are committed, {waiting} requests wait{liars}{clock}"
+        )
     }
 }
 

@@ -18,6 +18,7 @@ use crate::work::{self, Work};
 use quorate::codec::Codec;
 use quorate::council::Work as CouncilWork;
 use quorate::group::{Answer, Checkpoint, Decree, Fetch, Group, Input, Mode, Segment, client_of};
+use quorate::hlc::Stamp;
 use quorate::id::{ClientId, GroupId, Index, Members, Slot};
 use quorate::replica::{Entry, Outcome};
 use quorate::state_machine::Position;
@@ -398,6 +399,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
             waiting: council.waiting(),
             accused: self.council.accused(),
             rules: self.council.rules().unwrap_or_default(),
+            ahead: now.wall.map_or(Span::ZERO, |it| {
+                council.at().stamp.since(Stamp::at_millis(it.as_millis()))
+            }),
         };
         self.node.step_core(|core, _| core.inner_mut().note_council(view));
     }
