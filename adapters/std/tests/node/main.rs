@@ -2,6 +2,7 @@
 //! that count the threads or the open files of their process are programs of their own.
 
 mod alone;
+mod catching_up;
 mod client;
 mod hybrid;
 mod identity;
