@@ -476,16 +476,15 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         Answer::Noted
     }
 
-    /// Lists the new clients of an offer that a correct member has made (C20).
+    /// Lists the new clients of an offer that a correct member has offered too (C20).
     fn take_offer(&mut self, member: Slot, at: Position, offer: &Offer<C>) -> Answer {
         if let Err(answer) = self.check_listings(offer) {
             return answer;
         }
-        if self.clients.offer::<H, C>(member, offer) >= self.weak() {
-            for it in offer.iter() {
-                if self.clients.get(it.client).is_none() {
-                    self.list(at, it, false);
-                }
+        let support = self.clients.offer::<H, C>(member, offer);
+        for (it, support) in offer.iter().zip(support.iter()) {
+            if *support >= self.weak() && self.clients.get(it.client).is_none() {
+                self.list(at, it, false);
             }
         }
         Answer::Noted

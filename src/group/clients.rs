@@ -11,6 +11,11 @@ use crate::limits::MOST;
 /// The most clients in one [`Offer`].
 pub const OFFERED: usize = if COMMANDS < 32 { COMMANDS } else { 32 };
 
+/// The most clients that are listed, beside client zero. A council remembers the last request of at most `MOST.sessions` clients, and
+/// two numbers of each member, the operator and [`RAISER`](crate::rules::RAISER) must be among them.
+const LISTED: usize =
+    MOST.sessions.saturating_sub(MOST.members.saturating_mul(2)).saturating_sub(2);
+
 /// Clients that a member's file has and the charter lacks, in the order of their numbers.
 pub type Offer<C> = List<Listing<C>, OFFERED>;
 
@@ -71,16 +76,16 @@ pub struct Listed {
 /// What a command does may depend on the holder of its client, so that must come from the log. A client gets there in two ways (C20):
 ///
 /// - The operator sends [`Decree::List`](super::Decree::List). It adds the client, changes it or locks it out.
-/// - Each member sends [`Decree::Offer`](super::Decree::Offer) with the clients that its file has and the charter lacks. An offer
-///   counts once `f + 1` members have made the same, so neither a liar nor one typing mistake decides. It changes no listed client.
+/// - Each member sends [`Decree::Offer`](super::Decree::Offer) with the clients that its file has and the charter lacks. A client
+///   is listed once `f + 1` members have offered the same for it, so neither a liar nor one typing mistake decides. An offer changes no listed client.
 ///
 /// The first offers of a group end with client zero. From then on the list is *complete*: a client that it lacks speaks for no
 /// holder. So a host lets the requests of such a client wait until it is listed.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Clients {
     listed: Map<ClientId, Listed, { MOST.sessions }>,
-    /// The digest of each member's last offer since the last change.
-    offers: Map<Slot, Digest, { MOST.members }>,
+    /// Each member's last offer since the last change: the digests of its listings.
+    offers: Map<Slot, List<Digest, OFFERED>, { MOST.members }>,
     changes: u64,
     pub(super) complete_since: Option<u32>,
 }
@@ -118,14 +123,21 @@ impl Clients {
     /// Whether this is the member's last offer.
     #[must_use]
     pub fn has_offered<H: HashFunction, C: Codec>(&self, member: Slot, offer: &Offer<C>) -> bool {
-        self.offers.get(&member) == Some(&digest_of::<H, C>(offer))
+        self.offers.get(&member) == Some(&digests_of::<H, C>(offer))
     }
 
-    /// Records an offer. Returns how many members have made it.
-    pub(super) fn offer<H: HashFunction, C: Codec>(&mut self, by: Slot, offer: &Offer<C>) -> usize {
-        let digest = digest_of::<H, C>(offer);
-        let _ = self.offers.insert(by, digest);
-        self.offers.iter().filter(|it| *it.1 == digest).count()
+    /// Records an offer. Returns for each of its listings how many members have offered it.
+    pub(super) fn offer<H: HashFunction, C: Codec>(
+        &mut self,
+        by: Slot,
+        offer: &Offer<C>,
+    ) -> List<usize, OFFERED> {
+        let (digests, mut support) = (digests_of::<H, C>(offer), List::new());
+        let _ = self.offers.insert(by, digests.clone());
+        for digest in digests.iter() {
+            let _ = support.push(self.offers.iter().filter(|it| it.1.contains(digest)).count());
+        }
+        support
     }
 
     /// Forgets the offers, so that the members make them again.
@@ -133,11 +145,11 @@ impl Clients {
         self.offers.clear();
     }
 
-    /// Lists a client. Returns whether there was room. The last place is for client zero.
+    /// Lists a client. Returns whether there was room. There always is for client zero.
     pub(super) fn list<C>(&mut self, it: &Listing<C>, is_from_operator: bool) -> bool {
         let is_new = it.client != ClientId::ZERO && self.get(it.client).is_none();
         let others = self.listed.len().saturating_sub(self.is_complete().into());
-        if is_new && others >= MOST.sessions.saturating_sub(1) {
+        if is_new && others >= LISTED {
             return false;
         }
         let _ = self
@@ -149,18 +161,24 @@ impl Clients {
     }
 }
 
-fn digest_of<H: HashFunction, C: Codec>(offer: &Offer<C>) -> Digest {
-    let mut hasher = H::Hasher::default();
-    // A hash function takes any number of bytes.
-    let _ = encode_list(offer, &mut hasher);
-    H::finish(hasher)
+fn digests_of<H: HashFunction, C: Codec>(offer: &Offer<C>) -> List<Digest, OFFERED> {
+    let mut digests = List::new();
+    for listing in offer.iter() {
+        let mut hasher = H::Hasher::default();
+        // A hash function takes any number of bytes, and the list has room for a whole offer.
+        let _ = listing.encode(&mut hasher);
+        let _ = digests.push(H::finish(hasher));
+    }
+    digests
 }
 
 impl Codec for Clients {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         (self.changes, self.complete_since).encode(sink)?;
         u32::try_from(self.offers.len()).map_err(|_| NoRoom)?.encode(sink)?;
-        self.offers.iter().try_for_each(|(slot, digest)| (*slot, *digest).encode(sink))?;
+        self.offers
+            .iter()
+            .try_for_each(|(slot, it)| slot.encode(sink).and_then(|()| encode_list(it, sink)))?;
         u32::try_from(self.listed.len()).map_err(|_| NoRoom)?.encode(sink)?;
         self.listed.iter().try_for_each(|(client, it)| {
             client.encode(sink)?;
@@ -171,9 +189,8 @@ impl Codec for Clients {
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         let (changes, complete_since) = Codec::decode(bytes)?;
         let mut all = Self { changes, complete_since, ..Self::default() };
-        let offers: List<(Slot, Digest), { MOST.members }> = decode_list(bytes)?;
-        for (slot, digest) in offers.iter() {
-            all.offers.insert(*slot, *digest).map_err(|_| Malformed)?;
+        for _ in 0..u32::decode(bytes)? {
+            all.offers.insert(Slot::decode(bytes)?, decode_list(bytes)?).map_err(|_| Malformed)?;
         }
         for _ in 0..u32::decode(bytes)? {
             let client = ClientId::decode(bytes)?;

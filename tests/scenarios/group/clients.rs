@@ -97,6 +97,17 @@ fn only_the_operator_changes_a_listed_client() {
 }
 
 #[test]
+fn a_client_about_which_the_files_differ_keeps_no_other_from_being_listed() {
+    let mut world = World::new(SMALL, custody);
+    for (member, holder) in [(0, "bob"), (1, "bobby")] {
+        let mut offer = Offer::new();
+        offer.extend(&[listing(ANN, Some("ann")), listing(BOB, Some(holder))]).unwrap();
+        world.order(lister_of(Slot::new(member)), &Decree::Offer(offer));
+    }
+    assert!(world.charter.clients().iter().map(|it| it.0).eq([ANN]));
+}
+
+#[test]
 fn a_restart_with_another_file_undoes_nothing() {
     let mut world = World::new(SMALL, custody);
     (0..2).for_each(|member| offer(&mut world, member, "ann"));
@@ -110,13 +121,13 @@ fn a_restart_with_another_file_undoes_nothing() {
 }
 
 #[test]
-fn the_last_place_in_the_list_is_left_for_its_end_and_a_snapshot_has_all() {
+fn a_full_list_leaves_sessions_for_the_members_and_a_snapshot_has_it() {
     let mut world = World::new(SMALL, custody);
     world.is_up = [false; 4];
     for client in (1..=MOST.sessions as u64).map(ClientId::new) {
         world.order(OPERATOR, &Decree::List(Listing::new(client, Some([1; 32]), None, None)));
     }
-    assert_eq!(world.charter.clients().iter().count(), MOST.sessions - 1);
+    assert_eq!(world.charter.clients().iter().count(), MOST.sessions - 2 * MOST.members - 2);
     (0..3).for_each(|member| offer(&mut world, member, "ann"));
     assert!(world.charter.clients().is_complete());
     let mut restored = Charter::<_, Sip>::with_rules(Members::first(4), &SMALL, RulesNumber::FIRST);

@@ -78,7 +78,7 @@ pub(crate) fn run(change: Change) -> Verdict {
             "only the operator may change the clients; add `operator`, the public key, to [consensus_group]"
         }
         Ok(Answered::Done(Decided::Said(Answer::Full))) => {
-            "too many critical commands wait, or the group lists 4095 clients; try again, or take the id of a removed client"
+            "too many critical commands wait, or the group lists 4030 clients; try again, or take the id of a removed client"
         }
         Ok(_) => "the answer is of another kind",
         Err(Failure::NoAnswer(line)) => {

@@ -22,10 +22,10 @@ pub(super) fn check(config: &Config, listed: &Clients, start: EntryId) -> Result
             Some(bytes) => postcard::from_bytes(&bytes).map_err(|_| StartError::Record)?,
             None => Vec::new(),
         };
-    // A file may be corrected to what the group has listed.
+    // A file may be corrected to what the members have listed. The operator may have changed a holder since.
     let is_changed = |&&(client, holder): &&(ClientId, Option<Name>)| {
         let now = config.holder_of(client);
-        now != holder && listed.get(client).is_none_or(|it| it.holder != now)
+        now != holder && listed.get(client).is_none_or(|it| it.holder != now || it.is_from_operator)
     };
     if let Some(&(client, holder)) = known.iter().find(is_changed) {
         return Err(StartError::OtherHolder(client, holder));

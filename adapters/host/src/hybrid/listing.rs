@@ -2,7 +2,7 @@
 
 use super::Config;
 use crate::protocol::Service;
-use crate::signing::PublicKey;
+use crate::signing::{PublicKey, Verifier};
 use quorate::group::{Clients, Listed, Listing, OFFERED, Offer, lister_of};
 use quorate::id::{ClientId, Slot};
 use quorate::lease::Name;
@@ -50,7 +50,7 @@ impl Tables {
         let deleted = deleted.map(|(client, _)| {
             let id = client.number();
             format!(
-                "client {id} is in the group and not in this file, so this node refuses it; add its [[client]], or lock it out \
+                "client {id} is in the group and not in this file, so it cannot connect to this node; add its [[client]], or lock it out \
                  with `quorate council client {id} --remove`"
             )
         });
@@ -95,11 +95,17 @@ pub(super) fn holder_words(holder: Option<Name>) -> String {
     holder.map_or_else(|| "no `holder`".to_owned(), |it| format!("`holder = {:?}`", it.as_str()))
 }
 
+/// Tells the verifier what the group has listed. Returns the clients whose keys may have changed.
+pub(super) fn give_keys(listed: &Clients, verifier: &Verifier) -> Vec<ClientId> {
+    let of_files = listed.iter().filter(|it| !it.1.is_from_operator);
+    verifier.accept_foreign_clients(
+        of_files.filter_map(|(client, it)| Some((client, PublicKey::new(it.key?)))),
+    );
+    verifier.replace_client_keys(&keys(listed, &verifier.member_keys()))
+}
+
 /// The keys that count instead of the file's: what the operator has listed, and those with which members sign their offers.
-pub(super) fn keys(
-    listed: &Clients,
-    members: &[(Slot, PublicKey)],
-) -> Vec<(ClientId, Option<PublicKey>)> {
+fn keys(listed: &Clients, members: &[(Slot, PublicKey)]) -> Vec<(ClientId, Option<PublicKey>)> {
     let of_operator = listed.iter().filter(|it| it.1.is_from_operator);
     let of_operator = of_operator.map(|(client, it)| (client, it.key.map(PublicKey::new)));
     of_operator.chain(members.iter().map(|(slot, key)| (lister_of(*slot), Some(*key)))).collect()

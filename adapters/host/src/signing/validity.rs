@@ -122,10 +122,10 @@ mod tests {
             former: Vec::new(),
         };
         let signature = Signature::from_bytes([r, s].as_flattened().try_into().unwrap());
-        let [it, again] = [(); 2].map(|()| claim(key, signature, words));
+        let [it, again] = [(); 2].map(|()| claim(*key, signature, words));
         let keys = Keys::from_seed(&[1; 32]);
         let honest = VerificationKey::try_from(*keys.public().bytes()).unwrap();
-        let good = claim(&honest, keys.sign(b"words"), b"words");
+        let good = claim(honest, keys.sign(b"words"), b"words");
         assert!(good.is_valid() && are_valid(&[&good, &good]));
         let is_valid = it.is_valid();
         for others in [&[&good, &it][..], &[&it, &again], &[&it, &good, &again]] {

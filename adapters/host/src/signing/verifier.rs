@@ -44,6 +44,8 @@ pub struct Verifier {
     former: RwLock<Vec<Former>>,
     /// The keys of clients that count instead of those in the roll. None locks a client out.
     replaced: RwLock<BTreeMap<ClientId, Option<VerificationKey>>>,
+    /// The keys of clients that other members have in their rolls. Their requests are valid here, but they cannot connect.
+    foreign: RwLock<BTreeMap<ClientId, VerificationKey>>,
     made: AtomicU64,
     spared: AtomicU64,
     /// How many messages were refused for each reason in [`REFUSED`].
@@ -67,6 +69,7 @@ impl Verifier {
             known: Mutex::default(),
             former: RwLock::default(),
             replaced: RwLock::default(),
+            foreign: RwLock::default(),
             made: AtomicU64::new(0),
             spared: AtomicU64::new(0),
             refused: Default::default(),
@@ -119,16 +122,24 @@ impl Verifier {
         replaced.get(&client).copied().unwrap_or_else(|| self.roll.client(client).copied())
     }
 
-    /// From now on these clients have these keys, or none. A weak key counts as none. Returns the clients whose keys have changed.
+    /// From now on the requests of these clients are valid with these keys, unless a client has another key here.
+    /// Otherwise this member would vote against a request that others wait for.
+    pub(crate) fn accept_foreign_clients(&self, keys: impl Iterator<Item = (ClientId, PublicKey)>) {
+        let keys = keys.filter(|it| self.roll.client(it.0).is_none());
+        let keys = keys.filter_map(|(client, key)| Some((client, usable(key).ok()?))).collect();
+        *self.foreign.write().unwrap_or_else(PoisonError::into_inner) = keys;
+    }
+
+    /// From now on these clients have these keys, or none. A weak key counts as none. Returns the clients for which that is new.
     pub(crate) fn replace_client_keys(
         &self,
         keys: &[(ClientId, Option<PublicKey>)],
     ) -> Vec<ClientId> {
         let mut changed = Vec::new();
         for &(client, key) in keys {
-            if self.client_key(client).map(|it| PublicKey::new(it.into())) != key {
-                let key = key.and_then(|it| usable(it).ok());
-                self.replaced.write().unwrap_or_else(PoisonError::into_inner).insert(client, key);
+            let mut replaced = self.replaced.write().unwrap_or_else(PoisonError::into_inner);
+            if replaced.get(&client).map(|it| it.map(|it| PublicKey::new(it.into()))) != Some(key) {
+                replaced.insert(client, key.and_then(|it| usable(it).ok()));
                 self.known().forget(Speaker::Client(client));
                 changed.push(client);
             }
@@ -484,7 +495,14 @@ impl Verifier {
         if request.client == RAISER {
             return self.decrees(request).map(|()| None);
         }
-        let key = self.client_key(request.client).ok_or(Rejected::NoSuchSigner)?;
+        let foreign = || {
+            self.foreign
+                .read()
+                .unwrap_or_else(PoisonError::into_inner)
+                .get(&request.client)
+                .copied()
+        };
+        let key = self.client_key(request.client).or_else(foreign).ok_or(Rejected::NoSuchSigner)?;
         let said = request.statement();
         let bytes = signed_bytes(&said, &self.scope, CLIENT);
         let name = (Speaker::Client(request.client), name_of(&bytes, &request.signature));

@@ -73,7 +73,7 @@ fn read_requests(
     let (mut stream, group) = (BufReader::with_capacity(READ, stream), access.group());
     let (mut bytes, mut requests) = (Vec::new(), Vec::new());
     while let Ok(request) = frame::read::<Request>(&mut stream, &mut bytes, Kind::Request, group)
-        && let Some(quota) = access.share(proved, request.client)
+        && let Some(quota) = access.quota_for(proved, request.client)
         && access.allows(permit, &request)
         && admit(request.client)
     {

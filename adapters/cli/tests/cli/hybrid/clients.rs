@@ -20,6 +20,9 @@ fn as_operator(nodes: &Nodes, arguments: &str) -> String {
 fn the_operator_adds_a_client_replaces_its_key_and_locks_it_out_while_the_nodes_run() {
     let mut nodes = Nodes::new(4, BYZANTINE, "both");
     nodes.start_all("");
+    nodes.await_clients();
+    // One node on tokio is left, so the answers need one on threads.
+    nodes.kill(13);
     let migrates = |key: &str, timeout: &str| {
         let options = format!("--council {key}.toml --key {key} --timeout {timeout}");
         nodes.run(&format!("lease migrate {key} --to cat --for 10m {options}")).code == Some(0)

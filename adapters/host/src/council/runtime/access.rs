@@ -83,13 +83,7 @@ impl Access {
     /// for the log.
     pub fn identify(&self, hello: &Hello, nonce: u64) -> Result<(Speaker, Quota), Option<String>> {
         match self.verifier.hello(hello, self.me, nonce) {
-            Ok(who @ Speaker::Client(client)) if !self.quotas.contains_key(&who) => {
-                let mut added = self.added.lock().unwrap_or_else(PoisonError::into_inner);
-                let quota =
-                    added.entry(client).or_insert_with(|| Quota::new(FROM_CLIENT, REQUESTS));
-                Ok((who, quota.clone()))
-            }
-            Ok(who) => self.quotas.get(&who).map(|quota| (who, quota.clone())).ok_or(None),
+            Ok(who) => self.quota_of(who).map(|quota| (who, quota)).ok_or(None),
             Err(_) => Err(self.explain(hello, nonce)),
         }
     }
@@ -144,6 +138,32 @@ impl Access {
 
     /// The quota of `client`, if its requests may use a connection that `proved` has opened. They may if both IDs have the same
     /// key, because the peer could then prove either.
+    #[must_use]
+    pub fn quota_for(&self, proved: ClientId, client: ClientId) -> Option<Quota> {
+        self.verifier
+            .have_same_key(proved, client)
+            .then(|| self.quota_of(Speaker::Client(client)))?
+    }
+
+    /// The quota of a peer that has a key.
+    fn quota_of(&self, who: Speaker) -> Option<Quota> {
+        match (self.quotas.get(&who), who) {
+            (None, Speaker::Client(client)) => {
+                let mut added = self.added.lock().unwrap_or_else(PoisonError::into_inner);
+                Some(
+                    added
+                        .entry(client)
+                        .or_insert_with(|| Quota::new(FROM_CLIENT, REQUESTS))
+                        .clone(),
+                )
+            }
+            (quota, _) => quota.cloned(),
+        }
+    }
+
+    /// As [`quota_for`](Self::quota_for), for the clients in the file.
+    #[deprecated(note = "knows no client that the operator has added; use `quota_for`")]
+    #[doc(hidden)]
     #[must_use]
     pub fn share(&self, proved: ClientId, client: ClientId) -> Option<&Quota> {
         let quota = self.quotas.get(&Speaker::Client(client));

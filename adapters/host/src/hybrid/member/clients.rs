@@ -2,7 +2,7 @@
 
 use super::{Effect, Member};
 use crate::council::{self, Understood};
-use crate::hybrid::listing::{Tables, keys};
+use crate::hybrid::listing::{Tables, give_keys};
 use crate::hybrid::{GroupHolder, Rules};
 use crate::protocol::Service;
 use crate::rules::is_too_new;
@@ -55,8 +55,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
         let listed = self.council.council().state().charter().clients();
         if self.clients.changes.replace(listed.changes()) != Some(listed.changes()) {
             self.clients.offers_at = Some(now.mono);
-            let verifier = self.council.verifier();
-            let changed = verifier.replace_client_keys(&keys(listed, &verifier.member_keys()));
+            let changed = give_keys(listed, &self.council.verifier());
             let lines = self.clients.tables.as_ref().map(|it| it.differences(listed));
             self.node.note_differences(lines.unwrap_or_default());
             changed.into_iter().for_each(|client| self.council.drop_request(now, client, new));
