@@ -481,9 +481,9 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         if let Err(answer) = self.check_listings(offer) {
             return answer;
         }
-        let support = self.clients.offer::<H, C>(member, offer);
-        for (it, support) in offer.iter().zip(support.iter()) {
-            if *support >= self.weak() && self.clients.get(it.client).is_none() {
+        let agreed = self.clients.offer::<H, C>(member, offer, self.weak());
+        for (it, is_agreed) in offer.iter().zip(agreed.iter()) {
+            if *is_agreed && self.clients.get(it.client).is_none() {
                 self.list(at, it, false);
             }
         }

@@ -126,18 +126,29 @@ impl Clients {
         self.offers.get(&member) == Some(&digests_of::<H, C>(offer))
     }
 
-    /// Records an offer. Returns for each of its listings how many members have offered it.
+    /// Records an offer. Returns for each of its listings whether so many members have offered it. The end of the list counts only
+    /// from members whose other clients are listed with it.
     pub(super) fn offer<H: HashFunction, C: Codec>(
         &mut self,
         by: Slot,
         offer: &Offer<C>,
-    ) -> List<usize, OFFERED> {
-        let (digests, mut support) = (digests_of::<H, C>(offer), List::new());
+        needed: usize,
+    ) -> List<bool, OFFERED> {
+        let digests = digests_of::<H, C>(offer);
         let _ = self.offers.insert(by, digests.clone());
-        for digest in digests.iter() {
-            let _ = support.push(self.offers.iter().filter(|it| it.1.contains(digest)).count());
+        let with = |digest: Digest| {
+            self.offers.iter().map(|it| it.1).filter(move |it| it.contains(&digest))
+        };
+        let is_agreed =
+            |digest: &Digest| digests.contains(digest) && with(*digest).count() >= needed;
+        let mut agreed = List::new();
+        for (it, digest) in offer.iter().zip(digests.iter()) {
+            let counts = |other: &&List<_, OFFERED>| {
+                it.client != ClientId::ZERO || other.iter().all(is_agreed)
+            };
+            let _ = agreed.push(with(*digest).filter(counts).count() >= needed);
         }
-        support
+        agreed
     }
 
     /// Forgets the offers, so that the members make them again.

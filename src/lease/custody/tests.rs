@@ -460,7 +460,8 @@ fn commands_and_responses_have_one_encoding_each() {
     let raise = Command::RaiseRules { to: RulesNumber::NEWEST };
     let (scope, token, to) = (name("door"), Token::new(Index::new(3)), name("bob"));
     let held = Command::MigrateHeld { scope, token, to, duration: Span::secs(1) };
-    check(&[Command::Lease(Order::Expire), migrate("door", "bob"), raise, held]);
+    let list = Command::List { client: ANNS, holder: Some(to) };
+    check(&[Command::Lease(Order::Expire), migrate("door", "bob"), raise, held, list]);
     let free_at = at_millis(7);
     check(&[
         Response::Lease(Answer::NotHeld),
@@ -470,6 +471,7 @@ fn commands_and_responses_have_one_encoding_each() {
         Response::NotCertified,
         Response::NotListed,
         Response::RulesRaised,
+        Response::Listed,
     ]);
 }
 

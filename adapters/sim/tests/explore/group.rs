@@ -22,7 +22,7 @@ fn explored(shape: Shape) -> (Group, Result<(usize, u64), String>) {
 fn four_members_with_a_command_and_a_crash() {
     let shape = Shape::named("group-tiny").expect("there is such a model");
     let (group, result) = explored(shape);
-    assert_eq!(result, Ok((253_983, 1_981_826)));
+    assert_eq!(result, Ok((224_175, 1_734_468)));
     let seen = group.seen();
     assert!(seen.next_commit && seen.fetched && seen.replaced, "{seen:?}");
     let pairs = group.ignored_messages_change_nothing().expect("none changes its receiver");
