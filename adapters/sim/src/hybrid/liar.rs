@@ -4,7 +4,7 @@
 use super::ledger::FORGED;
 use super::marks::Mark;
 use super::member::{Packet, Request};
-use super::site::Site;
+use super::site::{EPOCH, Site};
 use super::step::digest_of;
 use crate::choices::Choices;
 use crate::overheard::Overheard;
@@ -63,7 +63,7 @@ pub(super) fn false_report(report: &mut Report, rng: &mut Choices) {
             let _ = report.points.push(forged);
         }
     }
-    report.time = Stamp::at_millis(rng.draw() >> 20);
+    report.time = Stamp::at_millis((rng.draw() >> 20) * rng.below(2));
 }
 
 impl Site {
@@ -240,9 +240,14 @@ impl Site {
             _ => Message::Append { term, prev, entries: of, count, commit, round: 0 },
         };
         let count = if let Message::Append { count, .. } = message { count } else { 0 };
-        // Some stamps are centuries ahead.
-        let is_early = self.rng.below(8) == 0;
-        let stamp = if is_early { before.after(Span::millis(1 << 36)) } else { before.plus(1) };
+        // Some stamps are centuries ahead, and some a little ahead of the civil clocks.
+        let stamp = match self.rng.below(8) {
+            0 => before.after(Span::millis(1 << 36)),
+            1..4 => Stamp::at_millis(
+                (EPOCH + self.now + self.set_forward) / 1_000 + self.rng.below(200),
+            ),
+            _ => before.plus(1),
+        };
         let entries = (0..count)
             .map(|nth| Entry { stamp: stamp.plus(nth.into()), body: body.clone() })
             .collect();

@@ -177,10 +177,10 @@ impl Site {
         Now::both(Instant::from_micros(self.now), Wall::from_micros(wall))
     }
 
-    /// Sets all civil clocks forward by an hour, unless more members would take that for the time than may be faulty: those that
+    /// Sets all civil clocks forward by five seconds or an hour, unless more members would take that for the time than may be faulty: those that
     /// are down, or have appended nothing since they started.
     pub(super) fn set_clocks_forward(&mut self) {
-        self.set_forward = 3_600_000_000;
+        self.set_forward = [5_000_000, 3_600_000_000][self.rng.below(2) as usize];
         let notices = |slot: &Slot| {
             let (at, is_correct) = (slot.position(), !self.liars.contains(*slot));
             let process = self.all[at].process.as_ref().filter(|_| is_correct);
