@@ -70,6 +70,9 @@ pub enum Decree<C> {
     List(Listing<C>),
     /// From a member, as [`lister_of`](super::lister_of): its file has these clients. It needs rules 3.
     Offer(Offer<C>),
+    /// A report of a member that holds the group's time back although its state measures nothing. If all reports are such, and the next
+    /// epoch begins without a command, the members return to civil time with it. It needs rules 3.
+    IdleReport(Report),
 }
 
 /// What a member's log holds when it leaves an epoch.
@@ -208,6 +211,9 @@ pub struct Charter<C, H> {
     clients: Clients,
     /// The number of the last command of client zero, with rules 3.
     own_sequence: u64,
+    /// The members whose report is idle, and the last epoch with which the group has returned to civil time.
+    idle: Members,
+    returned_in: u32,
     hash: PhantomData<fn() -> H>,
 }
 
@@ -236,6 +242,8 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             raise: None,
             clients: Clients::default(),
             own_sequence: 0,
+            idle: Members::NONE,
+            returned_in: 0,
             hash: PhantomData,
         }
     }
@@ -285,6 +293,11 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
     #[must_use]
     pub const fn clients(&self) -> &Clients {
         &self.clients
+    }
+
+    /// The last epoch with which the group has returned to civil time, or zero.
+    pub(super) const fn returned_in(&self) -> u32 {
+        self.returned_in
     }
 
     /// The members that have reported for this epoch.
@@ -381,6 +394,9 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             let _ = commands.push(first);
         }
         let epoch = self.opening.epoch.saturating_add(1);
+        if core::mem::take(&mut self.idle) == self.reported() && commands.is_empty() {
+            self.returned_in = epoch;
+        }
         // A member whose file differed finds out at this checkpoint, and new members need no earlier command.
         let completes_list = self.clients.is_complete()
             && self.clients.complete_since.is_none()
@@ -431,6 +447,13 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             let _ = self.reports.insert(member, report.clone());
         }
         Answer::Noted
+    }
+
+    fn take_idle_report(&mut self, member: Slot, report: &Report) -> Answer {
+        let before = self.reported();
+        let answer = self.take_report(member, report);
+        self.idle = self.idle.and(self.reported().minus(before));
+        answer
     }
 
     /// Whether no member can have fixed its time for a command that is accepted now.
@@ -521,6 +544,9 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             }
             (Decree::Wish { epoch }, Some(member)) => self.take_wish(member, *epoch),
             (Decree::Report(report), Some(member)) => self.take_report(member, report),
+            (Decree::IdleReport(report), Some(member)) if self.rules >= RulesNumber::THIRD => {
+                self.take_idle_report(member, report)
+            }
             (Decree::EarlyReport { request, report }, Some(member))
                 if self.cause == Some(*request) =>
             {
@@ -594,7 +620,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
     fn rules_needed_by(decree: &Decree<C>) -> RulesNumber {
         match decree {
             Decree::EarlyReport { .. } => RulesNumber::SECOND,
-            Decree::List(_) | Decree::Offer(_) => RulesNumber::THIRD,
+            Decree::List(_) | Decree::Offer(_) | Decree::IdleReport(_) => RulesNumber::THIRD,
             _ => RulesNumber::FIRST,
         }
     }
@@ -616,7 +642,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             self.cause.encode(sink)?;
         }
         if self.rules >= RulesNumber::THIRD {
-            self.own_sequence.encode(sink)?;
+            (self.own_sequence, self.idle, self.returned_in).encode(sink)?;
             self.clients.encode(sink)?;
         }
         self.rules.encode_at_end(sink)
@@ -639,7 +665,11 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         let is_numbered = !bytes.is_empty();
         let (raise, cause) = if is_numbered { Codec::decode(bytes)? } else { (None, None) };
         let has_clients = bytes.len() > 1;
-        let listed = if has_clients { Codec::decode(bytes)? } else { (0, Clients::default()) };
+        let listed = if has_clients {
+            Codec::decode(bytes)?
+        } else {
+            ((0, Members::NONE, 0), Clients::default())
+        };
         let rules = RulesNumber::decode_at_end(bytes)?;
         if is_numbered != (rules > RulesNumber::FIRST)
             || has_clients != (rules >= RulesNumber::THIRD)
@@ -647,7 +677,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         {
             return Err(Malformed);
         }
-        (self.own_sequence, self.clients) = listed;
+        ((self.own_sequence, self.idle, self.returned_in), self.clients) = listed;
         (self.rules, self.raise, self.cause) = (rules, raise, cause);
         (self.members, self.generation, self.change) = (members, generation, change);
         self.former = former;

@@ -22,6 +22,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub fn decree(&self, sequence: u64) -> Decree<S::Command> {
         let epoch = self.opening.epoch;
         match self.expected.filter(|_| self.mode() == Mode::Closed) {
+            _ if sequence == report_number(epoch) && self.is_idle => {
+                Decree::IdleReport(self.report())
+            }
             _ if sequence == report_number(epoch) => Decree::Report(self.report()),
             Some(request) => Decree::EarlyReport { request, report: self.report() },
             None => Decree::Wish { epoch },
@@ -76,7 +79,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let is_due = |sequence: &u64| *sequence != self.decreed || now.mono >= self.decree_at;
         if let Some(sequence) = self.next_decree().filter(is_due) {
             self.decreed = sequence;
-            self.left_at = self.left_at.max(self.replica.time(now));
+            if self.mode() == Mode::Closed {
+                self.left_at = self.left_at.max(self.replica.report_time(now));
+            }
             self.decree_at = now.mono.after(self.replica.raft().config().election_timeout);
             out.out.push(Output::Decree { sequence });
         }

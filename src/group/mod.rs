@@ -45,7 +45,7 @@
 //! - **C17** Only openings use the last part of the log, so a state can always be certified: `Raft::last_index_with_room`.
 //! - **C18** A member that has reported and gets no opening asks for another view of the council: `Group::watch_council`.
 //! - **C19** While a lease is held, the group's time follows no civil clock that is set, also not after a restart:
-//!   [`Group::with_time_held_back`].
+//!   [`Group::with_time_held_back`], [`Decree::IdleReport`].
 //! - **C20** Only the operator or `f + 1` members together list a client: [`Clients`].
 //! - **C21** A signed read shows the state at an opening, which no liar can change: [`CertifiedState`].
 //!
@@ -292,6 +292,9 @@ pub struct Group<S: StateMachine, H> {
     is_contradicted: bool,
     /// A reader or the group's time waits for the next opening.
     is_asked_to_close: bool,
+    /// The group's time is held back here although nothing is measured; and when the member may next ask for an opening for that.
+    is_idle: bool,
+    wishes_return_at: Instant,
     /// The last entry after which the state was found larger than a snapshot may be. The log fills up, and then leaders refuse requests.
     too_large_at: Option<Index>,
     hash: PhantomData<fn() -> H>,
@@ -349,6 +352,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             has_ticks: false,
             is_contradicted: false,
             is_asked_to_close: false,
+            is_idle: false,
+            wishes_return_at: Instant::ORIGIN,
             too_large_at: None,
             hash: PhantomData,
         })
@@ -527,7 +532,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let me = self.me();
         if charter.opening().epoch != self.opening.epoch {
             self.opening = charter.opening().clone();
-            self.follow_opening(now);
+            self.follow_opening(now, charter.returned_in());
             (self.campaign_at, self.is_asked_to_close) = (None, false);
             (self.is_contradicted, self.expected, self.suspects) = (false, None, None);
         }
@@ -634,8 +639,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
         self.take_checkpoint(out);
         self.hash_log();
-        self.wish_for_civil_time(now);
         self.close(now, out)?;
+        self.watch_time(now);
         self.campaign(now, out)?;
         self.watch_progress();
         self.watch_council(out);

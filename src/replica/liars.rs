@@ -91,13 +91,14 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
-    /// The time that this replica reports for the next opening. It is civil time if that would end nothing early.
-    pub(crate) fn time(&self, now: Now) -> Stamp {
-        let is_held_back = self.distrusts_timestamps(now) && !self.measures_nothing();
+    /// The time that this replica reports for the next opening.
+    pub(crate) fn report_time(&mut self, now: Now) -> Stamp {
         // Not the clock's next timestamp, which a liar's entry has moved.
-        let held = self.stamping_time(now).wall.filter(|_| is_held_back);
+        let held = self.stamping_time(now).wall.filter(|_| self.distrusts_timestamps(now));
         let civil = || self.clock.clone().stamp(now).unwrap_or(self.clock.last());
-        held.map_or_else(civil, |it| Stamp::at_millis(it.as_millis()))
+        let time = held.map_or_else(civil, |it| Stamp::at_millis(it.as_millis()));
+        self.pace.used(self.monotonic(now), time);
+        time
     }
 
     /// Whether the group's time is held back among liars. Entries are then checked against it and do not move it, because a liar
@@ -114,9 +115,14 @@ impl<S: StateMachine> Replica<S> {
         self.clock.check(now, stamp).is_ok()
     }
 
-    /// Takes the timestamp of an opening, and whether the reports have decided it.
-    pub(crate) fn follow_opening(&mut self, now: Now, stamp: Stamp, is_reported: bool) {
-        self.pace.opened(self.monotonic(now), stamp, is_reported);
+    /// Takes the time that the reports have decided.
+    pub(crate) fn follow_reports(&mut self, now: Now, time: Stamp) {
+        self.pace.reached(self.monotonic(now), time);
+    }
+
+    /// Lets the group's time be civil time.
+    pub(crate) const fn return_to_civil_time(&mut self) {
+        self.pace.release();
     }
 
     /// Keeps the group's time so far behind the civil clock, as it was before a restart.

@@ -13,6 +13,7 @@
 //! - *Civil clocks that are set forward,* one or all: leases last as long as before.
 //! - *A clock that was behind and is set right:* its member has followed the timestamps of its leader, which
 //!   agree with the new civil time.
+//! - *Civil clocks that are set back, and set right later:* the second step counts as one forward.
 //! - *A change of leaders:* every member knows the group's time from the entries that it has appended.
 //! - *A restart:* the monotonic clock begins anew and contradicts nothing, so civil time counts until an entry
 //!   is appended.
@@ -65,6 +66,7 @@ impl Pace {
     /// Takes the time from an entry that was appended. An entry that its leader has not committed yet is new,
     /// so it also tells if the group's time is far behind.
     pub(super) fn appended(&mut self, now: Now, stamp: Stamp, is_new: bool) {
+        self.used(now, stamp);
         let Some(time) = self.time(now).or(now.wall) else { return };
         let named = wall_of(stamp);
         let is_far_behind = is_new && later(named, APART) < time;
@@ -80,24 +82,20 @@ impl Pace {
         self.steady(now).wall != now.wall
     }
 
-    /// Takes the timestamp of an opening. Unless members have reported it, a liar may have put it `max_offset` ahead.
-    pub(super) fn opened(&mut self, now: Now, stamp: Stamp, is_reported: bool) {
-        let (Some(wall), Some(time), named) = (now.wall, self.time(now), wall_of(stamp)) else {
-            return;
-        };
-        let is_leap = is_reported || named > later(time, self.max_offset.times(2));
-        let halfway = Wall::from_micros(wall.as_micros().midpoint(time.as_micros()));
-        let next = if later(wall, self.max_offset) < time {
-            // The civil clock was set back. If it is set right again, the time must not jump.
-            wall.max(named)
-        } else if is_leap && named > time && named > halfway {
-            wall // The group has returned to civil time.
-        } else if is_reported {
-            time.max(named)
-        } else {
-            time
-        };
-        self.known = Some((next, now.mono));
+    /// Takes a timestamp that is in use. If the civil clock was set back, the group's time goes back with it. Otherwise the time would
+    /// jump when the clock is set right, and end what was granted meanwhile.
+    pub(super) fn used(&mut self, now: Now, stamp: Stamp) {
+        let (Some(wall), Some(time)) = (now.wall, self.time(now)) else { return };
+        if later(wall, self.max_offset) < time {
+            self.known = Some((wall.max(wall_of(stamp)), now.mono));
+        }
+    }
+
+    /// Takes a time that a correct member has reached.
+    pub(super) fn reached(&mut self, now: Now, stamp: Stamp) {
+        if self.time(now).is_some_and(|time| wall_of(stamp) > time) {
+            self.known = Some((wall_of(stamp), now.mono));
+        }
     }
 
     /// Goes on so far behind civil time, unless the log shows that the group is much further: then the clock was set back since.

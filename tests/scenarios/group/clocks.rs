@@ -1,6 +1,6 @@
 //! Civil clocks that are set while a lease is held.
 
-use super::states::{ANN, BOB, acquire, custody, is_granted};
+use super::states::{ANN, BOB, acquire, custody, is_granted, name};
 use super::world::{LIAR, Packet, SMALL, World};
 use quorate::group::{Decree, Input, client_of};
 use quorate::hlc::Stamp;
@@ -121,7 +121,7 @@ fn false_timestamps_in_fetched_entries_do_not_make_a_restarted_member_forget_the
     assert_first_member_holds_back(&mut world);
 }
 
-/// The liar's entry is ahead of the reports, so the timestamp of the opening is not theirs.
+/// The liar's entry is ahead of the reports, so the member learns nothing from the timestamp of the opening.
 #[test]
 fn a_member_that_has_missed_the_return_to_civil_time_learns_of_it_from_any_opening() {
     let mut world = World::new(SMALL, custody);
@@ -180,4 +180,88 @@ fn the_group_returns_to_civil_time_when_the_last_lease_has_ended() {
     world.run(20_000);
     assert_eq!(held_back(&world), [false; 4]);
     assert!(is_bob_granted(&mut world));
+}
+
+fn has_door(world: &World<Custody>) -> bool {
+    world.groups[1].replica().state().table().lease(&name("door")).is_some()
+}
+
+#[test]
+fn a_lease_that_is_granted_while_members_wish_for_civil_time_prevents_the_return() {
+    let mut world = World::new(SMALL, custody);
+    grant_to_ann(&mut world, 2);
+    (world.clocks_set_by, world.is_ordering) = (HOUR, false);
+    while has_door(&world) {
+        world.run(1);
+    }
+    world.run(40);
+    assert!(world.submit(acquire("door", "ann", 600)) && !world.waiting.is_empty());
+    world.run(10);
+    world.order_what_waits();
+    world.run(1_000);
+    assert!(!is_bob_granted(&mut world));
+}
+
+#[test]
+fn a_slow_council_returns_to_civil_time_with_one_epoch() {
+    let mut world = World::new(SMALL, custody);
+    world.clocks_set_by = 1_000;
+    for _ in 0..40 {
+        world.is_ordering = false;
+        world.run(700);
+        world.order_what_waits();
+    }
+    assert_eq!(world.charter.opening().epoch, 1);
+    assert_eq!(world.groups[0].replica().held_back(world.now()), Span::ZERO);
+}
+
+#[test]
+fn members_that_learn_of_an_opening_at_different_times_have_the_same_time() {
+    let mut world = World::new(SMALL, custody);
+    (world.clocks_set_by, world.is_ordering) = (80_000, false);
+    world.critical(ANN, acquire("other", "ann", 600));
+    world.run(39_980);
+    world.is_up = [true, true, false, false];
+    world.order_what_waits();
+    world.run(40);
+    (world.is_up, world.is_heard) = ([true; 4], [false, true, true, true]);
+    world.tell_charter();
+    world.run(200);
+    grant_to_ann(&mut world, 10);
+    world.is_heard = [true, true, true, false];
+    assert!(!is_bob_granted(&mut world));
+}
+
+#[test]
+fn one_clock_that_was_set_forward_does_not_take_the_group_along_with_a_liar() {
+    let mut world = World::new(SMALL, custody);
+    world.first_clock_set_by = HOUR;
+    let ahead = world.stamp().after(Span::secs(3_600));
+    assert!(is_granted_by(&mut world, [0, 1], ahead, (ANN, acquire("door", "ann", 600))));
+    assert!(world.charter.opening().stamp < world.stamp());
+}
+
+#[test]
+fn clocks_that_are_set_right_between_the_reports_and_the_opening_end_no_lease() {
+    let mut world = World::new(SMALL, custody);
+    world.run(30_000);
+    (world.clocks_set_by, world.is_ordering) = (-25_000, false);
+    world.critical(ANN, acquire("door", "ann", 10));
+    world.run(20);
+    world.clocks_set_by = 0;
+    world.order_what_waits();
+    world.run(400);
+    assert!(has_door(&world) && !is_bob_granted(&mut world));
+}
+
+#[test]
+fn a_normal_lease_that_is_granted_while_the_clocks_are_set_back_lasts() {
+    let mut world = World::new(SMALL, custody);
+    world.run(10_000);
+    world.clocks_set_by = -8_000;
+    assert!(world.submit(acquire("door", "ann", 5)));
+    world.run(100);
+    world.clocks_set_by = 0;
+    world.run(300);
+    assert!(has_door(&world) && !is_bob_granted(&mut world));
 }

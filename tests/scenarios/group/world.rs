@@ -76,6 +76,8 @@ pub(super) struct World<S: StateMachine> {
     pub(super) millis: u64,
     /// How far the civil clocks were set, in milliseconds.
     pub(super) clocks_set_by: i64,
+    /// How much further that of the first member was set.
+    pub(super) first_clock_set_by: i64,
     pub(super) is_up: [bool; 4],
     /// When each packet arrives, from whom and at whom.
     pub(super) flights: VecDeque<(u64, usize, usize, Packet<S::Command>)>,
@@ -107,6 +109,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
             waiting: Vec::new(),
             millis: 0,
             clocks_set_by: 0,
+            first_clock_set_by: 0,
             is_up: [true; 4],
             flights: VecDeque::new(),
             passes: Box::new(|_, _, _| true),
@@ -129,6 +132,14 @@ impl<S: StateMachine<Command: Command>> World<S> {
         Now::both(Instant::from_micros(self.millis * 1_000), wall)
     }
 
+    fn now_of(&self, at: usize) -> Now {
+        let (now, more) = (self.now(), if at == 0 { self.first_clock_set_by * 1_000 } else { 0 });
+        Now::both(
+            now.mono,
+            Wall::from_micros(now.wall.unwrap().as_micros().saturating_add_signed(more)),
+        )
+    }
+
     /// A member starts again from what its host has stored.
     pub(super) fn restart(&mut self, at: usize, state: S) {
         let old = self.groups[at].replica();
@@ -143,7 +154,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
             let entries: Vec<_> = range.flat_map(|(a, b)| old.entries(a, b)).cloned().collect();
             replica.replay(&write, &entries).unwrap();
         }
-        let (now, charter) = (self.now(), self.charter.clone());
+        let (now, charter) = (self.now_of(at), self.charter.clone());
         self.groups[at] = Group::new(replica).unwrap().with_time_held_back(now, old.held_back(now));
         self.step(at, Input::Charter(&charter));
     }
@@ -284,7 +295,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
 
     /// Log writes are durable at once.
     pub(super) fn step(&mut self, at: usize, input: Input<'_, S::Command, Sip>) {
-        let (now, mut out, mut receipts) = (self.now(), Vec::new(), Vec::new());
+        let (now, mut out, mut receipts) = (self.now_of(at), Vec::new(), Vec::new());
         if !self.is_up[at] || self.groups[at].step(now, input, &mut out).is_err() {
             return;
         }

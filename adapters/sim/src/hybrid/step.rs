@@ -323,7 +323,9 @@ impl Site {
                 Output::Decree { sequence } => {
                     let members = process.founding.members;
                     let mut decree = group.decree(sequence);
-                    if let Decree::Report(report) | Decree::EarlyReport { report, .. } = &mut decree
+                    if let Decree::Report(report)
+                    | Decree::IdleReport(report)
+                    | Decree::EarlyReport { report, .. } = &mut decree
                     {
                         self.marks.hit(Mark::Reported);
                         if is_liar && self.rng.below(4) > 0 {
