@@ -2,6 +2,7 @@
 
 use super::clients::session_of;
 use super::marks::Mark;
+use super::member::Tenure;
 use super::oracle::Answer;
 use super::site::{Flight, Site};
 use crate::swarm::hash::fold;
@@ -91,7 +92,9 @@ impl Site {
     }
 
     pub(super) fn deliver(&mut self, Flight { from, to, since, packet }: &Flight) -> Verdict {
-        if *since != (self.all[*from].since, self.all[*to].since) {
+        // As in a host, a slot belongs to the next incarnation once the entry is in the log, not once it is committed.
+        let is_replaced = matches!(self.all[*from].tenure, Tenure::Joins(_));
+        if is_replaced || *since != (self.all[*from].since, self.all[*to].since) {
             return Ok(());
         }
         match &**packet {
