@@ -1,0 +1,161 @@
+//! What clients, members and the operator ask of the charter, and what it answers.
+
+use super::WINDOW;
+use crate::bounded::List;
+use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::group::clients::{Listing, Offer};
+use crate::group::opening::{decode_list, encode_list};
+use crate::group::point::Point;
+use crate::hlc::Stamp;
+use crate::id::{ClientId, Digest, Members};
+use crate::rules::RulesNumber;
+
+/// The most points in a report.
+const POINTS: usize = WINDOW.saturating_add(1);
+
+/// A request to the charter.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+#[allow(clippy::large_enum_variant, reason = "without an allocator, a report must be inline")]
+pub enum Decree<C> {
+    /// From a client: apply a command although members may lie.
+    Critical(C),
+    /// From a member: this epoch should end. It ends once `f + 1` members say so.
+    Wish {
+        /// The epoch.
+        epoch: u32,
+    },
+    /// From a member that takes no part in the epoch any more, and knows that the epoch is closing.
+    Report(Report),
+    /// From the operator: the next epoch has these members.
+    Change {
+        /// The members.
+        members: Members,
+    },
+    /// From [`RAISER`](crate::rules::RAISER), for whom `f + 1` members have signed: raise the [rules number](crate::rules).
+    RaiseRules {
+        /// The new number. It counts for the charter at once.
+        to: RulesNumber,
+        /// The command that raises the number of the replicas, if they have one. It becomes a critical command.
+        command: Option<C>,
+    },
+    /// From a member that has left the epoch because a critical request arrived. It counts as a report if that request has closed the
+    /// epoch, and otherwise as a wish. It needs rules 2.
+    EarlyReport {
+        /// The client of the request, and the number that the client gave it.
+        request: (ClientId, u64),
+        /// The report.
+        report: Report,
+    },
+    /// From the operator: add a client, change it, or lock it out. It needs rules 3.
+    List(Listing<C>),
+    /// From a member, as [`lister_of`](crate::group::lister_of): its file has these clients. It needs rules 3.
+    Offer(Offer<C>),
+    /// A report of a member that holds the group's time back although its state measures nothing. If all reports are such, and the next
+    /// epoch begins without a command, the members return to civil time with it. It needs rules 3.
+    IdleReport(Report),
+}
+
+/// What a member's log holds when it leaves an epoch.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Report {
+    /// The epoch.
+    pub epoch: u32,
+    /// The entries that may be uncommitted, and the one before them, without gaps.
+    pub points: List<Point, POINTS>,
+    /// The time of the group as the member knows it.
+    pub time: Stamp,
+    /// If the epoch's opening is a checkpoint: the digest of the member's state there.
+    pub state: Option<Digest>,
+    /// Whether so much of the member's log is used that the next opening should be a checkpoint.
+    pub is_log_long: bool,
+}
+
+impl Report {
+    /// The point at the same index as that one, if the report has it.
+    pub(super) fn same_index(&self, point: &Point) -> Option<&Point> {
+        let first = self.points.first()?.entry.index;
+        let place = point.entry.index.number().checked_sub(first.number())?;
+        self.points.get(usize::try_from(place).ok()?)
+    }
+
+    /// Whether the indexes have no gaps and the terms do not fall.
+    pub(super) fn is_well_formed(&self) -> bool {
+        self.points.windows(2).all(|pair| match pair {
+            [one, next] => {
+                next.entry.index == one.entry.index.next() && next.entry.term >= one.entry.term
+            }
+            _ => true,
+        })
+    }
+}
+
+impl Codec for Report {
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        self.epoch.encode(sink)?;
+        encode_list(&self.points, sink)?;
+        self.time.encode(sink)?;
+        self.state.encode(sink)?;
+        self.is_log_long.encode(sink)
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        Ok(Self {
+            epoch: u32::decode(bytes)?,
+            points: decode_list(bytes)?,
+            time: Stamp::decode(bytes)?,
+            state: Option::decode(bytes)?,
+            is_log_long: bool::decode(bytes)?,
+        })
+    }
+}
+
+/// The answer to a request.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum Answer {
+    /// The critical command stands at the beginning of a coming epoch. Its response is in the replicas once they
+    /// have applied it: see [`Group::outcome`](crate::group::Group::outcome).
+    Accepted,
+    /// The decree of a member or of the operator is recorded, or was outdated.
+    Noted,
+    /// Too many critical commands wait. Try again later. To [`Decree::List`] it may also mean that no more clients can be listed.
+    Full,
+    /// The command is too large for one message.
+    TooLarge,
+    /// Members send no critical commands, clients nothing else, and clients that are locked out nothing.
+    NotAllowed,
+    /// These members cannot take over. There must be at least four, and a quorum of them must be members already,
+    /// because new ones first fetch the log.
+    TooManyNew,
+}
+
+impl Codec for Answer {
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        match self {
+            Self::Accepted => 0_u8,
+            Self::Noted => 1,
+            Self::Full => 2,
+            Self::TooLarge => 3,
+            Self::NotAllowed => 4,
+            Self::TooManyNew => 5,
+        }
+        .encode(sink)
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        Ok(match u8::decode(bytes)? {
+            0 => Self::Accepted,
+            1 => Self::Noted,
+            2 => Self::Full,
+            3 => Self::TooLarge,
+            4 => Self::NotAllowed,
+            5 => Self::TooManyNew,
+            _ => return Err(Malformed),
+        })
+    }
+}
