@@ -12,9 +12,12 @@ use crate::limits::MOST;
 pub const OFFERED: usize = if COMMANDS < 32 { COMMANDS } else { 32 };
 
 /// The most clients that are listed, beside client zero. A council remembers the last request of at most `MOST.sessions` clients, and
-/// two numbers of each member, the operator and [`RAISER`](crate::rules::RAISER) must be among them.
-const LISTED: usize =
-    MOST.sessions.saturating_sub(MOST.members.saturating_mul(2)).saturating_sub(2);
+/// two numbers of each member, the operator and [`RAISER`](crate::rules::RAISER) must be among them. A board has too few
+/// sessions for that many members, and gives its clients half.
+const LISTED: usize = {
+    let left = MOST.sessions.saturating_sub(MOST.members.saturating_mul(2)).saturating_sub(2);
+    if left > MOST.sessions / 2 { left } else { MOST.sessions / 2 }
+};
 
 /// Clients that a member's file has and the charter lacks, in the order of their numbers.
 pub type Offer<C> = List<Listing<C>, OFFERED>;
