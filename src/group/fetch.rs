@@ -6,7 +6,7 @@
 //! - A turn has a fixed length, however slowly its member answers.
 //! - If a turn has brought entries, the next member goes on after them.
 //! - If it has brought none, or the digest is wrong, the member begins again. Each attempt begins with another member, and when one
-//!   gives up entries, turns become twice as long. So in the end one correct member has the time to send everything.
+//!   gives up entries after more than one turn, turns become twice as long. So in the end one correct member has the time to send everything.
 //!
 //! If the log begins before all that the others still have, the member fetches a certified state.
 
@@ -85,6 +85,8 @@ struct Transfer {
     /// The last entry that the member has, and whether any was sent to it.
     after: EntryId,
     has_entries: bool,
+    /// Whether an earlier turn has brought entries.
+    is_continued: bool,
     /// When the present turn ends, and whether it has brought entries.
     turn_ends: Instant,
     is_answered: bool,
@@ -162,6 +164,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             from,
             after,
             has_entries: false,
+            is_continued: false,
             turn_ends: now.mono,
             is_answered: false,
         };
@@ -193,7 +196,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let from = self.source_after(transfer.from);
         let timeout = self.replica.raft().config().election_timeout;
         let turn_ends = now.mono.after(timeout.times(self.fetching(now).turn));
-        self.ask(now, Transfer { from, turn_ends, is_answered: false, ..transfer }, out);
+        let is_continued = transfer.has_entries;
+        self.ask(
+            now,
+            Transfer { from, turn_ends, is_continued, is_answered: false, ..transfer },
+            out,
+        );
     }
 
     fn ask<X: Outbox<Output> + ?Sized>(
@@ -228,10 +236,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     fn begin_again<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        gives_up_entries: bool,
+        was_turn_short: bool,
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
-        if gives_up_entries {
+        if was_turn_short {
             let fetching = self.fetching(now);
             fetching.turn = fetching.turn.saturating_mul(2).min(LONGEST_TURN);
         }
@@ -323,7 +331,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             return self.certify(now, goal, out);
         } else {
             // A sender has lied, or an earlier leader did: two entries of one term and index can differ then.
-            return self.begin_again(now, true, out);
+            // If one turn was enough for all entries, a longer one would only serve a slow liar.
+            return self.begin_again(now, transfer.is_continued, out);
         }
         Ok(())
     }

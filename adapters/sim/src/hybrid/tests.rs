@@ -6,6 +6,12 @@ use quorate::council::Work;
 use quorate::group::{Answer, Decree, OPERATOR};
 use quorate::id::Members;
 
+/// The member had false entries of a slow liar, and found a wrong digest after each of the other members.
+#[test]
+fn wrong_digests_within_one_turn_do_not_lengthen_the_turn_of_a_slow_liar() {
+    assert_eq!(run_among(4_227, 7, Some(2), false).violation, None);
+}
+
 /// One message delay, in microseconds. Everything else takes no time.
 const DELAY: u64 = 1_000;
 
