@@ -133,7 +133,10 @@ impl Site {
     pub(super) fn lose_disk(&mut self, at: usize) {
         let voters = |it: &Member| {
             let process = it.process.as_ref()?;
-            process.replica.raft().leads().then(|| process.replica.raft().configuration().voters())
+            // Until the last replacement is committed, the group may need both other members.
+            let raft = process.replica.raft();
+            let committed = raft.log().configuration_at(raft.commit());
+            (raft.leads() && committed == raft.configuration()).then(|| committed.voters())
         };
         let is_whole = self.all.iter().all(|it| it.tenure == Tenure::Holds)
             && self.all.iter().filter_map(voters).any(|it| it.len() == self.all.len());
