@@ -90,7 +90,8 @@ impl Process {
         raft.limits = Limits { entries: 128, runs: 32, batch: 8, ..SERVER };
         let (clock, roster) = (hlc::Config::default(), roster::Config::default());
         let disk = &member.disk;
-        let snapshot = disk.snapshots.iter().find(|(it, _)| Some(it.boundary) == disk.base());
+        // A member acknowledges a snapshot once that is durable, before its log names it.
+        let snapshot = disk.snapshots.iter().max_by_key(|(it, _)| it.boundary.index);
         let snapshot = snapshot.map(|(snapshot, bytes)| (*snapshot, &**bytes));
         let config = replica::Config { raft, clock, roster };
         let mut replica =
