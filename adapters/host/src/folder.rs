@@ -133,7 +133,7 @@ pub struct Folder<D: Disk = RealDisk> {
     content: Content,
     log: HadLog,
     /// The operating system releases the lock when the file is closed, however the process ends.
-    _lock: Option<File>,
+    _lock: Option<Lock>,
 }
 
 /// What to do with a node that lost a part of its data.
@@ -520,14 +520,26 @@ impl<D: Disk> Folder<D> {
     }
 }
 
-/// Locks a folder until the file is dropped.
-pub(crate) fn lock(path: &Path, folder: &str) -> Result<File, Error> {
+/// A file that is locked until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Lock(pub(crate) File);
+
+impl Drop for Lock {
+    /// Closing the file is not enough: a child process that another thread is starting has it open too.
+    fn drop(&mut self) {
+        // If this fails, the lock ends when the last copy of the file is closed.
+        let _ = self.0.unlock();
+    }
+}
+
+/// Locks a folder.
+pub(crate) fn lock(path: &Path, folder: &str) -> Result<Lock, Error> {
     let path = path.join(LOCK);
     let failed = |e| disk::Error::new("lock", path.display().to_string(), e);
     let file = repeat(|| File::options().create(true).truncate(false).write(true).open(&path));
     let file = file.map_err(failed)?;
     match file.try_lock() {
-        Ok(()) => Ok(file),
+        Ok(()) => Ok(Lock(file)),
         Err(TryLockError::WouldBlock) => Err(Error::InUse { folder: folder.to_string() }),
         Err(TryLockError::Error(error)) => Err(failed(error).into()),
     }

@@ -4,6 +4,7 @@ use super::config::{Config, ConfigError};
 use super::member::{Done, Executed, LastRequest, Member, Recovered, Seen, detector};
 use super::wire::recall;
 use crate::disk::{self, Disk, RealDisk};
+use crate::folder::Lock;
 use crate::log::{self, Log, Options};
 use crate::observer::Durations;
 use crate::passing::repeat;
@@ -147,7 +148,7 @@ pub struct Store<D: Disk = RealDisk> {
     states: Snapshots<D>,
     syncs: Arc<Durations>,
     /// Holds the lock on the folder for as long as the store exists.
-    _lock: Option<File>,
+    _lock: Option<Lock>,
 }
 
 impl<D: Disk> fmt::Debug for Store<D> {
@@ -443,7 +444,7 @@ fn read_states<D: Disk>(states: &Snapshots<D>) -> Result<Vec<(Checkpoint, Vec<u8
     states.list().map_err(OpenError::State)?.into_iter().map(read).collect()
 }
 
-fn lock(config: &Config) -> Result<File, OpenError> {
+fn lock(config: &Config) -> Result<Lock, OpenError> {
     let in_words =
         |what: &dyn fmt::Display| OpenError::Folder(format!("{}: {what}", config.data.display()));
     // The folder's name must be durable before the key, and before any vote.
@@ -451,7 +452,7 @@ fn lock(config: &Config) -> Result<File, OpenError> {
     let lock =
         repeat(|| File::create(config.data.join("lock"))).map_err(|error| in_words(&error))?;
     match lock.try_lock() {
-        Ok(()) => Ok(lock),
+        Ok(()) => Ok(Lock(lock)),
         Err(TryLockError::WouldBlock) => Err(in_words(&"another process uses this folder")),
         Err(TryLockError::Error(error)) => Err(in_words(&error)),
     }
