@@ -1,6 +1,7 @@
 //! `quorate lease`: acquire, renew, release, list and watch leases.
 
 use crate::arguments::{Lease as LeaseCommand, LeaseGroup};
+use crate::council::unsigned::Unsigned;
 use crate::council::{asking, members};
 use crate::data;
 use crate::output::{Waiting, plain, readable, show, show_json, table, tell};
@@ -93,7 +94,7 @@ enum LeaseClient {
     /// Of a Byzantine group.
     Byzantine(Box<council::client::Client>),
     /// Of a group that tolerates lying members: PBFT orders the commands, and members sign the answers to queries.
-    Hybrid(Box<council::client::Client>),
+    Hybrid(Box<council::client::Client>, Box<Unsigned>),
 }
 
 impl LeaseClient {
@@ -103,7 +104,8 @@ impl LeaseClient {
                 let asker = Asker::new(group.identity.clone());
                 let council = members::council(&config, &asker, group.timeout)?;
                 let client = asking::connect(&council, asker.identity(), key, group.timeout)?;
-                return Ok(Self::Hybrid(Box::new(client)));
+                let unsigned = Unsigned::new(&config, asker, group.timeout)?;
+                return Ok(Self::Hybrid(Box::new(client), Box::new(unsigned)));
             }
             let config = Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?;
             let client = asking::connect(&config, group.identity.as_ref(), key, group.timeout);
@@ -123,7 +125,7 @@ impl LeaseClient {
                 Answered::Done(response) => Ok(response),
                 Answered::Read(_) => Err(unexpected_answer()),
             },
-            Self::Hybrid(client) => {
+            Self::Hybrid(client, _) => {
                 match asking::decide(client, custody::Command::Lease(command))? {
                     custody::Response::Lease(response) => Ok(response),
                     _ => Err(unexpected_answer()),
@@ -136,7 +138,10 @@ impl LeaseClient {
         let _waiting = Waiting::show("waiting for an answer");
         match self {
             Self::Raft(client) => client.query(query).map_err(Failure::from),
-            Self::Hybrid(client) => Ok(asking::read(client, &query, true)?.answer),
+            Self::Hybrid(client, unsigned) => match unsigned.if_needed() {
+                Some(client) => client.query(query).map_err(Failure::from),
+                None => Ok(asking::read(client, &query, true)?.answer),
+            },
             Self::Byzantine(client) => match asking::ask(client, &Asked::Read(query))? {
                 Answered::Read(answer) => Ok(answer),
                 Answered::Done(_) => Err(unexpected_answer()),
@@ -197,7 +202,9 @@ fn renew(
         _ => None,
     };
     let (query, mut holder) = (Query::One { scope }, None);
-    if let LeaseClient::Hybrid(client) = client {
+    if let LeaseClient::Hybrid(client, unsigned) = client
+        && unsigned.if_needed().is_none()
+    {
         holder = holder_in(asking::read(client, &query, false)?.answer);
     }
     if holder.is_none() {
@@ -223,7 +230,12 @@ fn release(client: &mut LeaseClient, scope: Name, token: Token, json: bool) -> V
 fn list(client: &mut LeaseClient, prefix: String, certified: bool, json: bool) -> Verdict {
     let query = Query::List { prefix };
     let answer = match client {
-        LeaseClient::Hybrid(client) if certified => {
+        LeaseClient::Hybrid(client, unsigned) if certified => {
+            if unsigned.if_needed().is_some() {
+                return Err(Failure::Refused(
+                    "the members cannot sign the read; leave out --certified".to_owned(),
+                ));
+            }
             let waiting = Waiting::show("waiting for an answer");
             let Certified { epoch, at, answer, .. } = asking::read(client, &query, false)?;
             drop(waiting);
@@ -285,7 +297,7 @@ fn watch(client: &mut LeaseClient, after: Index, for_events: Option<u64>, json: 
             Answer::Leases(_) | Answer::Lease(_) => return Err(unexpected_answer()),
         }
         if left != Some(0) {
-            thread::sleep(if matches!(client, LeaseClient::Hybrid(_)) {
+            thread::sleep(if matches!(client, LeaseClient::Hybrid(..)) {
                 SIGNED_POLL
             } else {
                 POLL

@@ -76,7 +76,7 @@ pub(crate) fn read(
         if is_newest { Client::read_newest::<Custody> } else { Client::read_certified::<Custody> };
     read(client, query).map_err(|failure| match failure {
         client::Failure::Unknown => Failure::NoAnswer(
-            "not enough members gave the same answer in time; those of version 0.1.0 sign no reads, and answer with --nodes".to_owned(),
+            "not enough members gave the same answer in time; `quorate status` shows which nodes run".to_owned(),
         ),
         client::Failure::Meaningless => failed(&failure),
     })

@@ -8,6 +8,7 @@ mod leases;
 mod liar;
 pub(crate) mod members;
 mod status;
+pub(crate) mod unsigned;
 
 use crate::arguments::{RulesOption, address, duration, identity};
 use crate::http::ForMember;
