@@ -1125,7 +1125,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     fn status(&self) -> Status {
         let replica = self.core.replica();
         let number = |slot: Slot| self.node(slot).map(NodeId::number);
-        let me = number(replica.raft().config().me).unwrap_or(0);
+        let me = number(replica.raft().config().me).unwrap_or(self.book.me().node.number());
         Status::of(replica, me, self.group, number)
     }
 }
