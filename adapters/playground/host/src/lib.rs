@@ -67,5 +67,11 @@ pub mod protocol {
         type Answer;
         const KIND: &'static str = "unnamed";
         fn answer(&self, query: &Self::Query) -> Self::Answer;
+        fn duplicate(&self) -> Option<Self>
+        where
+            Self: Sized,
+        {
+            None
+        }
     }
 }
