@@ -41,7 +41,8 @@ pub struct Config {
     pub interval: u32,
     /// The timeout for a request: after it the member forwards the request to the primary, and
     /// after the same time again it leaves the view. It is also the timeout for a new view to
-    /// begin. It doubles with every view without progress, up to 64 times.
+    /// begin. It doubles with every view without progress, up to 64 times. After a commit it
+    /// falls to the shortest such value that no waiting request has outlasted.
     pub timeout: Span,
     /// How long a primary may lead, counted from its first committed proposal. Then the members
     /// change to the next view. This bounds the harm of a primary that is slow, but just not slow

@@ -152,7 +152,7 @@ pub struct Pbft {
     /// A stable checkpoint that this member has not reached yet.
     stable_ahead: Option<Stable>,
     requests: Requests,
-    /// The number of views in a row without progress. Each doubles the timeout.
+    /// The number of views in a row without progress. Each doubles the timeout. A commit lowers the number.
     failed_views: u8,
     /// The time by which the present view must have begun. Set once a quorum has left all earlier
     /// views.
@@ -419,7 +419,11 @@ impl Pbft {
 
     /// The present timeout: it doubles with each view without progress.
     fn timeout(&self) -> Span {
-        self.config.timeout.times(1 << self.failed_views.min(6))
+        self.timeout_after(self.failed_views)
+    }
+
+    fn timeout_after(&self, failed_views: u8) -> Span {
+        self.config.timeout.times(1 << failed_views.min(6))
     }
 
     /// Outputs a record for the disk, and returns the number of the write.

@@ -189,8 +189,8 @@ impl Pbft {
             let committed = self.window.at(index).and_then(|it| it.committed);
             let Some(value) = committed else { break };
             self.committed = index;
-            if !value.is_null() {
-                self.failed_views = 0;
+            if !value.is_null() && self.failed_views > 0 {
+                self.shorten_timeout();
             }
             if self.is_active() && index > self.opened && self.turn_ends.is_none() {
                 self.turn_ends = self.config.turn.map(|turn| self.now.after(turn));

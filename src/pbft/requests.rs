@@ -92,6 +92,18 @@ impl Pbft {
         }
     }
 
+    /// After a commit, takes the shortest timeout that no waiting request has outlasted. With the first timeout, most views on a slower
+    /// network would end before they commit anything.
+    pub(super) fn shorten_timeout(&mut self) {
+        let waited = |it: &Waiting| {
+            let before = if it.was_forwarded { self.timeout() } else { Span::ZERO };
+            self.now.since(it.since).plus(before)
+        };
+        let longest = self.requests.waiting.iter().map(waited).max().unwrap_or(Span::ZERO);
+        let is_enough = |doublings: &u8| self.timeout_after(*doublings) >= longest;
+        self.failed_views = (0..self.failed_views).find(is_enough).unwrap_or(self.failed_views);
+    }
+
     /// Leaves an active view because its primary has failed to make progress.
     fn give_up_on_primary<X: Outbox<Output> + ?Sized>(&mut self, why: ViewLeft, out: &mut X) {
         if self.committed <= self.opened {

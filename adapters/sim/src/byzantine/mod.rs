@@ -144,12 +144,9 @@ fn request(group: &mut ByzantineGroup, number: u64, rng: &mut Rng) {
 /// The second phase: ends all faults except the liars, and checks that all requests are executed.
 fn require_progress(group: &mut ByzantineGroup) -> Verdict {
     group.end_faults();
-    let (mut start, enough) = (group.now, u64::from(group.options.interval) + 1);
+    let (start, enough) = (group.now, u64::from(group.options.interval) + 1);
     (0..enough).for_each(|it| group.request((1 << 40) + it, group.members()));
-    let (mut turn, mut waiting) = (0_u64, group.asked.clone());
-    // If three packets take longer than two timeouts, most views end before they execute anything. The time that the group needs
-    // then grows with the number of requests, so the limit applies to each next one.
-    let is_too_slow = 3 * group.options.distance > 2 * SECOND;
+    let mut turn = 0_u64;
     loop {
         group.let_liars_act()?;
         if turn.is_multiple_of(20) {
@@ -162,11 +159,6 @@ fn require_progress(group: &mut ByzantineGroup) -> Verdict {
             group.request((1 << 41) + turn, group.members());
         }
         let Some(missing) = group.missing() else { break };
-        let before = waiting.len();
-        waiting.retain(|it| !group.oracle.is_executed(*it));
-        if is_too_slow && waiting.len() < before {
-            start = group.now;
-        }
         if group.now > start + PROGRESS_LIMIT {
             return broken("V5", missing);
         }

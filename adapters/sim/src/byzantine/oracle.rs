@@ -12,7 +12,7 @@
 //! | B7 | a member that contradicts itself towards a correct member is accused, and no other member is |
 //! | B8 | a correct member never contradicts itself, not even after a restart |
 //! | B9 | a message without a valid signature changes nothing |
-//! | V5 | after the faults end, all correct members execute all requests while the liars go on: within 400 s, or each next one within 400 s if the network is too slow for the timeout |
+//! | V5 | after the faults end, all correct members execute all requests within 400 s, while the liars go on |
 
 use crate::pbft::{Book, What, request_of};
 use crate::swarm::hash::fold;
