@@ -49,6 +49,8 @@
 //! 6. If another client requests it, the lease passes when the table could have granted the scope to anyone:
 //!    after the expiry and the guard time, as in step 2, or after a release. That renewals are refused before
 //!    can only make the old holder stop earlier.
+//! 7. With rules 3 the guard time is twice the configured one. A lying leader can use up the first half with a timestamp that is
+//!    ahead. The second half covers one step of the civil clocks that is too small for the members to notice: at most `2m`.
 //!
 //! Two more cases are not covered. First, a lying leader can forge the release of a lease that has no promise.
 //! Second, a [`Council`](crate::council::Council) that runs this state machine by itself may give an
@@ -376,6 +378,8 @@ pub struct Custody {
     migrations: Map<Name, Progress, { MOST.leases }>,
     promises: Map<Name, Promise, { MOST.leases }>,
     rules: RulesNumber,
+    /// The guard time that was configured.
+    guard: Span,
 }
 
 /// Begins a snapshot that has a rules number, which follows with the promises. With rules 1 the count of the migrations stands there. The number
@@ -390,13 +394,16 @@ impl Custody {
     pub fn with_rules(config: Config, limits: Limits, rules: RulesNumber) -> Self {
         let Config { table, holders } = config;
         let limits = Limits { leases: limits.leases.min(MOST.leases), ..limits };
-        Self {
+        let mut custody = Self {
             holders: Holders::new(holders),
             table: Table::new(table, limits),
             migrations: Map::new(),
             promises: Map::new(),
             rules,
-        }
+            guard: table.guard,
+        };
+        custody.set_rules_number(rules);
+        custody
     }
 
     /// Creates an empty table with rules 1.
@@ -436,7 +443,7 @@ impl Custody {
         match *command {
             Command::Lease(command) => Response::Lease(self.keep_promise(client, at, command)),
             Command::RaiseRules { to } => {
-                self.rules = self.rules.max(to);
+                self.set_rules_number(self.rules.max(to));
                 Response::RulesRaised
             }
             Command::List { .. } if !at.is_certified() => Response::NotCertified,
@@ -665,6 +672,7 @@ impl StateMachine for Custody {
 
     fn set_rules_number(&mut self, rules: RulesNumber) {
         self.rules = rules;
+        self.table.set_guard(self.guard.times(if rules >= RulesNumber::THIRD { 2 } else { 1 }));
     }
 
     fn raise_rules(to: RulesNumber) -> Option<Self::Command> {
@@ -716,7 +724,8 @@ impl StateMachine for Custody {
             return Err(Malformed);
         }
         self.table.restore(bytes)?;
-        (self.migrations, self.promises, self.rules) = (migrations, promises, rules);
+        (self.migrations, self.promises) = (migrations, promises);
+        self.set_rules_number(rules);
         self.holders.listed = listed;
         Ok(())
     }

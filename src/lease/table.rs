@@ -322,6 +322,10 @@ impl Table {
         expires_at.after(self.config.guard)
     }
 
+    pub(super) const fn set_guard(&mut self, guard: Span) {
+        self.config = Config { guard, ..self.config }.normalized();
+    }
+
     fn rebuild_deadlines(&mut self) {
         self.deadlines.rebuild(self.leases.iter().map(|(scope, lease)| (lease.expires_at, *scope)));
     }
