@@ -55,6 +55,10 @@ pub trait StateMachine {
     /// civil time afterwards. Leave it false for a state that needs the time of day.
     const MEASURES_TIME: bool = false;
 
+    /// Whether the state never looks at timestamps. A [`Council`](crate::council::Council) then goes on while the civil clocks are behind
+    /// its last timestamp.
+    const IGNORES_TIME: bool = false;
+
     /// Applies a committed command. An invalid command must get a response that says so; it cannot be refused
     /// any more, because it is in the log of every replica.
     fn apply(&mut self, at: Position, command: &Self::Command) -> Self::Response;

@@ -44,7 +44,7 @@ use crate::pbft::{
     self, Checkpoint, Message, NewView, Pbft, Phase, Receipt, Stable, Value, Verified, ViewChange,
 };
 use crate::state_machine::{Position, StateMachine};
-use crate::time::{Instant, Now};
+use crate::time::{Instant, Now, Span, Wall};
 use payloads::Payloads;
 use request::{Admitted, Pool};
 use session::{Answers, term_of};
@@ -342,7 +342,7 @@ impl<S: StateMachine> Council<S> {
     ) -> Result<(), Refused> {
         check_outbox(out, self.max_outputs())?;
         let Some(digest) = self.pool.forget(client, u64::MAX) else { return Ok(()) };
-        let now = Now { mono: self.now.max(now.mono), ..now };
+        let now = self.time(now);
         self.step_pbft(now, pbft::Input::Executed(&[digest]), out)
     }
 
@@ -418,7 +418,7 @@ impl<S: StateMachine> Machine for Council<S> {
         if self.pbft.stopped().is_some() {
             return Err(Refused::Stopped);
         }
-        let now = Now { mono: self.now.max(now.mono), ..now };
+        let now = self.time(now);
         match input {
             // While committed positions wait to be executed, the protocol is given the time but no
             // tick, so that it does not blame the primary for this member's own backlog.
@@ -459,6 +459,18 @@ impl<S: StateMachine> Machine for Council<S> {
 }
 
 impl<S: StateMachine> Council<S> {
+    /// The time by which stamps are made and checked. Stamps must rise, so a civil clock that is set back would stop the council. If the
+    /// state ignores time, the clock therefore counts as at most half of `max_offset` behind the last stamp.
+    fn time(&self, now: Now) -> Now {
+        let least = || {
+            let last = self.pbft.stamped().max(self.clock.last());
+            let behind = self.pbft.config().max_offset.divided(2);
+            Wall::from_micros(Span::millis(last.millis()).minus(behind).as_micros())
+        };
+        let wall = now.wall.map(|it| if S::IGNORES_TIME { it.max(least()) } else { it });
+        Now { mono: self.now.max(now.mono), wall }
+    }
+
     /// Steps the protocol, and handles the outputs that are meant for the council.
     fn step_pbft<X: Outbox<Output> + ?Sized>(
         &mut self,

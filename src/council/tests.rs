@@ -16,15 +16,17 @@ type Bytes = List<u8, 4_096>;
 
 /// Adds numbers, and keeps a digest of all of them with their log positions.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-struct Sum {
+struct Sum<const IGNORES_TIME: bool = false> {
     total: u64,
     history: u64,
     at: Stamp,
 }
 
-impl StateMachine for Sum {
+impl<const IGNORES_TIME: bool> StateMachine for Sum<IGNORES_TIME> {
     type Command = u64;
     type Response = u64;
+
+    const IGNORES_TIME: bool = IGNORES_TIME;
 
     fn apply(&mut self, at: Position, command: &u64) -> u64 {
         assert!(at.stamp > self.at, "time goes back");
@@ -65,8 +67,8 @@ enum Packet {
     Request(TestRequest),
 }
 
-struct Group {
-    members: Vec<Council<Sum>>,
+struct Group<const IGNORES_TIME: bool = false> {
+    members: Vec<Council<Sum<IGNORES_TIME>>>,
     network: VecDeque<(Slot, Slot, Packet)>,
     begun: BTreeMap<View, Vec<(Slot, ViewChange)>>,
     payloads: BTreeMap<Digest, Vec<TestRequest>>,
@@ -81,6 +83,8 @@ struct Group {
     /// How many messages the members have sent to each other.
     sent: usize,
     now: u64,
+    /// How far the civil clocks were set back, in microseconds.
+    set_back: u64,
 }
 
 fn name(bytes: &[u8]) -> Digest {
@@ -110,6 +114,12 @@ fn config(slot: u8) -> Config {
 
 impl Group {
     fn new() -> Self {
+        Self::start()
+    }
+}
+
+impl<const IGNORES_TIME: bool> Group<IGNORES_TIME> {
+    fn start() -> Self {
         let members = (0..4).map(|slot| Council::new(config(slot), Sum::default()).unwrap());
         let mut group = Self {
             members: members.collect(),
@@ -123,13 +133,14 @@ impl Group {
             drops_payloads: false,
             sent: 0,
             now: 1_000_000,
+            set_back: 0,
         };
         (0..4).for_each(|slot| group.step(slot, Input::Tick).unwrap());
         group.deliver_all();
         group
     }
 
-    fn member(&self, slot: u8) -> &Council<Sum> {
+    fn member(&self, slot: u8) -> &Council<Sum<IGNORES_TIME>> {
         &self.members[usize::from(slot)]
     }
 
@@ -139,7 +150,7 @@ impl Group {
     }
 
     fn step(&mut self, slot: u8, input: Input<'_, u64>) -> Result<(), Refused> {
-        let wall = Wall::from_micros(1_790_000_000_000_000 + self.now);
+        let wall = Wall::from_micros(1_790_000_000_000_000 + self.now - self.set_back);
         let wall = Some(wall).filter(|_| !self.without_clock.contains(Slot::new(slot)));
         let now = Now { mono: Instant::from_micros(self.now), wall };
         let mut out = Vec::new();
@@ -361,6 +372,20 @@ fn requests_that_are_ordered_again_take_no_effect() {
 
 // A member without a civil clock must take the time from the stamps that it has executed.
 #[test]
+fn a_state_that_ignores_time_is_served_while_the_clocks_are_set_back() {
+    let mut group = Group::<true>::start();
+    group.send_request(&add(1, 1, 5));
+    group.set_back = 3_600_000_000;
+    group.send_request(&add(1, 2, 6));
+    assert_eq!(group.member(3).state().total, 11);
+    group.disconnected = Members::only(Slot::new(0));
+    group.send_request(&add(1, 3, 7));
+    group.run_for(Span::secs(5));
+    group.assert_equal_states(&[1, 2, 3]);
+    assert_eq!(group.member(3).state().total, 18);
+}
+
+#[test]
 fn a_member_without_a_clock_can_lead() {
     let mut group = Group::new();
     group.without_clock = Members::only(Slot::new(1));
@@ -535,7 +560,7 @@ fn a_snapshot_restores_the_state_and_damaged_ones_are_refused() {
     group.member(0).snapshot(&mut bytes).unwrap();
     let (index, stamp) = (group.member(0).executed(), group.member(0).at().stamp);
     let checkpoint = Checkpoint { index, stamp, state: name(&bytes) };
-    let mut other = Council::new(config(1), Sum::default()).unwrap();
+    let mut other = Council::new(config(1), <Sum>::default()).unwrap();
     for length in 0..bytes.len() {
         let before = other.clone();
         assert_eq!(other.recover(checkpoint, &bytes[..length]), Err(Malformed), "{length}");

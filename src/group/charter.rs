@@ -382,6 +382,9 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
     type Command = Decree<C>;
     type Response = Answer;
 
+    /// The time of an opening comes from the reports.
+    const IGNORES_TIME: bool = true;
+
     /// Only authenticated clients can change the charter.
     fn apply(&mut self, _: Position, _: &Decree<C>) -> Answer {
         Answer::NotAllowed

@@ -642,7 +642,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.close(now, out)?;
         self.watch_time(now);
         self.campaign(now, out)?;
-        self.watch_progress();
+        self.watch_progress(now);
         self.watch_council(out);
         self.send_decree(now, out);
         self.look_ahead(now);

@@ -72,12 +72,13 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                 .min();
     }
 
-    /// Records whether Raft commits what waits.
-    pub(super) fn watch_progress(&mut self) {
+    /// Records whether Raft commits what waits. While the civil clock is behind the last timestamp, no other epoch would commit more.
+    pub(super) fn watch_progress(&mut self, now: Now) {
+        let is_set_back = self.replica.is_clock_set_back(now);
         let (commit, now) = (self.replica.raft().commit(), self.now);
         self.is_contradicted |= self.replica.take_contradiction();
         let stuck = self.stuck.filter(|it| it.0 == commit);
-        self.stuck = self.waits().then(|| stuck.unwrap_or((commit, now)));
+        self.stuck = (self.waits() && !is_set_back).then(|| stuck.unwrap_or((commit, now)));
     }
 
     /// PBFT promises only that `f + 1` members execute a request, and an opening needs the reports of all correct ones. Nothing else

@@ -115,6 +115,11 @@ impl<S: StateMachine> Replica<S> {
         self.clock.check(now, stamp).is_ok()
     }
 
+    /// Whether the civil clock is so far behind the last timestamp that this member refuses all new entries.
+    pub(crate) fn is_clock_set_back(&self, now: Now) -> bool {
+        self.clock.check(now, self.clock.last()).is_err()
+    }
+
     /// Takes the time that the reports have decided.
     pub(crate) fn follow_reports(&mut self, now: Now, time: Stamp) {
         self.pace.reached(self.monotonic(now), time);

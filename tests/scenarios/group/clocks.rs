@@ -265,3 +265,33 @@ fn a_normal_lease_that_is_granted_while_the_clocks_are_set_back_lasts() {
     world.run(300);
     assert!(has_door(&world) && !is_bob_granted(&mut world));
 }
+
+/// The liar's first entry moves the members' time ahead, so that they take the step for the difference between two clocks.
+#[test]
+fn a_step_that_members_do_not_notice_ends_no_lease_although_a_liar_adds_to_it() {
+    let mut world = World::new(SMALL, custody);
+    grant_to_ann(&mut world, 10);
+    world.run(8_800);
+    let ahead = |world: &World<Custody>| world.stamp().after(Span::millis(245));
+    world.forge(vec![Body::Barrier], ahead(&world));
+    world.clocks_set_by = 490;
+    world.forge(vec![Body::Due(Command::Lease(lease::Command::Expire))], ahead(&world));
+    world.is_up[LIAR] = false;
+    let bobs = world.critical(BOB, acquire("door", "bob", 600));
+    world.run(150);
+    assert!(!is_granted(Some(world.response(0, BOB, bobs).expect("an answer"))));
+}
+
+#[test]
+fn while_the_clocks_are_set_back_only_critical_commands_begin_epochs() {
+    let mut world = World::new(SMALL, custody);
+    grant_to_ann(&mut world, 10);
+    world.clocks_set_by = -HOUR;
+    assert!(!is_bob_granted(&mut world));
+    let epoch = world.charter.opening().epoch;
+    world.run(20_000);
+    assert!(world.charter.opening().epoch <= epoch + 1, "{}", world.charter.opening().epoch);
+    world.clocks_set_by = 0;
+    world.run(5_000);
+    assert!(world.submit(acquire("other", "ann", 600)));
+}
