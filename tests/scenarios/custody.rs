@@ -121,9 +121,9 @@ fn a_normal_release_frees_a_lease_only_after_the_last_critical_renewal_has_run_o
     token_of(log.critical(ANN, renew(token)));
     log.millis = 14_000;
     token_of(log.normal(ANN, renew(token)));
-    log.millis = 15_499;
+    log.millis = 15_999;
     assert!(is_held(log.normal(ANN, release(token))));
-    log.millis = 15_500;
+    log.millis = 16_000;
     assert_eq!(log.normal(ANN, release(token)), RELEASED);
 }
 

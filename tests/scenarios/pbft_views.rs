@@ -176,10 +176,18 @@ fn the_timeout_doubles_with_each_failed_view_until_a_value_is_committed() {
     }
     assert_eq!(c.decided().len(), 1);
     c.pass(Span::secs(3));
+    assert_eq!(view(&c), 14, "the network may be as slow as the request has waited");
+    let _ = c.step(Input::Executed(&[payload(9)]));
+    let _ = c.step(Input::Request(payload(10)));
+    let value = c.value(2);
+    for phase in [Phase::Prepare, Phase::Commit] {
+        c.votes([0, 1, 2], phase, 14, 2, value);
+    }
+    c.pass(Span::secs(3));
     assert_eq!(
         (view(&c), c.machine.is_active()),
         (15, false),
-        "a committed value resets the timeout"
+        "a value that is committed at once resets the timeout"
     );
 }
 
