@@ -188,19 +188,26 @@ pub const REQUESTS: usize = 1_024;
 #[cfg(not(feature = "alloc"))]
 pub const REQUESTS: usize = 16;
 
-/// The most values in a [document](crate::crdt::Document) that can be merged.
+/// The most removals that a [document](crate::crdt::Document) remembers, and its most values before rules 3.
 #[cfg(feature = "alloc")]
 pub const VALUES: usize = 65_536;
-/// The most values in a [document](crate::crdt::Document) that can be merged.
+/// The most removals that a [document](crate::crdt::Document) remembers, and its most values before rules 3.
 #[cfg(not(feature = "alloc"))]
 pub const VALUES: usize = 64;
 
-/// The most bytes of the values in a [document](crate::crdt::Document). A state with a document must fit into a snapshot.
+/// The most bytes of the values in a [document](crate::crdt::Document) before rules 3. Half of it is the limit of a new one.
 #[cfg(feature = "alloc")]
 pub const DOCUMENT: usize = 8 << 20;
-/// The most bytes of the values in a [document](crate::crdt::Document). A state with a document must fit into a snapshot.
+/// The most bytes of the values in a [document](crate::crdt::Document) before rules 3. Half of it is the limit of a new one.
 #[cfg(not(feature = "alloc"))]
 pub const DOCUMENT: usize = 2 << 10;
+
+/// The highest [limit](crate::crdt::Document::set_limit) of a document, in bytes. With what others have changed at the same time, a
+/// document can have twice as many.
+pub const LARGEST_DOCUMENT: usize = if cfg!(feature = "alloc") { 32 << 20 } else { DOCUMENT / 2 };
+
+/// The most values in a document with rules 3. On a server its bytes run out first.
+pub(crate) const HELD: usize = if cfg!(feature = "alloc") { 1 << 22 } else { VALUES };
 
 /// The most values, and the most removals, in one [part](crate::crdt::Delta) of a document. One change can remove that
 /// many values.

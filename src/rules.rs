@@ -8,7 +8,7 @@
 //! |---|---|
 //! | 1 | Those of version 0.1.0. A snapshot without a number has these. |
 //! | 2 | No normal command frees a lease that a critical one has granted, and a migration can name its token: see [`custody`](crate::lease::custody). Members report before the council has ordered a critical command. A snapshot contains the number, so version 0.1.0 refuses it. |
-//! | 3 | The clients of a group with Raft and PBFT, and their holders, are part of its state: see [`Clients`](crate::group::Clients). The guard time of its leases is twice as long. |
+//! | 3 | The clients of a group with Raft and PBFT, and their holders, are part of its state: see [`Clients`](crate::group::Clients). The guard time of its leases is twice as long. A [document](crate::crdt) takes a merge whole or not at all, and has a limit of its own; its snapshot contains its removals. |
 //!
 //! [`Custody`](crate::lease::Custody), [`Data`](crate::data::Data) and [`Charter`](crate::group::Charter) have a number.
 //!

@@ -34,7 +34,7 @@ fn missing(document: &Doc, mut wanted: Wanted, bytes: usize) -> Vec<Delta<u8, u1
 
 /// A document of two actors, and parts that it can receive.
 fn small() -> (Doc, Vec<Delta<u8, u16>>) {
-    let mut document = Doc::new();
+    let mut document = Doc::default();
     for change in 0..12_u8 {
         let actor = Actor::new(Slot::new(change % 2), Index::ZERO);
         let (dot, place) = (document.next(actor, Stamp::at_millis(1)), change % 4);
@@ -55,7 +55,7 @@ fn small() -> (Doc, Vec<Delta<u8, u16>>) {
 fn check(document: &Doc) {
     let again: Doc = read(&encode(document)).expect("a document can be decoded");
     assert_eq!((again.digest(), again.seen()), (document.digest(), document.seen()));
-    let mut copy = Doc::new();
+    let mut copy = Doc::default();
     copy.join_all(&missing(document, Wanted::default(), 30)).expect("the parts follow each other");
     assert_eq!((copy.seen(), copy.digest()), (document.seen(), document.digest()));
 }
@@ -80,7 +80,7 @@ fuzz_target!(|bytes: &[u8]| {
         check(&document);
     }
     if let Some(delta) = read(bytes) {
-        join(Doc::new(), &delta);
+        join(Doc::default(), &delta);
     }
     // A part with some wrong bytes gets further than any bytes.
     let (document, parts) = small();
@@ -91,7 +91,7 @@ fuzz_target!(|bytes: &[u8]| {
         part[at] ^= wrong[1];
     }
     if let Some(delta) = read(&part) {
-        let mut begun = Doc::new();
+        let mut begun = Doc::default();
         let known = usize::from(*upto) % (parts.len() / 2 + 1);
         begun.join_all(&parts[..known]).expect("they follow each other");
         join(begun, &delta);

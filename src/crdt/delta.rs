@@ -1,9 +1,12 @@
 //! A part of a document.
 
+use super::compact::{Dots, NEW_FORM, is_new_form};
+use super::transfer::Link;
 use super::{Dot, DotContext, Progress, Value, VersionVector};
 use crate::bounded::List;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::limits::PART;
+use crate::rules::RulesNumber;
 
 /// A part of a document: some changes, and what came of them. A single change, everything that another replica lacks, and
 /// a whole document have this same form, and [`Document::join`](super::Document::join) takes them all.
@@ -20,9 +23,31 @@ pub struct Delta<K, T> {
     /// If this is a part of a whole document: after which one it comes. A value that these changes wrote and that is not
     /// here is removed.
     pub(super) continues: Option<Progress>,
+    /// With rules 3, if this is a part of what a replica lacks: its place in the transfer. A list, so that on a server it takes no
+    /// room in every command.
+    pub(super) link: List<Link, 1>,
 }
 
 impl<K, T> Delta<K, T> {
+    /// No changes.
+    pub(super) const fn new() -> Self {
+        Self {
+            events: DotContext::new(),
+            values: List::new(),
+            removals: List::new(),
+            forgotten: VersionVector::new(),
+            continues: None,
+            link: List::new(),
+        }
+    }
+
+    /// The [rules number](crate::rules) that a log must have before this part may enter it.
+    #[must_use]
+    pub fn rules_needed(&self) -> RulesNumber {
+        let is_new = !self.link.is_empty() || self.values.iter().any(|it| it.2.is_new());
+        if is_new { RulesNumber::THIRD } else { RulesNumber::FIRST }
+    }
+
     /// The changes that this part is about.
     #[must_use]
     pub const fn events(&self) -> &DotContext {
@@ -40,12 +65,7 @@ impl<K, T> Delta<K, T> {
         self.removals.len()
     }
 
-    /// Whether this is a value of these changes that is no longer there.
-    pub(super) fn lacks(&self, dot: Dot) -> bool {
-        self.continues.is_some() && self.events.has(dot) && !self.writes(dot)
-    }
-
-    fn writes(&self, dot: Dot) -> bool {
+    pub(super) fn writes(&self, dot: Dot) -> bool {
         self.values.binary_search_by_key(&dot, |it| it.0).is_ok()
     }
 
@@ -55,6 +75,7 @@ impl<K, T> Delta<K, T> {
         let removals = self.removals.iter().zip(self.removals.iter().skip(1));
         values.clone().all(|(one, next)| one.0 < next.0)
             && removals.clone().all(|(one, next)| one < next)
+            && self.forgotten.retired().next().is_none()
             && self.values.iter().all(|it| self.events.has(it.0))
             && self
                 .removals
@@ -63,8 +84,42 @@ impl<K, T> Delta<K, T> {
     }
 }
 
+impl<K: Codec, T: Codec> Delta<K, T> {
+    fn encode_linked<S: Sink + ?Sized>(&self, link: &Link, sink: &mut S) -> Result<(), NoRoom> {
+        NEW_FORM.encode(sink)?;
+        link.encode(sink)?;
+        self.events.encode(sink)?;
+        self.forgotten.encode(sink)?;
+        Dots::encode_all(self.values.len(), self.values.iter(), sink, |dots, it, sink| {
+            dots.encode(it.0, sink)?;
+            it.1.encode(sink)?;
+            it.2.encode(sink)
+        })?;
+        Dots::encode_removals(self.removals.len(), self.removals.iter().copied(), sink)
+    }
+
+    fn decode_linked(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        let link = Link::decode(bytes)?;
+        let (events, forgotten) = Codec::decode(bytes)?;
+        let mut delta = Self { events, forgotten, ..Self::new() };
+        Dots::decode_all(bytes, |dots, bytes| {
+            let value = (dots.decode(bytes)?, K::decode(bytes)?, Value::decode(bytes)?);
+            delta.values.push(value).map_err(|_| Malformed)
+        })?;
+        Dots::decode_removals(bytes, |it| delta.removals.push(it).map_err(|_| Malformed))?;
+        let is_sound = delta.values.iter().all(|it| link.cursor.owed.has(it.0))
+            && delta.removals.iter().all(|it| delta.events.has(it.0))
+            && delta.events.iter().all(|(actor, _, upto)| upto <= link.cursor.upto.of(actor))
+            && link.cursor.owed.includes(&link.cursor.upto);
+        if is_sound && delta.link.push(link).is_ok() { Ok(delta) } else { Err(Malformed) }
+    }
+}
+
 impl<K: Codec, T: Codec> Codec for Delta<K, T> {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        if let Some(link) = self.link.first() {
+            return self.encode_linked(link, sink);
+        }
         self.events.encode(sink)?;
         self.continues.encode(sink)?;
         self.forgotten.encode(sink)?;
@@ -79,6 +134,9 @@ impl<K: Codec, T: Codec> Codec for Delta<K, T> {
     }
 
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        if is_new_form(bytes) {
+            return Self::decode_linked(bytes);
+        }
         let (events, continues) = (DotContext::decode(bytes)?, Codec::decode(bytes)?);
         let forgotten = VersionVector::decode(bytes)?;
         let (mut values, mut removals) = (List::new(), List::new());
@@ -88,7 +146,7 @@ impl<K: Codec, T: Codec> Codec for Delta<K, T> {
         for _ in 0..u32::decode(bytes)? {
             removals.push(Codec::decode(bytes)?).map_err(|_| Malformed)?;
         }
-        let delta = Self { events, values, removals, forgotten, continues };
+        let delta = Self { events, values, removals, forgotten, continues, link: List::new() };
         if delta.is_sound() { Ok(delta) } else { Err(Malformed) }
     }
 }

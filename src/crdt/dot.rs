@@ -12,9 +12,12 @@ use crate::state_machine::Position;
 /// A member that loses its disk must not use its old dots again: other replicas would take its new changes for known
 /// ones. So an actor is a slot together with the log entry that gave it to this incarnation of the node
 /// ([`Config::since`](crate::raft::Config::since)).
+///
+/// With rules 3, a document that knows more than half of [`ACTORS`] *retires* those in the older half whose slot has a later actor. It
+/// keeps their values, and takes no further changes of theirs.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct Actor(u64);
+pub struct Actor(pub(super) u64);
 
 impl Actor {
     /// The log of the group, for changes that a quorum has committed.
@@ -37,6 +40,11 @@ impl Actor {
         // No log reaches 2^56 entries.
         Self(since.number() << 8 | slot.number() as u64)
     }
+
+    /// Whether both are members with the same slot, and this one is not the later one.
+    const fn is_followed_by(self, other: Self) -> bool {
+        other.0 != Self::LOG.0 && self.0 <= other.0 && self.0 & 0xff == other.0 & 0xff
+    }
 }
 
 /// One change of a document: when it was made, and by whom. The order of dots agrees with cause and effect: a change
@@ -51,12 +59,28 @@ pub struct Dot {
     pub actor: Actor,
 }
 
+/// A dot in the order by actor, in which the changes that a replica lacks follow each other.
+pub(super) type Key = (Actor, Stamp);
+
+/// Stands in a version vector for an actor that has retired, and for the earlier ones with its slot.
+pub(super) const RETIRED: Stamp = Dot::LATEST.plus(1);
+
 impl Dot {
     /// Lower than every dot.
     pub(super) const FIRST: Self = Self { stamp: Stamp::ZERO, actor: Actor(0) };
     /// The highest timestamp of a dot, in the year 6429. The rest is reserve, so that a faulty clock cannot use up all
     /// timestamps.
     pub(super) const LATEST: Stamp = Stamp::at_millis(1 << 47);
+    /// The highest time that a clock counts for. One that is centuries ahead must not use up all timestamps.
+    pub(super) const LATEST_TIME: Stamp = Stamp::at_millis(1 << 46);
+
+    pub(super) const fn key(self) -> Key {
+        (self.actor, self.stamp)
+    }
+
+    pub(super) const fn of((actor, stamp): Key) -> Self {
+        Self { stamp, actor }
+    }
 
     /// The highest timestamp that a dot of `actor` can have and not be above this dot.
     pub(super) fn last_of(self, actor: Actor) -> Stamp {
@@ -78,10 +102,47 @@ impl VersionVector {
         Self { stamps: Map::new() }
     }
 
-    /// The timestamp of the newest change that was seen of an actor.
+    /// The timestamp of the newest change that was seen of an actor. Above all changes if it has retired.
     #[must_use]
     pub fn of(&self, actor: Actor) -> Stamp {
-        self.stamps.get(&actor).copied().unwrap_or(Stamp::ZERO)
+        let is_retired = || self.retired().any(|it| actor.is_followed_by(it));
+        let unlisted = || if is_retired() { RETIRED } else { Stamp::ZERO };
+        self.stamps.get(&actor).copied().unwrap_or_else(unlisted)
+    }
+
+    /// For each slot the last actor that has retired.
+    pub(super) fn retired(&self) -> impl Iterator<Item = Actor> {
+        self.iter().filter(|it| it.1 == RETIRED).map(|it| it.0)
+    }
+
+    pub(super) fn has_retired(&self, actor: Actor) -> bool {
+        self.of(actor) == RETIRED
+    }
+
+    /// The next actor to retire, up to `oldest`: the last whose slot has a later actor.
+    pub(super) fn next_to_retire(&self, oldest: Actor) -> Option<Actor> {
+        let is_replaced =
+            |actor: Actor| self.iter().any(|it| it.0 > actor && actor.is_followed_by(it.0));
+        let old = self.iter().filter(|it| it.0 <= oldest && it.1 != RETIRED);
+        old.map(|it| it.0).filter(|it| is_replaced(*it)).last()
+    }
+
+    /// The same without the actors that were [excepted](super::Wanted::except).
+    pub(super) fn without_exceptions(&self) -> Self {
+        let mut vector = self.clone();
+        for (actor, _) in self.iter().filter(|it| it.1 > RETIRED) {
+            vector.stamps.remove(&actor);
+        }
+        vector
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.stamps.len()
+    }
+
+    /// The newest change of a member that is here and not in `log`.
+    pub(crate) fn unmerged(&self, log: &Self) -> Option<Dot> {
+        self.iter().map(Dot::of).filter(|dot| dot.actor != Actor::LOG && !log.has(*dot)).max()
     }
 
     /// Whether this change was seen.
@@ -103,17 +164,31 @@ impl VersionVector {
 
     /// Whether changes of these actors can be recorded.
     pub(super) fn has_room_for(&self, actors: impl Iterator<Item = Actor>) -> bool {
-        let new = actors.filter(|actor| self.stamps.get(actor).is_none()).count();
+        let new = actors.filter(|actor| self.of(*actor) == Stamp::ZERO).count();
         new <= ACTORS.saturating_sub(self.stamps.len())
     }
 
     pub(super) fn raise(&mut self, actor: Actor, to: Stamp) {
-        match self.stamps.get_mut(&actor) {
-            Some(stamp) => *stamp = to.max(*stamp),
-            None if to == Stamp::ZERO => {}
-            // The caller has checked that there is room.
-            None => drop(self.stamps.insert(actor, to)),
+        if to <= self.of(actor) {
+            return;
         }
+        if to == RETIRED {
+            let earlier =
+                |all: &Self| all.iter().map(|it| it.0).find(|it| it.is_followed_by(actor));
+            while let Some(earlier) = earlier(self) {
+                self.stamps.remove(&earlier);
+            }
+        }
+        // The caller has checked that there is room.
+        let _ = self.stamps.insert(actor, to);
+    }
+
+    /// Everything that either has seen. None if that are too many actors.
+    pub(super) fn and(&self, other: &Self) -> Option<Self> {
+        let mut both = self.clone();
+        other.retired().for_each(|actor| both.raise(actor, RETIRED));
+        other.iter().for_each(|(actor, stamp)| both.raise(actor, stamp));
+        both.includes(other).then_some(both)
     }
 }
 
@@ -200,8 +275,14 @@ impl Codec for VersionVector {
     }
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         let stamps: Map<_, Stamp, ACTORS> = decode_map(bytes)?;
-        let is_sound = stamps.iter().all(|it| *it.1 > Stamp::ZERO && *it.1 <= Dot::LATEST);
-        if is_sound { Ok(Self { stamps }) } else { Err(Malformed) }
+        let highest = |actor: Actor| if actor == Actor::LOG { Dot::LATEST } else { RETIRED };
+        let vector = Self { stamps };
+        let is_listed_twice =
+            |actor: Actor| vector.retired().any(|it| it > actor && actor.is_followed_by(it));
+        let is_sound = vector.iter().all(|(actor, stamp)| {
+            stamp > Stamp::ZERO && stamp <= highest(actor) && !is_listed_twice(actor)
+        });
+        if is_sound { Ok(vector) } else { Err(Malformed) }
     }
 }
 

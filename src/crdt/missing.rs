@@ -1,10 +1,15 @@
 //! What another replica lacks.
 
+use super::compact::{NEW_FORM, is_new_form};
 use super::document::digest;
-use super::{Actor, Delta, Document, Dot, DotContext, Error, VersionVector};
+use super::dot::Key;
+use super::parcel::Parcel;
+use super::transfer::Cursor;
+use super::{Actor, Delta, Document, Dot, VersionVector};
 use crate::bounded::List;
-use crate::codec::{Codec, Count, Malformed, NoRoom, Sink};
+use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
+use crate::limits::ACTORS;
 
 /// What a replica wants from another one.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
@@ -14,13 +19,16 @@ pub struct Wanted {
     pub seen: VersionVector,
     /// Whether it wants all later changes, also those that it has seen: a whole document is sent in such parts.
     pub all_after: Option<Progress>,
+    /// Whether it has rules 3, and how far the transfer is that it receives then.
+    is_new: bool,
+    pub(super) cursor: Option<Cursor>,
 }
 
-/// How far a whole document was sent.
+/// How far a whole document was sent, before rules 3.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Progress {
     pub(super) upto: Dot,
-    /// The digest of [`Document::forgotten`] when the first part was sent. If that has changed, the sender may have
+    /// The digest of what the sender had forgotten when the first part was sent. If that has changed, the sender may have
     /// forgotten who removed a value that it has sent, so it must begin again.
     pub(super) forgotten: u64,
 }
@@ -34,7 +42,13 @@ impl Wanted {
     /// Everything that a replica lacks which has seen these changes.
     #[must_use]
     pub const fn after(seen: VersionVector) -> Self {
-        Self { seen, all_after: None }
+        Self { seen, all_after: None, is_new: false, cursor: None }
+    }
+
+    /// The same for the leader of a log. It needs none of the log's own changes, however many come while its question is under way.
+    pub(crate) fn for_log(mut self) -> Self {
+        self.seen.raise(Actor::LOG, Dot::LATEST);
+        self
     }
 
     /// The same, without changes of this actor.
@@ -47,6 +61,15 @@ impl Wanted {
     /// Continues after a part, as if it were joined. So a replica can ask for the next part, and [join all of
     /// them](Document::join_all) at the end.
     pub fn advance<K, T>(&mut self, part: &Part<K, T>) {
+        if let Some(link) = part.delta.link.first() {
+            self.is_new = true;
+            self.cursor = (!link.is_last).then(|| link.cursor.clone());
+            let owed = Some(&link.cursor.owed).filter(|_| link.is_last);
+            return owed
+                .into_iter()
+                .flat_map(VersionVector::iter)
+                .for_each(|it| self.seen.raise(it.0, it.1));
+        }
         part.delta.events().iter().for_each(|(actor, _, upto)| self.seen.raise(actor, upto));
         self.all_after = part.next;
     }
@@ -74,107 +97,114 @@ pub struct Part<K, T> {
     pub is_last: bool,
 }
 
-impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
-    /// Takes over everything that another document contains and this one lacks.
+impl<K: Ord, T> Document<K, T> {
+    /// What to ask another replica for next. Join each part that comes, and ask again until [`Part::is_last`].
     ///
-    /// # Errors
-    /// As [`join`](Document::join). The document then has a part of it.
-    pub fn catch_up(&mut self, other: &Self) -> Result<(), Error> {
-        let mut wanted = Wanted::after(self.seen().clone());
-        while let Some(part) = other.missing(&wanted, usize::MAX) {
-            self.join(&part.delta)?;
-            wanted = Wanted::after(self.seen().clone());
-            wanted.all_after = part.next;
-        }
-        Ok(())
+    /// Before rules 3, also put [`Part::next`] into [`Wanted::all_after`].
+    #[must_use]
+    pub fn wanted(&self) -> Wanted {
+        let cursor = self.stage.as_ref().map(|it| it.cursor.clone());
+        Wanted { cursor, ..self.wanted_by(self.seen.clone()) }
     }
 
-    /// The next part of what another replica lacks, oldest changes first. It has about `bytes` bytes at most, but always
-    /// at least one change. None if the replica lacks nothing.
+    /// What a replica with the same rules wants that has seen these changes.
+    pub(crate) const fn wanted_by(&self, seen: VersionVector) -> Wanted {
+        Wanted { seen, all_after: None, is_new: self.is_new, cursor: None }
+    }
+
+    /// Whether parts wait for further ones.
+    pub(crate) const fn is_receiving(&self) -> bool {
+        self.stage.is_some()
+    }
+
+    /// A number that changes when a part with changes of members is joined.
+    pub(crate) fn progress(&self) -> u64 {
+        digest(|to| {
+            let mut members = self.seen.iter().filter(|it| it.0 != Actor::LOG);
+            members.try_for_each(|it| it.encode(to))?;
+            (self.received, Cursor::name(self.stage.as_ref().map(|it| &it.cursor))).encode(to)
+        })
+    }
+}
+
+impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
+    /// The next part of what another replica lacks. It has about `bytes` bytes at most, but always at least one change. None if the
+    /// replica lacks nothing. If this document no longer knows what the missing changes have removed, it sends everything.
     ///
-    /// If this document no longer knows what the missing changes have removed, it sends everything from the beginning.
-    ///
-    /// A part does not contain the values that changes in later parts have removed. So a replica that joins the first part
+    /// A part does not contain the values that changes in later parts have removed. If a replica with rules 3 asks with
+    /// [`wanted`](Self::wanted), its document holds the parts back until the last one. Another replica that joins the first part
     /// alone can find a register empty that was only written again. It should collect the parts with [`Wanted::advance`],
     /// and join them together with [`Document::join_all`].
     #[must_use]
     pub fn missing(&self, wanted: &Wanted, bytes: usize) -> Option<Part<K, T>> {
-        let lacking = || {
-            let bases = self.seen().iter().map(|(actor, seen)| (actor, wanted.base(actor), seen));
-            bases.filter(|(_, base, seen)| base < seen)
-        };
-        let low = lacking().map(|it| it.1).min()?;
-        let forgotten = || digest(|to| self.forgotten.encode(to));
-        let must_begin = match wanted.all_after {
-            None => lacking().any(|(actor, base, _)| base < self.forgotten.of(actor)),
-            Some(progress) => progress.forgotten != forgotten(),
-        };
-        if must_begin {
-            let begin = Progress { forgotten: forgotten(), ..Progress::START };
-            let all = Wanted { all_after: Some(begin), ..wanted.clone() };
-            return Some(self.part(&all, Stamp::ZERO, bytes));
+        if wanted.is_new || self.seen.retired().next().is_some() {
+            return self.next_part(wanted, bytes);
         }
-        Some(self.part(wanted, low, bytes))
+        if self.seen.iter().all(|(actor, seen)| wanted.base(actor) >= seen) {
+            return None;
+        }
+        // The log knows its own removals, so it does not begin anew when a member forgets some.
+        let matters = |it: &Key| it.0 != Actor::LOG || wanted.seen.of(it.0) < Dot::LATEST;
+        let mut forgotten = self.history.forgotten.iter().filter(matters);
+        let forgotten = digest(|to| forgotten.try_for_each(|it| it.encode(to)));
+        let must_begin = match wanted.all_after {
+            None => !self.history.reaches(|actor| wanted.seen.of(actor)),
+            Some(progress) => progress.forgotten != forgotten,
+        };
+        let all_after = if must_begin {
+            Some(Progress { forgotten, ..Progress::START })
+        } else {
+            wanted.all_after
+        };
+        Some(self.part(&Wanted { all_after, ..wanted.clone() }, bytes))
     }
 
-    fn part(&self, wanted: &Wanted, low: Stamp, bytes: usize) -> Part<K, T> {
-        let from = Dot { stamp: low, ..Dot::FIRST };
-        let is_wanted = |dot: &Dot| dot.stamp > wanted.base(dot.actor);
-        let mut written = self.places.iter_from(&from).filter(|it| is_wanted(it.0)).peekable();
-        let removals = self.removals.iter_from(&(from, Dot::FIRST)).map(|it| *it.0);
-        let mut removals = removals.filter(|it| is_wanted(&it.0)).peekable();
-        let (mut values, mut removed) = (List::new(), List::new());
-        let (mut count, mut cut) = (Count(0), None);
+    /// A part as version 0.1.0 reads it: the oldest changes first, whoever made them.
+    fn part(&self, wanted: &Wanted, bytes: usize) -> Part<K, T> {
+        let nothing = VersionVector::new();
+        let mut actors = List::<_, ACTORS>::new();
+        for (actor, _) in self.seen.iter() {
+            let _ = actors.push(self.changes(actor, wanted.base(actor), wanted.base(actor)));
+        }
+        let (mut parcel, mut cut) = (Parcel::new(self, &nothing, bytes, size_of::<Dot>()), None);
         loop {
-            let next =
-                written.peek().map(|it| *it.0).into_iter().chain(removals.peek().map(|it| it.0));
-            let Some(next) = next.min() else {
+            let next = actors.iter_mut().filter_map(|it| Some((it.peek()?, it)));
+            let Some((dot, changes)) = next.min_by_key(|it| it.0) else {
                 cut = None; // This is the end.
                 break;
             };
-            // A change is sent whole or not at all.
-            let kept = (values.len(), removed.len());
-            let mut fits = count.0 < bytes || cut.is_none();
-            if let Some((dot, place)) = written.next_if(|it| *it.0 == next)
-                && let Some(value) = self.value(*dot, place)
-            {
-                let _ = dot.encode(&mut count);
-                let _ = (place.encode(&mut count), value.encode(&mut count));
-                fits &= values.push((*dot, place.clone(), value.clone())).is_ok();
-            }
-            while let Some(removal) = removals.next_if(|it| it.0 == next) {
-                let _ = removal.encode(&mut count);
-                fits &= removed.push(removal).is_ok();
-            }
-            if !fits {
-                values.truncate(kept.0);
-                removed.truncate(kept.1);
+            if !parcel.take(changes) {
                 break;
             }
-            cut = Some(next);
+            cut = Some(dot);
         }
-        let mut events = DotContext::new();
-        for (actor, seen) in self.seen().iter() {
+        let mut delta = Delta { continues: wanted.all_after, ..parcel.delta };
+        for (actor, seen) in self.seen.iter() {
             let upto = cut.map_or(seen, |cut| cut.last_of(actor).min(seen));
-            events.add(actor, wanted.base(actor), upto);
+            delta.events.add(actor, wanted.base(actor), upto);
         }
-        let is_whole = wanted.all_after.is_some();
-        let forgotten = if is_whole { self.forgotten.clone() } else { VersionVector::new() };
+        if wanted.all_after.is_some() {
+            delta.forgotten = self.history.forgotten.clone();
+        }
         let next = wanted.all_after.zip(cut);
         let next = next.map(|(it, cut)| Progress { upto: it.upto.max(cut), ..it });
-        let delta =
-            Delta { events, values, removals: removed, forgotten, continues: wanted.all_after };
         Part { delta, next, is_last: cut.is_none() }
     }
 }
 
 impl Codec for Wanted {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        if self.is_new {
+            NEW_FORM.encode(sink)?;
+            self.cursor.encode(sink)?;
+        }
         self.seen.encode(sink)?;
         self.all_after.encode(sink)
     }
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(Self { seen: Codec::decode(bytes)?, all_after: Codec::decode(bytes)? })
+        let is_new = is_new_form(bytes);
+        let cursor = if is_new { Codec::decode(bytes)? } else { None };
+        Ok(Self { seen: Codec::decode(bytes)?, all_after: Codec::decode(bytes)?, is_new, cursor })
     }
 }
 

@@ -19,17 +19,18 @@
 //!
 //! A removal removes what its actor has seen, and nothing that others write at the same time. So an element stays in a set
 //! if one replica adds it while another removes it. If a counter is removed while another replica adds to it, that
-//! replica's whole share stays.
+//! addition alone stays. (Before [rules](crate::rules) 3, that replica's whole share stays.)
 //!
 //! Each mutation returns a [`Delta`]. It takes effect when it is [joined](Document::join), here and in every other replica:
 //!
 //! ```
 //! use quorate::crdt::{Actor, Document};
-//! use quorate::{hlc::Stamp, id::{Index, Slot}};
+//! use quorate::{hlc::Stamp, id::{Index, Slot}, rules::RulesNumber};
 //!
 //! let (ann, bob) = (Actor::new(Slot::new(0), Index::ZERO), Actor::new(Slot::new(1), Index::ZERO));
 //! let now = Stamp::at_millis(1_766_000_000_000);
-//! let (mut here, mut there) = (Document::<u8, u64>::new(), Document::new());
+//! let mut here = Document::<u8, u64>::with_rules(RulesNumber::NEWEST);
+//! let mut there = here.clone();
 //!
 //! let one = here.add(here.next(ann, now), &7, 5).unwrap();
 //! here.join(&one).unwrap();
@@ -42,14 +43,25 @@
 //! assert_eq!(here.digest(), there.digest());
 //! ```
 
+mod change;
+mod compact;
+mod counter;
 mod delta;
 mod document;
 mod dot;
+mod encoding;
+mod error;
+mod history;
+mod join;
 mod missing;
+mod parcel;
+mod stage;
+mod transfer;
 mod value;
 
 pub use delta::Delta;
-pub use document::{Document, Error};
+pub use document::Document;
 pub use dot::{Actor, Dot, DotContext, VersionVector};
+pub use error::Error;
 pub use missing::{Part, Progress, Wanted};
 pub use value::Value;

@@ -1,27 +1,73 @@
 //! What stands at a place of a document.
 
+use super::Dot;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::hlc::Stamp;
 
 /// What stands at a place of a document.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Value<T> {
-    /// One actor's share of a counter.
+    /// One actor's share of a counter, before rules 3.
     Count(i64),
     /// Data in a register.
     Data(T),
     /// The place itself is an element of a set, or a flag that is set.
     Mark,
+    /// One actor's share of a counter.
+    #[non_exhaustive]
+    Share {
+        /// When the actor began this share.
+        since: Stamp,
+        /// What it has added since.
+        sum: i64,
+    },
+    /// What was removed of another actor's share. If that actor has gone on adding, so much of its share does not count.
+    #[non_exhaustive]
+    Reset {
+        /// The change that had written the share.
+        of: Dot,
+        /// When the actor began the share.
+        since: Stamp,
+        /// Its sum at that change.
+        sum: i64,
+    },
+    /// Data in a register whose dot does not say when they were written, because some clock was ahead.
+    #[non_exhaustive]
+    Dated {
+        /// When they were written.
+        at: Stamp,
+        /// The data.
+        data: T,
+    },
 }
 
 impl<T> Value<T> {
     /// The data, if this is data in a register.
     pub const fn data(&self) -> Option<&T> {
         match self {
-            Self::Data(data) => Some(data),
-            Self::Count(_) | Self::Mark => None,
+            Self::Data(data) | Self::Dated { data, .. } => Some(data),
+            _ => None,
         }
+    }
+
+    /// When a share of a counter was begun, and its sum.
+    pub(super) const fn share(&self) -> Option<(Stamp, i64)> {
+        match *self {
+            Self::Count(sum) => Some((Stamp::ZERO, sum)),
+            Self::Share { since, sum } => Some((since, sum)),
+            _ => None,
+        }
+    }
+
+    pub(super) const fn is_reset(&self) -> bool {
+        matches!(self, Self::Reset { .. })
+    }
+
+    /// Whether version 0.1.0 cannot read it.
+    pub(super) const fn is_new(&self) -> bool {
+        !matches!(self, Self::Count(_) | Self::Data(_) | Self::Mark)
     }
 }
 
@@ -37,6 +83,12 @@ impl<T: Codec> Codec for Value<T> {
                 data.encode(sink)
             }
             Self::Mark => 2_u8.encode(sink),
+            Self::Share { since, sum } => (3_u8, *since, *sum).encode(sink),
+            Self::Reset { of, since, sum } => (4_u8, (*of, *since, *sum)).encode(sink),
+            Self::Dated { at, data } => {
+                (5_u8, *at).encode(sink)?;
+                data.encode(sink)
+            }
         }
     }
 
@@ -45,6 +97,9 @@ impl<T: Codec> Codec for Value<T> {
             0 => i64::decode(bytes).map(Self::Count),
             1 => T::decode(bytes).map(Self::Data),
             2 => Ok(Self::Mark),
+            3 => Codec::decode(bytes).map(|(since, sum)| Self::Share { since, sum }),
+            4 => Codec::decode(bytes).map(|(of, since, sum)| Self::Reset { of, since, sum }),
+            5 => Codec::decode(bytes).map(|(at, data)| Self::Dated { at, data }),
             _ => Err(Malformed),
         }
     }

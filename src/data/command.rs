@@ -58,6 +58,12 @@ pub enum Command {
         /// The new number.
         to: RulesNumber,
     },
+    /// Sets the [limit](crate::crdt::Document::limit) of the data. Needs rules 3, and is refused above
+    /// [`LARGEST_DOCUMENT`](crate::limits::LARGEST_DOCUMENT).
+    SetLimit {
+        /// The new limit.
+        bytes: u32,
+    },
 }
 
 /// The response to a [`Command`].
@@ -112,6 +118,7 @@ impl Codec for Command {
                 7_u8.encode(sink)?;
                 to.encode(sink)
             }
+            Self::SetLimit { bytes } => (8_u8, *bytes).encode(sink),
         }
     }
 
@@ -125,6 +132,7 @@ impl Codec for Command {
             5 => Self::Merge(Codec::decode(bytes)?),
             6 => Self::Resize { room: Codec::decode(bytes)? },
             7 => Self::RaiseRules { to: Codec::decode(bytes)? },
+            8 => Self::SetLimit { bytes: Codec::decode(bytes)? },
             _ => return Err(Malformed),
         })
     }
@@ -142,6 +150,7 @@ impl Codec for Response {
             Self::Refused(Error::Full) => 3_u8.encode(sink),
             Self::Refused(Error::TooManyRemoved) => 4_u8.encode(sink),
             Self::Refused(Error::UsedDot) => 5_u8.encode(sink),
+            Self::Refused(Error::Overflow) => 6_u8.encode(sink),
         }
     }
 
@@ -153,6 +162,7 @@ impl Codec for Response {
             3 => Self::Refused(Error::Full),
             4 => Self::Refused(Error::TooManyRemoved),
             5 => Self::Refused(Error::UsedDot),
+            6 => Self::Refused(Error::Overflow),
             _ => return Err(Malformed),
         })
     }

@@ -59,7 +59,7 @@ impl Data {
     /// began with.
     #[must_use]
     pub const fn with_rules(rules: RulesNumber) -> Self {
-        Self { document: Document::new(), rules }
+        Self { document: Document::with_rules(rules), rules }
     }
 
     /// Nothing under any name, with rules 1.
@@ -81,18 +81,19 @@ impl Data {
     /// The text of a name.
     #[must_use]
     pub fn text(&self, name: Name) -> Option<&Text> {
-        self.texts(name).last()
+        self.document.latest(&Place::text(name))
     }
 
     /// The texts of a name that were written at the same time, oldest first.
     pub fn texts(&self, name: Name) -> impl Iterator<Item = &Text> {
-        self.fields(name).filter(|it| it.0.field == Field::Text).filter_map(|it| it.1)
+        self.document.all(&Place::text(name))
     }
 
     /// The elements of the set of a name, in order.
     pub fn elements(&self, name: Name) -> impl Iterator<Item = &Text> {
         let mut last = None;
-        self.fields(name).filter_map(move |(place, _)| match &place.field {
+        let places = self.document.places(&Place::counter(name)).map(|it| it.0);
+        places.take_while(move |it| it.name == name).filter_map(move |place| match &place.field {
             // Members that have added an element at the same time have each left a mark.
             Field::Element(text) if last != Some(text) => {
                 last = Some(text);
@@ -109,9 +110,33 @@ impl Data {
         places.filter(move |name| last.replace(*name) != Some(*name))
     }
 
-    fn fields(&self, name: Name) -> impl Iterator<Item = (&Place, Option<&Text>)> {
-        let places = self.document.places(&Place::counter(name));
-        places.take_while(move |it| it.0.name == name).map(|(place, value)| (place, value.data()))
+    fn change(&mut self, at: Position, command: &Command) -> Result<(), Error> {
+        let (dot, document) = (self.document.dot_at(at), &mut self.document);
+        let delta = match command {
+            Command::Add { name, amount } => document.add(dot, &Place::counter(*name), *amount)?,
+            Command::Write { name, text } => {
+                document.write_at(at, &Place::text(*name), text.clone())?
+            }
+            Command::Insert { name, element } => {
+                document.insert(dot, &Place::element(*name, element.clone()))?
+            }
+            Command::Remove { name, element } => {
+                let place = Place::element(*name, element.clone());
+                return document.remove_all(at, &place, |it| *it == place);
+            }
+            Command::Delete { name } => {
+                return document.remove_all(at, &Place::counter(*name), |it| it.name == *name);
+            }
+            Command::Merge(delta) if delta.rules_needed() > self.rules => return Err(Error::Gap),
+            Command::Merge(delta) => return document.join(delta).map(drop),
+            Command::SetLimit { bytes } if document.set_limit(*bytes as usize) => return Ok(()),
+            Command::SetLimit { .. } | Command::Resize { .. } => return Err(Error::Full),
+            Command::RaiseRules { to } => {
+                self.set_rules_number(self.rules.max(*to));
+                return Ok(());
+            }
+        };
+        document.join(&delta).map(drop)
     }
 }
 
@@ -120,31 +145,10 @@ impl StateMachine for Data {
     type Response = Response;
 
     fn apply(&mut self, at: Position, command: &Command) -> Response {
-        let (document, dot) = (&self.document, self.document.dot_at(at));
-        let delta = match command {
-            Command::Add { name, amount } => document.add(dot, &Place::counter(*name), *amount),
-            Command::Write { name, text } => document.write(dot, &Place::text(*name), text.clone()),
-            Command::Insert { name, element } => {
-                document.insert(dot, &Place::element(*name, element.clone()))
-            }
-            Command::Remove { name, element } => {
-                let place = Place::element(*name, element.clone());
-                document.remove(dot, &place, |it| *it == place)
-            }
-            Command::Delete { name } => {
-                document.remove(dot, &Place::counter(*name), |it| it.name == *name)
-            }
-            Command::Merge(delta) => Ok(delta.clone()),
-            Command::Resize { .. } => return Response::Refused(Error::Full),
-            Command::RaiseRules { to } => {
-                self.rules = self.rules.max(*to);
-                return Response::Done;
-            }
-        };
-        match (delta.and_then(|delta| self.document.join(&delta)), command) {
+        match (self.change(at, command), command) {
             (Err(error), _) => Response::Refused(error),
-            (Ok(_), Command::Add { name, .. }) => Response::Count(self.count(*name)),
-            (Ok(_), _) => Response::Done,
+            (Ok(()), Command::Add { name, .. }) => Response::Count(self.count(*name)),
+            (Ok(()), _) => Response::Done,
         }
     }
 
@@ -158,6 +162,15 @@ impl StateMachine for Data {
 
     fn set_rules_number(&mut self, rules: RulesNumber) {
         self.rules = rules;
+        self.document.raise_rules(rules);
+    }
+
+    fn rules_needed_by(command: &Command) -> RulesNumber {
+        match command {
+            Command::Merge(delta) => delta.rules_needed(),
+            Command::SetLimit { .. } => RulesNumber::THIRD,
+            _ => RulesNumber::FIRST,
+        }
     }
 
     fn raise_rules(to: RulesNumber) -> Option<Self::Command> {
@@ -175,7 +188,9 @@ impl StateMachine for Data {
 
     fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
         let document = Document::decode(&mut bytes)?;
-        *self = Self { document, rules: RulesNumber::decode_at_end(bytes)? };
+        let rules = RulesNumber::decode_at_end(bytes)?;
+        self.document = document;
+        self.set_rules_number(rules);
         Ok(())
     }
 }
@@ -199,7 +214,10 @@ impl Mergeable for Data {
             | Command::Insert { .. }
             | Command::Remove { .. }
             | Command::Delete { .. } => true,
-            Command::Merge(_) | Command::Resize { .. } | Command::RaiseRules { .. } => false,
+            Command::Merge(_)
+            | Command::Resize { .. }
+            | Command::RaiseRules { .. }
+            | Command::SetLimit { .. } => false,
         }
     }
 

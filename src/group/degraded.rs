@@ -18,23 +18,31 @@
 //! 5. A record on the disk contains everything that the records before it lack, also from the log: `Degraded::record`.
 //! 6. A restarted member is degraded only if its changes were on the disk, or once it has applied the log that it had.
 //! 7. A leader merges changes once it has applied an entry of its own term, because only then its state contains everything that
-//!    was committed before.
+//!    was committed before. It needs no copy and no disk for those of other members: `merger`.
+//! 8. A member with a quorum takes over another one's changes that have waited for [`Config::after`], and passes them on to the leader.
 //!
-//! A client that repeats a request at the same member gets the same answer. If it repeats the request at another member, after
-//! the member has restarted, or after the group has a quorum again, the command can take effect twice.
+//! A client that repeats a request at the same member gets the same answer. If it repeats the request at another member, or after
+//! the member has restarted, the command can take effect twice.
+
+mod merger;
 
 use super::Mergeable;
-use crate::bounded::Map;
-use crate::crdt::{Actor, Delta, Document, Dot, Progress, VersionVector, Wanted};
+use crate::bounded::{List, Map};
+use crate::codec::{Codec, decode_all};
+use crate::crdt::{Actor, Delta, Document, Part, VersionVector};
 use crate::event::Event;
 use crate::hlc::Stamp;
 use crate::id::{ClientId, EntryId, Index, Members, Slot};
-use crate::limits::MOST;
+use crate::limits::{DOCUMENT, MOST, PART};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::reconcile::{self, Exchange, Message};
 use crate::replica::Replica;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
+use merger::Merger;
+
+/// How long a member waits before it looks again for what deleted counters have left.
+const BETWEEN_SWEEPS: Span = Span::secs(10);
 
 /// When a member is degraded, and for how long it takes changes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -207,19 +215,13 @@ struct Copied<S> {
     recorded: VersionVector,
 }
 
-/// A merge command that the leader has submitted.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-struct Merging {
-    /// The last change in it that the log lacked. None if it only removes values.
-    last: Option<Dot>,
-    /// When to submit it again, if the log has not got it by then.
-    retry_at: Instant,
-    /// If the log must get the whole document: how far that is.
-    next: Option<Progress>,
-}
+/// The parts that other members have asked for, each with the record that must be durable first. They are encoded, so that
+/// the machine is `Send` whenever its state is.
+type Held = Map<Slot, (u64, List<u8, DOCUMENT>), { MOST.members }>;
 
 /// The part of a member that works without a quorum.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct Degraded<S: Mergeable> {
     config: Config,
     me: Actor,
@@ -233,7 +235,12 @@ pub struct Degraded<S: Mergeable> {
     applies_from: Index,
     copy: Option<Copied<S>>,
     exchange: Exchange,
-    merging: Option<Merging>,
+    held: Held,
+    leads: bool,
+    merger: Merger,
+    /// Since when other members say that they have changes which the log lacks, and when one said it last.
+    unmerged: Option<(Instant, Instant)>,
+    sweeps_at: Instant,
     answers: Map<ClientId, Answer<S::Response>, { MOST.sessions }>,
     /// Whether some of them were not given yet.
     has_unanswered: bool,
@@ -256,7 +263,11 @@ impl<S: Mergeable> Degraded<S> {
             applies_from: Index::ZERO,
             copy: None,
             exchange: Exchange::new(config.exchange),
-            merging: None,
+            held: Map::new(),
+            leads: false,
+            merger: Merger::new(config.exchange),
+            unmerged: None,
+            sweeps_at: Instant::ORIGIN,
             answers: Map::new(),
             has_unanswered: false,
             written: 0,
@@ -307,6 +318,18 @@ impl<S: Mergeable> Degraded<S> {
         self.answers.get(&client).map(|it| &it.response)
     }
 
+    /// Whether [`answer`](Self::answer) is the response to this request. [`Happened::Write`] then repeats it, also with a quorum.
+    #[must_use]
+    pub fn has_answered(&self, client: ClientId, sequence: u64) -> bool {
+        self.answers.get(&client).is_some_and(|it| it.sequence == sequence)
+    }
+
+    /// Whether this member has been degraded for [`Config::longest`], and so takes no more changes.
+    #[must_use]
+    pub fn is_overdue(&self, now: Instant) -> bool {
+        self.lost_at.is_some_and(|at| now >= at.after(self.config.after).after(self.config.longest))
+    }
+
     /// How many bytes of changes this member has taken that the log lacks.
     #[must_use]
     pub fn diverged(&self) -> usize {
@@ -342,12 +365,13 @@ impl<S: Mergeable> Machine for Degraded<S> {
 
     fn deadline(&self) -> Option<Instant> {
         let copied = self.copy.as_ref().and_then(|_| self.exchange.deadline());
+        let copied = if self.leads { self.merger.deadline() } else { copied };
         let lost_at = self.lost_at.filter(|_| !self.is_lost);
         copied.into_iter().chain(lost_at.map(|at| at.after(self.config.after))).min()
     }
 
     fn max_outputs(&self) -> usize {
-        Exchange::MOST.saturating_add(MOST.sessions).saturating_add(4)
+        Exchange::MOST.saturating_add(MOST.sessions).saturating_add(MOST.members).saturating_add(6)
     }
 }
 
@@ -366,13 +390,6 @@ impl<S: Mergeable> Degraded<S> {
         self.is_on = self.is_lost && is_current;
     }
 
-    /// Whether this member takes no more changes (rule 2).
-    fn is_full(&self, now: Instant) -> bool {
-        let Config { after, longest, bytes, .. } = self.config;
-        self.lost_at.is_some_and(|at| now >= at.after(after).after(longest))
-            || self.diverged() >= bytes
-    }
-
     /// Applies a client's command without a quorum.
     fn write<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
         &mut self,
@@ -382,7 +399,7 @@ impl<S: Mergeable> Degraded<S> {
         command: &S::Command,
         out: &mut X,
     ) -> Result<(), Refused> {
-        if !self.is_on {
+        if !self.is_on && !self.has_answered(client, sequence) {
             return Err(Refused::NotLeader { leader: present.leader });
         }
         if !S::may_diverge(command) {
@@ -398,14 +415,17 @@ impl<S: Mergeable> Degraded<S> {
             (last.was_given, self.has_unanswered) = (false, true);
             return Ok(());
         }
-        if self.is_full(now.mono) {
+        if self.is_overdue(now.mono) || self.diverged() >= self.config.bytes {
             return Err(Refused::Diverged);
         }
         let me = self.me;
         let copy = self.begin(present, out);
-        let wall = now.wall.map_or(Stamp::ZERO, |wall| Stamp::at_millis(wall.as_millis()));
-        let dot = copy.state.document().next(me, wall);
-        let response = copy.state.apply_for(client, me.position(dot.stamp), command);
+        let (document, wall) =
+            (copy.state.document(), now.wall.map(|it| Stamp::at_millis(it.as_millis())));
+        let dot = document.next(me, wall.unwrap_or(Stamp::ZERO));
+        // The dot is ahead of this clock if an earlier change came from a clock that was.
+        let stamp = wall.filter(|_| document.has_third_rules()).unwrap_or(dot.stamp);
+        let response = copy.state.apply_for(client, me.position(stamp), command);
         copy.bytes =
             copy.bytes.saturating_add(usize::try_from(S::weight(command)).unwrap_or(usize::MAX));
         self.record(out);
@@ -435,7 +455,9 @@ impl<S: Mergeable> Degraded<S> {
             let (recorded, kept_until) = (document.seen().clone(), Instant::ORIGIN);
             *written = written.saturating_add(1);
             out.push(Output::StoreAll { number: *written, document });
-            Copied { state: present.state.clone(), applied, bytes: 0, kept_until, recorded }
+            let mut state = present.state.clone();
+            state.document_mut().copy_of(present.state.document());
+            Copied { state, applied, bytes: 0, kept_until, recorded }
         })
     }
 
@@ -449,16 +471,9 @@ impl<S: Mergeable> Degraded<S> {
         self.written = self.written.saturating_add(1);
         let number = self.written;
         let recorded = core::mem::replace(&mut copy.recorded, seen);
-        let part = document.missing(&Wanted::after(recorded.clone()), usize::MAX);
-        let delta = part.map(|part| part.delta).filter(|delta| {
-            let has = |(actor, stamp)| {
-                recorded.of(actor) >= stamp || delta.events().has(Dot { stamp, actor })
-            };
-            document.seen().iter().all(has)
-        });
-        out.push(match delta {
-            Some(delta) => Output::Store { number, delta },
-            None => Output::StoreAll { number, document: document.clone() },
+        out.push(match document.missing(&document.wanted_by(recorded), usize::MAX) {
+            Some(Part { delta, is_last: true, .. }) => Output::Store { number, delta },
+            _ => Output::StoreAll { number, document: document.clone() },
         });
     }
 
@@ -471,22 +486,74 @@ impl<S: Mergeable> Degraded<S> {
         message: &Message<S::Place, S::Data>,
         out: &mut X,
     ) {
-        if let Message::Ask { wanted, .. } = message
-            && (self.is_on || present.leads)
-            && !present.state.document().seen().includes(&wanted.seen)
-        {
-            let pause = self.config.exchange.interval.times(4);
-            self.begin(present, out).kept_until = now.after(pause);
-        }
-        if self.stored < self.written && matches!(message, Message::Ask { .. }) {
-            // After a crash this member could use the same dot for another change. The other member asks again.
-            return;
+        let log = present.state.document();
+        match message {
+            Message::Part(part) if present.leads => {
+                return self.merger.take(now, log, from, part, out);
+            }
+            Message::Part(_) => {}
+            Message::Ask { wanted, .. } if present.leads => {
+                self.merger.offer(from, wanted.seen.unmerged(log.seen()));
+            }
+            Message::Ask { wanted, .. } => {
+                let pause = self.config.exchange.interval.times(4);
+                let has_more = if self.is_on {
+                    !log.seen().includes(&wanted.seen)
+                } else {
+                    wanted.seen.unmerged(log.seen()).is_some() && self.is_merge_overdue(now, pause)
+                };
+                if has_more {
+                    self.begin(present, out).kept_until = now.after(pause);
+                }
+            }
         }
         let Some(copy) = &mut self.copy else { return };
         self.exchange.set_peers(present.others);
-        let mut split = Split { out, has_joined: false };
+        let mut split = Split { out, has_joined: false, part: None };
         self.exchange.receive(now, copy.state.document_mut(), from, message, &mut split);
-        if split.has_joined {
+        let Split { has_joined, part, .. } = split;
+        if has_joined {
+            self.record(out);
+        }
+        let Some(part) = part else { return };
+        if self.stored >= self.written {
+            return out.push(Output::Send { to: from, message: Message::Part(part) });
+        }
+        // Rule 1: after a crash this member could use the same dot for another change. An earlier answer is durable sooner. One that
+        // finds no room is asked for again.
+        let mut bytes = List::new();
+        if self.held.get(&from).is_none() && part.encode(&mut bytes).is_ok() {
+            let _ = self.held.insert(from, (self.written, bytes));
+        }
+    }
+
+    /// Notes that another member has changes that the log lacks. Returns whether that has lasted so long that the member may not reach the
+    /// leader (rule 8).
+    fn is_merge_overdue(&mut self, now: Instant, pause: Span) -> bool {
+        let since = self.unmerged.filter(|it| now < it.1.after(pause)).map_or(now, |it| it.0);
+        self.unmerged = Some((since, now));
+        self.applied >= self.applies_from && now >= since.after(self.config.after)
+    }
+
+    /// Removes what deleted counters have left of this member's shares. No other actor may.
+    fn sweep<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
+        &mut self,
+        now: Instant,
+        present: &Present<'_, S>,
+        out: &mut X,
+    ) {
+        let is_current = present.leader.is_some() && self.applied >= self.applies_from;
+        if self.copy.is_some() || !is_current || now < self.sweeps_at {
+            return;
+        }
+        let log = present.state.document();
+        let change = log.sweep(log.next(self.me, Stamp::ZERO));
+        if change.as_ref().is_none_or(|it| it.removed() < PART) {
+            self.sweeps_at = now.after(BETWEEN_SWEEPS);
+        }
+        if let Some(change) = change {
+            // If the document refuses, the copy is dropped again.
+            let _ = self.begin(present, out).state.document_mut().join(&change);
             self.record(out);
         }
     }
@@ -498,8 +565,10 @@ impl<S: Mergeable> Degraded<S> {
         present: &Present<'_, S>,
         out: &mut X,
     ) {
+        self.sweep(now, present, out);
         let log = present.state.document();
         if let Some(copy) = &mut self.copy {
+            copy.state.document_mut().copy_of(log);
             // If the document is full, the copy lacks what came last.
             let _ = copy.state.document_mut().catch_up(log);
             if self.is_on && copy.applied != present.applied {
@@ -507,19 +576,31 @@ impl<S: Mergeable> Degraded<S> {
                 core::mem::swap(state.document_mut(), copy.state.document_mut());
                 (copy.state, copy.applied) = (state, present.applied);
             }
-            self.exchange.set_peers(present.others);
-            let mut split = Split { out, has_joined: false };
-            self.exchange.ask(now, copy.state.document(), &mut split);
-            if log.seen().includes(copy.state.document().seen()) && now >= copy.kept_until {
+            if !present.leads {
+                self.exchange.set_peers(present.others);
+                let mut split = Split { out, has_joined: false, part: None };
+                self.exchange.ask(now, copy.state.document(), &mut split);
+            }
+            if log.seen().includes(copy.state.document().seen())
+                && (present.leads || now >= copy.kept_until)
+            {
                 // All changes are in the log, and so durable.
-                (self.copy, self.merging, self.stored) = (None, None, self.written);
+                (self.copy, self.stored) = (None, self.written);
                 out.push(Output::Forget);
             }
         }
-        if !present.leads {
-            self.merging = None; // What it has submitted may be lost.
-        } else if self.stored >= self.written {
-            self.merge(now, log, out);
+        if present.leads {
+            let own = self.copy.as_ref().filter(|_| self.stored >= self.written);
+            self.merger.settle(now, log, (present.me, own.map(|it| it.state.document())), out);
+        } else if self.leads {
+            self.merger = Merger::new(self.config.exchange); // What it has submitted may be lost.
+        }
+        self.leads = present.leads;
+        let durable = |held: &Held| held.iter().find(|it| it.1.0 <= self.stored).map(|it| *it.0);
+        while let Some(to) = durable(&self.held) {
+            if let Some(Ok(part)) = self.held.remove(&to).map(|it| decode_all(&it.1)) {
+                out.push(Output::Send { to, message: Message::Part(part) });
+            }
         }
         if self.has_unanswered {
             self.has_unanswered = false;
@@ -532,42 +613,19 @@ impl<S: Mergeable> Degraded<S> {
             }
         }
     }
-
-    /// As leader, puts the changes into the log that it lacks, one part after the other.
-    fn merge<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
-        &mut self,
-        now: Instant,
-        log: &Document<S::Place, S::Data>,
-        out: &mut X,
-    ) {
-        let Some(copy) = &self.copy else { return };
-        let has = |last: Option<Dot>| last.is_some_and(|dot| log.seen().has(dot));
-        let done = self.merging.take_if(|it| has(it.last) || now >= it.retry_at);
-        if self.merging.is_some() {
-            return;
-        }
-        // Changes of the log itself are there, or a lying leader has invented them.
-        let mut wanted = Wanted::after(log.seen().clone()).except(Actor::LOG);
-        wanted.all_after =
-            done.filter(|it| it.last.is_none() || has(it.last)).and_then(|it| it.next);
-        let Some(part) = copy.state.document().missing(&wanted, self.config.exchange.bytes) else {
-            return;
-        };
-        let events = part.delta.events().iter().map(|(actor, _, stamp)| Dot { stamp, actor });
-        let last = events.filter(|dot| !log.seen().has(*dot)).max();
-        let retry_at = now.after(self.config.exchange.interval.times(5));
-        self.merging = Some(Merging { last, retry_at, next: part.next });
-        out.push(Output::Merge(part.delta));
-    }
 }
 
 /// Passes the messages of the exchange on.
-struct Split<'a, X: ?Sized> {
+struct Split<'a, K, T, X: ?Sized> {
     out: &'a mut X,
     has_joined: bool,
+    /// The answer to the other member, which is not passed on.
+    part: Option<Part<K, T>>,
 }
 
-impl<K: Ord, T, X: Outbox<Output<K, T>> + ?Sized> Outbox<reconcile::Output<K, T>> for Split<'_, X> {
+impl<K: Ord, T, X: Outbox<Output<K, T>> + ?Sized> Outbox<reconcile::Output<K, T>>
+    for Split<'_, K, T, X>
+{
     fn is_empty(&self) -> bool {
         self.out.is_empty()
     }
@@ -578,6 +636,7 @@ impl<K: Ord, T, X: Outbox<Output<K, T>> + ?Sized> Outbox<reconcile::Output<K, T>
 
     fn push(&mut self, output: reconcile::Output<K, T>) {
         match output {
+            reconcile::Output::Send { message: Message::Part(part), .. } => self.part = Some(part),
             reconcile::Output::Send { to, message } => self.out.push(Output::Send { to, message }),
             reconcile::Output::Joined => self.has_joined = true,
         }

@@ -26,6 +26,11 @@ impl Config {
     pub const fn new() -> Self {
         Self { interval: Span::millis(200), bytes: 8 << 10 }
     }
+
+    /// How long a transfer may stand still before another peer may begin one.
+    pub(crate) const fn patience(&self) -> Span {
+        self.interval.times(10)
+    }
 }
 
 impl Default for Config {
@@ -71,9 +76,8 @@ pub enum Output<K, T> {
 struct Peer {
     /// When to ask it next.
     ask_at: Instant,
-    /// While it sends its whole document: after which change to ask for more, and after which it was asked.
+    /// If its whole document is wanted. Before rules 3 also how far that has come.
     all_after: Option<Progress>,
-    progress: Option<Progress>,
     /// How often in a row its digest differed.
     doubts: u32,
 }
@@ -83,6 +87,8 @@ struct Peer {
 pub struct Exchange {
     config: Config,
     peers: Map<Slot, Peer, { MOST.members }>,
+    /// Who has sent the last part that waits in the document, and until when no other peer may begin a transfer in its place.
+    source: Option<(Slot, Instant)>,
 }
 
 impl Exchange {
@@ -92,7 +98,7 @@ impl Exchange {
     /// A replica without peers.
     #[must_use]
     pub const fn new(config: Config) -> Self {
-        Self { config, peers: Map::new() }
+        Self { config, peers: Map::new(), source: None }
     }
 
     /// Exchanges the document with these peers from now on.
@@ -103,8 +109,7 @@ impl Exchange {
         });
         for slot in peers.iter().take(MOST.members) {
             if self.peers.get(&slot).is_none() {
-                let peer =
-                    Peer { ask_at: Instant::ORIGIN, all_after: None, progress: None, doubts: 0 };
+                let peer = Peer { ask_at: Instant::ORIGIN, all_after: None, doubts: 0 };
                 let _ = self.peers.insert(slot, peer);
             }
         }
@@ -126,10 +131,8 @@ impl Exchange {
         let interval = self.config.interval;
         for (slot, peer) in self.peers.iter_mut().filter(|(_, peer)| peer.ask_at <= now) {
             peer.ask_at = now.after(interval);
-            let mut wanted = Wanted::after(document.seen().clone());
-            // If the answer is lost, the whole document is sent from the beginning again, if that is still necessary.
-            wanted.all_after = peer.all_after.take();
-            peer.progress = wanted.all_after;
+            let mut wanted = document.wanted();
+            wanted.all_after = peer.all_after;
             let message = Message::Ask { wanted, digest: document.digest() };
             out.push(Output::Send { to: *slot, message });
         }
@@ -147,35 +150,45 @@ impl Exchange {
         let Some(peer) = self.peers.get_mut(&from) else {
             return out.event(Event::Ignored { from, why: Ignored::Stranger });
         };
+        let is_busy =
+            document.is_receiving() && self.source.is_some_and(|it| it.0 != from && now < it.1);
         match message {
             Message::Ask { wanted, digest } => {
                 let is_same = wanted.seen == *document.seen();
                 if !is_same || *digest == document.digest() {
                     peer.doubts = 0;
-                } else if peer.progress.is_none() {
+                } else if peer.all_after.is_none() && !document.is_receiving() {
                     // Both have seen the same changes and hold different values (rule 2).
                     let pause =
                         self.config.interval.times((1_u64 << peer.doubts.min(6)).saturating_sub(1));
                     (peer.doubts, peer.ask_at) = (peer.doubts.saturating_add(1), now.after(pause));
-                    (peer.all_after, peer.progress) =
-                        (Some(Progress::START), Some(Progress::START));
+                    peer.all_after = Some(Progress::START);
                 }
                 if let Some(part) = document.missing(wanted, self.config.bytes) {
                     out.push(Output::Send { to: from, message: Message::Part(part) });
                 }
             }
+            Message::Part(part)
+                if part.delta.is_for_log() || (part.delta.begins_transfer() && is_busy) =>
+            {
+                out.event(Event::Ignored { from, why: Ignored::Stale });
+            }
             Message::Part(part) => match document.join(&part.delta) {
                 Ok(is_new) => {
+                    if part.delta.is_staged() {
+                        self.source = Some((from, now.after(self.config.patience())));
+                    }
                     // Also if a liar sends parts without end, the next one must be a later one.
-                    if is_new || part.next > peer.progress {
+                    if is_new || part.delta.is_staged() || part.next > peer.all_after {
                         peer.ask_at = now;
                     }
-                    (peer.all_after, peer.progress) = (part.next, part.next);
+                    peer.all_after = part.next;
                     if is_new {
                         out.push(Output::Joined);
                     }
                 }
                 Err(crdt::Error::Gap) => {
+                    peer.all_after = None;
                     out.event(Event::Ignored { from, why: Ignored::Stale });
                 }
                 Err(_) => out.event(Event::Ignored { from, why: Ignored::NoRoom }),

@@ -2,9 +2,9 @@
 //!
 //! A replica asks each peer for what it lacks, and says what it has seen. The peer answers with one bounded part. After each
 //! part the replica asks again. So a part or a request that is lost, repeated or late does no harm, and a synchronisation that
-//! was cut off continues where it was: nothing is remembered except how far a whole document was received.
+//! was cut off continues where it was: the document holds the parts back until the last one has come.
 //!
-//! **State:** the document; for each peer when it was last asked, and how far a whole document was received from it.
+//! **State:** the document; for each peer when it was last asked; which peer has sent the parts that wait.
 //!
 //! **Rules**
 //!
@@ -13,6 +13,10 @@
 //!    more rarely: a liar can make documents that never become equal.
 //! 3. A peer that no longer knows what the missing changes have removed sends its whole document:
 //!    [`Document::missing`].
+//! 4. Any peer that has seen enough continues a transfer. Another one may begin anew only after ten intervals without a part.
+//!
+//! A document with [rules](crate::rules) 1 or 2 speaks as version 0.1.0 does. It joins each part at once, and a whole document begins
+//! anew whenever its sender forgets a removal.
 
 mod exchange;
 

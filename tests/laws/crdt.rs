@@ -1,9 +1,10 @@
 //! Random replicas of a document that change it, and exchange parts of it in any order.
 
 use quorate::codec::{Codec, NoRoom, Sink, decode_all};
-use quorate::crdt::{Actor, Delta, Document, Error, Wanted};
+use quorate::crdt::{Actor, Delta, Document, Error};
 use quorate::hlc::Stamp;
 use quorate::id::{Index, Slot};
+use quorate::rules::RulesNumber;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
@@ -27,9 +28,9 @@ struct Replicas {
 const COUNTERS: u8 = 4;
 
 impl Replicas {
-    fn new(count: u8) -> Self {
+    fn new(count: u8, rules: RulesNumber) -> Self {
         let replica = |slot| Replica {
-            document: Doc::new(),
+            document: Doc::with_rules(rules),
             actor: Actor::new(Slot::new(slot), Index::ZERO),
             added: BTreeMap::new(),
         };
@@ -75,14 +76,14 @@ impl Replicas {
 
     /// Sends a few parts of what one replica lacks of another.
     fn send(&mut self, from: usize, to: usize, bytes: usize, parts: usize) {
-        let mut wanted = Wanted::after(self.all[to].document.seen().clone());
+        let mut wanted = self.all[to].document.wanted();
         for _ in 0..parts {
             let Some(part) = self.all[from].document.missing(&wanted, bytes) else { return };
             let encoded = encode(&part.delta);
             assert_eq!(decode_all::<Delta<u8, u16>>(&encoded).as_ref(), Ok(&part.delta));
             self.all[to].document.join(&part.delta).expect("it continues what the replica has");
             check(&self.all[to].document);
-            wanted = Wanted::after(self.all[to].document.seen().clone());
+            wanted = self.all[to].document.wanted();
             wanted.all_after = part.next;
             self.flying.push(part.delta);
         }
@@ -142,7 +143,15 @@ fn check(document: &Doc) {
 
 /// Interprets random bytes as changes, arrivals, exchanges and restarts.
 pub(crate) fn replicas_agree(choices: &[u8]) {
-    let mut replicas = Replicas::new(3);
+    agree_by(RulesNumber::FIRST, choices);
+    agree_by(RulesNumber::NEWEST, choices);
+}
+
+fn agree_by(rules: RulesNumber, choices: &[u8]) {
+    let mut replicas = Replicas::new(3, rules);
+    if let Some(records) = choices.last().filter(|it| **it < 128) {
+        replicas.all.iter_mut().for_each(|it| it.document.set_history(usize::from(records / 8)));
+    }
     for choice in choices.chunks_exact(4) {
         let [what, at, place, how] = [choice[0], choice[1], choice[2], choice[3]];
         let (at, to) = (usize::from(at % 3), usize::from(how % 3));
@@ -150,7 +159,7 @@ pub(crate) fn replicas_agree(choices: &[u8]) {
             0..=3 => replicas.change(at, how, place, what / 8),
             4 | 5 => replicas.arrive(at, place),
             6 if at != to => replicas.send(at, to, usize::from(place), usize::from(how / 64)),
-            // It restarts from its disk, and no longer knows which change removed what.
+            // It restarts from its disk. With rules 1 it then no longer knows which change removed what.
             _ => {
                 let document = &mut replicas.all[at].document;
                 *document = decode_all(&encode(document)).unwrap();

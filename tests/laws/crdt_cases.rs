@@ -31,12 +31,12 @@ fn restart(document: &mut Doc) {
 
 #[test]
 fn a_removal_waits_for_the_value_that_it_removes() {
-    let (ann, mut bob, mut carl) = (Doc::new(), Doc::new(), Doc::new());
+    let (ann, mut bob, mut carl) = (Doc::default(), Doc::default(), Doc::default());
     let added = ann.insert(next(&ann, 1), &7).unwrap();
     bob.join(&added).unwrap();
     let removed = bob.remove(next(&bob, 2), &7, |it| *it == 7).unwrap();
     assert_eq!(carl.join(&removed), Err(Error::Gap));
-    assert_eq!(carl, Doc::new());
+    assert_eq!(carl, Doc::default());
     carl.join(&added).unwrap();
     carl.join(&removed).unwrap();
     assert!(!carl.contains(&7));
@@ -44,7 +44,7 @@ fn a_removal_waits_for_the_value_that_it_removes() {
 
 #[test]
 fn a_replica_that_cannot_know_who_removed_a_value_sends_its_whole_document() {
-    let (mut ann, mut bob, mut carl) = (Doc::new(), Doc::new(), Doc::new());
+    let (mut ann, mut bob, mut carl) = (Doc::default(), Doc::default(), Doc::default());
     let added = ann.insert(next(&ann, 1), &7).unwrap();
     for it in [&mut ann, &mut bob, &mut carl] {
         it.join(&added).unwrap();
@@ -59,7 +59,7 @@ fn a_replica_that_cannot_know_who_removed_a_value_sends_its_whole_document() {
 
 #[test]
 fn after_a_restart_only_new_changes_are_sent() {
-    let (mut ann, mut bob) = (Doc::new(), Doc::new());
+    let (mut ann, mut bob) = (Doc::default(), Doc::default());
     for place in 0..20 {
         ann.join(&ann.insert(next(&ann, u64::from(place % 3)), &place).unwrap()).unwrap();
     }
@@ -72,7 +72,7 @@ fn after_a_restart_only_new_changes_are_sent() {
 
 #[test]
 fn a_whole_document_begins_again_if_its_sender_restarts() {
-    let (mut ann, mut bob, mut carl) = (Doc::new(), Doc::new(), Doc::new());
+    let (mut ann, mut bob, mut carl) = (Doc::default(), Doc::default(), Doc::default());
     let added = ann.insert(next(&ann, 1), &7).unwrap();
     for it in [&mut ann, &mut bob, &mut carl] {
         it.join(&added).unwrap();
@@ -99,7 +99,7 @@ fn a_whole_document_begins_again_if_its_sender_restarts() {
 
 #[test]
 fn a_later_part_of_a_whole_document_waits_for_the_parts_before_it() {
-    let (mut ann, mut bob) = (Doc::new(), Doc::new());
+    let (mut ann, mut bob) = (Doc::default(), Doc::default());
     ann.join(&ann.insert(next(&ann, 1), &7).unwrap()).unwrap();
     ann.join(&ann.insert(next(&ann, 1), &6).unwrap()).unwrap();
     send(&ann, &mut bob, usize::MAX);
@@ -123,7 +123,7 @@ fn a_later_part_of_a_whole_document_waits_for_the_parts_before_it() {
 
 #[test]
 fn an_old_change_that_arrives_late_is_sent_alone() {
-    let (mut ann, mut carl) = (Doc::new(), Doc::new());
+    let (mut ann, mut carl) = (Doc::default(), Doc::default());
     for place in 0..8 {
         ann.join(&ann.insert(next(&ann, 1), &place).unwrap()).unwrap();
     }
@@ -144,7 +144,7 @@ fn an_old_change_that_arrives_late_is_sent_alone() {
 
 #[test]
 fn a_register_that_is_written_again_is_never_empty() {
-    let (mut ann, mut bob) = (Doc::new(), Doc::new());
+    let (mut ann, mut bob) = (Doc::default(), Doc::default());
     ann.join(&ann.write(next(&ann, 1), &7, 1).unwrap()).unwrap();
     send(&ann, &mut bob, 0);
     for data in 2..5 {
@@ -166,31 +166,31 @@ fn a_register_that_is_written_again_is_never_empty() {
 
 #[test]
 fn parts_are_joined_all_or_none() {
-    let (mut ann, mut bob) = (Doc::new(), Doc::new());
+    let (mut ann, mut bob) = (Doc::default(), Doc::default());
     let deltas = [1, 2, 3].map(|place| {
         let delta = ann.insert(next(&ann, 1), &place).unwrap();
         ann.join(&delta).unwrap();
         delta
     });
     assert_eq!(bob.join_all(&[deltas[0].clone(), deltas[2].clone()]), Err(Error::Gap));
-    assert_eq!(bob, Doc::new());
+    assert_eq!(bob, Doc::default());
     assert_eq!(bob.join_all(&deltas), Ok(true));
     assert_eq!(bob.len(), 3);
 }
 
 #[test]
 fn a_dot_is_used_once() {
-    let mut ann = Doc::new();
+    let mut ann = Doc::default();
     let dot = next(&ann, 1);
     ann.join(&ann.insert(dot, &7).unwrap()).unwrap();
     assert_eq!(ann.insert(dot, &8).unwrap_err(), Error::UsedDot);
-    let earlier = Doc::new().next(actor(2), Stamp::at_millis(0));
+    let earlier = Doc::default().next(actor(2), Stamp::at_millis(0));
     assert_eq!(ann.insert(earlier, &8).unwrap_err(), Error::UsedDot);
 }
 
 #[test]
 fn every_budget_makes_progress() {
-    let mut ann = Doc::new();
+    let mut ann = Doc::default();
     for change in 0..24_u8 {
         let (dot, place) = (next(&ann, u64::from(change % 3)), change % 5);
         let delta = match change % 4 {
@@ -206,7 +206,7 @@ fn every_budget_makes_progress() {
     for from in [&ann, &restarted] {
         let mut most = usize::MAX;
         for bytes in 0..600 {
-            let (mut bob, mut wanted, mut parts) = (Doc::new(), Wanted::default(), 0);
+            let (mut bob, mut wanted, mut parts) = (Doc::default(), Wanted::default(), 0);
             while let Some(part) = from.missing(&wanted, bytes) {
                 assert_eq!(bob.join(&part.delta), Ok(true), "with {bytes} bytes");
                 wanted.advance(&part);
@@ -225,7 +225,7 @@ type Large = Document<u32, ()>;
 /// A document with this many elements. Its own actor may fill half of it, and another one the rest.
 fn filled(count: usize) -> Large {
     let by = |number, places: std::ops::Range<usize>| {
-        let mut document = Large::new();
+        let mut document = Large::default();
         for place in places {
             let place = u32::try_from(place).unwrap();
             document.join(&document.insert(next(&document, number), &place).unwrap()).unwrap();
@@ -242,7 +242,7 @@ fn filled(count: usize) -> Large {
 
 /// Another replica adds an element.
 fn more() -> Delta<u32, ()> {
-    let other = Large::new();
+    let other = Large::default();
     other.insert(next(&other, 6), &u32::MAX).unwrap()
 }
 
@@ -288,7 +288,7 @@ fn a_full_document_refuses_values_until_something_is_removed() {
 #[test]
 fn one_value_that_is_removed_twice_makes_room_for_one() {
     let mut document = filled(VALUES - 1);
-    let mut small = Large::new();
+    let mut small = Large::default();
     let first = filled(1);
     let wanted = Wanted::default();
     small.join(&first.missing(&wanted, usize::MAX).unwrap().delta).unwrap();
@@ -320,7 +320,7 @@ fn one_change_removes_at_most_a_part() {
 
 #[test]
 fn a_document_with_the_most_actors_refuses_another() {
-    let mut document = Large::new();
+    let mut document = Large::default();
     for number in 0..ACTORS as u64 {
         // An actor counts also if all that it wrote is removed.
         document.join(&document.insert(next(&document, number), &0).unwrap()).unwrap();
@@ -328,7 +328,7 @@ fn a_document_with_the_most_actors_refuses_another() {
     let more = document.insert(next(&document, ACTORS as u64), &0).unwrap();
     refuses(&mut document, &more);
     document.join(&document.insert(next(&document, 0), &1).unwrap()).unwrap();
-    let mut other = Large::new();
+    let mut other = Large::default();
     let (mut wanted, mut parts) = (Wanted::default(), Vec::new());
     while let Some(part) = document.missing(&wanted, 100) {
         wanted.advance(&part);

@@ -118,7 +118,7 @@ impl<'a> Documents<'a> {
     fn of(changes: &'a Changes) -> Self {
         let mut found =
             Self { changes, all: Vec::new(), numbers: HashMap::new(), next: Vec::new() };
-        found.number(Doc::new());
+        found.number(Doc::default());
         let mut at = 0;
         while at < found.all.len() {
             for change in changes.values() {

@@ -16,6 +16,8 @@ mod group;
 mod hlc;
 mod lease;
 mod lease_time;
+#[cfg(feature = "alloc")]
+mod merging;
 mod node;
 mod overload;
 mod pbft;

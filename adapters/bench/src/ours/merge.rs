@@ -5,6 +5,7 @@ use quorate::codec::{Codec, decode_all};
 use quorate::crdt::{Actor, Document, Part, Wanted};
 use quorate::hlc::Stamp;
 use quorate::id::{Index, Slot};
+use quorate::rules::RulesNumber;
 
 /// The elements of the set.
 pub(crate) const ELEMENTS: u32 = 10_000;
@@ -14,7 +15,8 @@ type Set = Document<u32, ()>;
 /// Makes some changes, `units` times: every other one removes the oldest element. If `is_sent`, the other replica receives
 /// them each time.
 pub(crate) fn run(changes: u32, is_sent: bool, units: u64) -> Measured {
-    let (mut here, mut there) = (Set::new(), Set::new());
+    let (mut here, mut there) =
+        (Set::with_rules(RulesNumber::NEWEST), Set::with_rules(RulesNumber::NEWEST));
     (0..ELEMENTS).for_each(|element| insert(&mut here, element));
     let (mut measured, mut oldest) = (Measured::default(), 0);
     send(&here, &mut there, &mut Measured::default());
@@ -44,18 +46,15 @@ fn insert(set: &mut Set, element: u32) {
 
 /// Sends the question and the answers as bytes.
 fn send(from: &Set, to: &mut Set, measured: &mut Measured) {
-    let (mut wanted, mut parts) = (Wanted::after(to.seen().clone()), Vec::new());
     loop {
-        let question: Wanted = pass(&wanted, measured);
+        let question: Wanted = pass(&to.wanted(), measured);
         let Some(part) = from.missing(&question, usize::MAX) else { break };
         let part: Part<u32, ()> = pass(&part, measured);
-        wanted.advance(&part);
-        parts.push(part.delta);
+        to.join(&part.delta).expect("there is room");
         if part.is_last {
             break;
         }
     }
-    to.join_all(&parts).expect("there is room");
 }
 
 fn pass<T: Codec>(message: &T, measured: &mut Measured) -> T {

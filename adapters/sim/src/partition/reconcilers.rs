@@ -53,7 +53,7 @@ pub fn reconcile(input: Input<'_>) -> Outcome {
         now: 1_000_000,
         has_liar: choices.below(3) == 2,
         choices,
-        all: (0..REPLICAS).map(|at| reconciler(at, Document::new())).collect(),
+        all: (0..REPLICAS).map(|at| reconciler(at, Document::default())).collect(),
         flights: VecDeque::new(),
         oracle: Oracle::default(),
         hash: 0,

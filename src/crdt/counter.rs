@@ -1,0 +1,114 @@
+//! Counters. Each actor has a share, which it replaces with each addition.
+//!
+//! With rules 3, whoever removes another actor's share leaves a [`Value::Reset`] with its sum. If that actor has replaced the share at the
+//! same time, only the difference counts. A reset is *spent* once its share is gone. Only the share's actor knows that it will not
+//! return, so only that actor removes a spent reset.
+
+use super::{Actor, Delta, Document, Dot, Error, Value};
+use crate::hlc::Stamp;
+use crate::limits::PART;
+
+impl<K: Ord + Clone, T> Document<K, T> {
+    /// The sum of a counter. Additions of several replicas can together leave the range of 64 bits. The result is then the nearest number
+    /// in that range, and nothing is lost.
+    #[must_use]
+    pub fn count(&self, place: &K) -> i64 {
+        let sum = self.sum(place);
+        i64::try_from(sum).unwrap_or(if sum < 0 { i64::MIN } else { i64::MAX })
+    }
+
+    fn sum(&self, place: &K) -> i128 {
+        let shares = self.at(place).filter_map(|(dot, value)| Some((dot.actor, value.share()?)));
+        shares.fold(0, |all: i128, (actor, (since, sum))| {
+            all.saturating_add(sum.into())
+                .saturating_sub(self.removed_of(place, actor, since).into())
+        })
+    }
+
+    /// How much of a share was removed.
+    fn removed_of(&self, place: &K, actor: Actor, begun: Stamp) -> i64 {
+        if self.resets == 0 {
+            return 0;
+        }
+        let resets = self.at(place).filter_map(|(_, value)| match *value {
+            Value::Reset { of, since, sum } if (of.actor, since) == (actor, begun) => {
+                Some((of, sum))
+            }
+            _ => None,
+        });
+        resets.max().map_or(0, |it| it.1)
+    }
+
+    fn has_share(&self, place: &K, actor: Actor, since: Stamp) -> bool {
+        self.at(place)
+            .any(|(dot, it)| dot.actor == actor && it.share().is_some_and(|it| it.0 == since))
+    }
+
+    /// Whether an actor knows that a share which it removes will not return.
+    fn knows_end_of(&self, actor: Actor, share: Dot) -> bool {
+        share.actor == actor || self.seen.has_retired(share.actor)
+    }
+
+    /// Whether a value goes when an actor removes its place. A reset stays unless a new one replaces it, or none is needed.
+    pub(super) fn is_removed_with(&self, actor: Actor, place: &K, value: &Value<T>) -> bool {
+        let Value::Reset { of, since, .. } = *value else { return true };
+        self.knows_end_of(actor, of) || self.has_share(place, of.actor, since)
+    }
+
+    /// What an actor leaves in the place of a value that it removes.
+    pub(super) fn reset_for(&self, actor: Actor, of: Dot, value: &Value<T>) -> Option<Value<T>> {
+        let (since, sum) =
+            value.share().filter(|_| self.is_new && !self.knows_end_of(actor, of))?;
+        Some(Value::Reset { of, since, sum })
+    }
+
+    /// The spent resets that an actor may remove.
+    pub(super) fn spent(&self, actor: Actor) -> impl Iterator<Item = Dot> {
+        let values = self.values.iter().filter(|it| it.1.is_reset()).take(self.resets);
+        values.filter_map(move |((place, dot), value)| {
+            let Value::Reset { of, since, .. } = *value else { return None };
+            (self.knows_end_of(actor, of) && !self.has_share(place, of.actor, since))
+                .then_some(*dot)
+        })
+    }
+}
+
+impl<K: Ord + Clone, T: Clone> Document<K, T> {
+    /// Adds to a counter.
+    ///
+    /// # Errors
+    /// [`Error::UsedDot`], [`Error::Full`], or with rules 3 [`Error::Overflow`].
+    pub fn add(&self, dot: Dot, place: &K, amount: i64) -> Result<Delta<K, T>, Error> {
+        let own = self.at(place).filter(|it| it.0.actor == dot.actor);
+        if !self.is_new {
+            let mut counts = own.filter(|it| matches!(it.1, Value::Count(_)));
+            let former = counts.next().and_then(|(dot, value)| Some((dot, value.share()?.1)));
+            let share = Value::Count(former.map_or(amount, |it| it.1.saturating_add(amount)));
+            return self.replace(dot, former.map(|it| it.0).into_iter(), (place, share), None);
+        }
+        let before = self.sum(place);
+        let after = before.saturating_add(amount.into());
+        if i64::try_from(after).is_err() && after.unsigned_abs() > before.unsigned_abs() {
+            return Err(Error::Overflow);
+        }
+        // If the actor's own sum has no room for the amount, it begins a second share.
+        let former = own.filter_map(|(dot, value)| Some((dot, value.share()?))).last();
+        let former =
+            former.and_then(|(dot, (since, sum))| Some((dot, since, sum.checked_add(amount)?)));
+        let (since, sum) = former.map_or((dot.stamp, amount), |it| (it.1, it.2));
+        self.replace(
+            dot,
+            former.map(|it| it.0).into_iter(),
+            (place, Value::Share { since, sum }),
+            None,
+        )
+    }
+
+    /// The change by which an actor removes its spent resets, if the document is half full and has some.
+    pub(crate) fn sweep(&self, dot: Dot) -> Option<Delta<K, T>> {
+        if self.bytes() < self.limit() / 2 {
+            return None;
+        }
+        self.change(dot, self.spent(dot.actor).take(PART)).ok().filter(|it| it.removed() > 0)
+    }
+}

@@ -1,0 +1,127 @@
+//! A document at its limits: bytes, actors and timestamps.
+
+use super::world::{World, add, delete, encode, name, write};
+use quorate::codec::decode_all;
+use quorate::crdt::{Actor, Document, Error, Wanted};
+use quorate::data::{Command, Response};
+use quorate::group::Mergeable;
+use quorate::hlc::Stamp;
+use quorate::id::{Index, Slot};
+use quorate::limits::{ACTORS, LARGEST_DOCUMENT};
+use quorate::rules::RulesNumber;
+
+const FULL: Response = Response::Refused(Error::Full);
+
+fn limit(bytes: usize) -> Command {
+    Command::SetLimit { bytes: u32::try_from(bytes).unwrap() }
+}
+
+#[test]
+fn a_full_document_takes_what_does_not_make_it_larger_and_every_merge() {
+    let mut world = World::new();
+    world.commit(&limit(1_000));
+    world.commit(&add("visits", 1));
+    world.split();
+    assert_eq!(world.write_alone(&write("theirs", &"x".repeat(1_000))), Ok(Response::Done));
+    assert_eq!(world.write_alone(&write("more", "x")), Ok(FULL));
+    world.commit(&write("ours", &"x".repeat(1_000)));
+    world.merge();
+    world.restore_log();
+    assert!(world.log.text(name("theirs")).is_some());
+    assert_eq!([write("more", "x"), add("more", 1)].map(|it| world.commit(&it)), [FULL; 2]);
+    assert_eq!(world.commit(&add("visits", 1)), Response::Count(2));
+    assert_eq!(world.commit(&write("ours", "shorter")), Response::Done);
+    assert_eq!(world.commit(&write("ours", "much longer")), FULL);
+    assert_eq!(world.commit(&delete("theirs")), Response::Done);
+    assert_eq!(world.commit(&write("more", "x")), Response::Done);
+}
+
+#[test]
+fn the_limit_needs_rules_3_and_has_a_highest_value() {
+    assert_eq!(World::with_rules(RulesNumber::FIRST).commit(&limit(1_000)), FULL);
+    let mut world = World::new();
+    assert_eq!(world.commit(&limit(LARGEST_DOCUMENT)), Response::Done);
+    assert_eq!(world.commit(&limit(LARGEST_DOCUMENT + 1)), FULL);
+    assert_eq!(world.log.document().limit(), LARGEST_DOCUMENT);
+}
+
+#[test]
+fn what_deleted_counters_leave_does_not_keep_a_document_full() {
+    for is_added_alone in [true, false] {
+        let mut world = World::new();
+        world.commit(&limit(1_000));
+        for (is_alone, command) in [(is_added_alone, 0), (!is_added_alone, 1)] {
+            world.split();
+            for counter in (0..30).map(|nth| format!("counter{nth}")) {
+                let command = &[add(&counter, 1), delete(&counter)][command];
+                if is_alone {
+                    world.write_alone(command).unwrap();
+                } else {
+                    world.commit(command);
+                }
+            }
+            world.merge();
+        }
+        assert!(world.log.document().is_empty());
+        world.run(11_000);
+        assert_eq!(world.commit(&write("address", "x")), Response::Done);
+        assert!(world.log.document().bytes() < 100);
+    }
+}
+
+#[test]
+fn no_merge_command_ends_all_changes() {
+    for actor in [Actor::LOG, Actor::new(Slot::new(1), Index::ZERO)] {
+        for millis in [1 << 47, (1 << 47) - 1, (1 << 46) + 1] {
+            let mut world = World::new();
+            world.commit(&add("visits", 1));
+            let part = world.log.document().missing(&Wanted::default(), 100).unwrap();
+            let place = &part.delta.values().next().unwrap().1;
+            let (mut other, mut dot) =
+                (Document::default(), world.log.document().next(actor, Stamp::ZERO));
+            dot.stamp = Stamp::at_millis(millis);
+            let change = other.add(dot, place, 0).unwrap();
+            other.join(&change).unwrap();
+            let part =
+                other.missing(&Document::<u8, u8>::with_rules(RulesNumber::NEWEST).wanted(), 100);
+            world.commit(&Command::Merge(change));
+            world.commit(&Command::Merge(part.unwrap().delta));
+            assert_eq!(world.commit(&add("visits", 1)), Response::Count(2));
+            world.split();
+            world.write_alone(&add("visits", 1)).unwrap();
+            world.merge();
+            assert_eq!(world.log.count(name("visits")), 3);
+        }
+    }
+}
+
+/// Each incarnation leaves a share of a counter and an element. One replica follows every change, and one comes at the end.
+#[test]
+fn actors_retire_and_their_values_stay() {
+    let [mut first, mut follower, mut last] =
+        [(); 3].map(|()| Document::<u64, ()>::with_rules(RulesNumber::NEWEST));
+    let send = |from: &Document<u64, ()>, to: &mut Document<u64, ()>| {
+        while let Some(part) = from.missing(&to.wanted(), 500) {
+            to.join(&decode_all(&encode(&part.delta)).unwrap()).unwrap();
+        }
+    };
+    let incarnations = 4 * ACTORS as u64;
+    for since in 1..=incarnations {
+        let actor = Actor::new(Slot::new((since % 5) as u8), Index::new(since));
+        first.join(&first.add(first.next(actor, Stamp::ZERO), &0, 1).unwrap()).unwrap();
+        first.join(&first.insert(first.next(actor, Stamp::ZERO), &since).unwrap()).unwrap();
+        if since % 7 == 0 {
+            let removal =
+                first.remove(first.next(actor, Stamp::ZERO), &(since / 7), |it| *it == since / 7);
+            first.join(&removal.unwrap()).unwrap();
+        }
+        send(&first, &mut follower);
+        assert_eq!(follower.digest(), first.digest());
+    }
+    assert_eq!(decode_all(&encode(&first)).as_ref(), Ok(&first));
+    send(&follower, &mut last);
+    assert_eq!((last.count(&0), last.digest()), (incarnations as i64, first.digest()));
+    assert!(last.seen().iter().count() <= ACTORS / 2);
+    let retired = last.next(Actor::new(Slot::new(1), Index::new(1)), Stamp::ZERO);
+    assert_eq!(last.add(retired, &0, 1), Err(Error::UsedDot));
+}

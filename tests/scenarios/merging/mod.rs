@@ -1,0 +1,8 @@
+//! Changes that members take without a quorum, and their way into the log and to other replicas.
+
+mod cost;
+mod limits;
+mod log;
+mod semantics;
+mod transfers;
+mod world;
