@@ -2,7 +2,7 @@
 
 use super::document::length;
 use super::dot::RETIRED;
-use super::{Actor, Delta, Document, Dot, Error, Progress};
+use super::{Actor, Delta, Document, Dot, Error, Part, Progress};
 use crate::bounded::{List, Tree};
 use crate::codec::Codec;
 use crate::limits::{ACTORS, DOCUMENT, HELD, LARGEST_DOCUMENT, VALUES};
@@ -86,6 +86,14 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
                 }
                 None => self.follows(delta) && (has_news || delta.continues.is_some()),
             }
+    }
+
+    /// Before rules 3: whether this part of a whole document was joined in an earlier attempt.
+    pub(crate) fn has_received(&self, part: &Part<K, T>) -> bool {
+        let is_behind =
+            |(next, own): (Progress, Progress)| next.forgotten == own.forgotten && next <= own;
+        part.next.zip(self.received).is_some_and(is_behind)
+            && part.delta.events.iter().all(|(actor, _, upto)| upto <= self.seen.of(actor))
     }
 
     /// Whether the changes before those of a part are here.

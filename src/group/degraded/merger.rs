@@ -20,6 +20,8 @@ struct Turn {
     /// When the next member gets its turn, unless the log takes a part before.
     ends_at: Instant,
     step: Step,
+    /// Whether its last part has announced another.
+    has_more: bool,
     /// Before rules 3: how far a whole document is.
     all_after: Option<Progress>,
 }
@@ -74,8 +76,14 @@ impl Merger {
         out: &mut X,
     ) {
         let Some(turn) = self.turn.as_mut().filter(|it| it.from == from) else { return };
-        if matches!(turn.step, Step::AskAt(_)) && log.takes(&part.delta) {
-            (turn.step, turn.all_after) = (Step::Submitted(log.progress()), part.next);
+        if !matches!(turn.step, Step::AskAt(_)) || !log.takes(&part.delta) {
+            return;
+        }
+        (turn.all_after, turn.has_more) = (part.next, !part.is_last);
+        if log.has_received(part) {
+            turn.step = Step::AskAt(now);
+        } else {
+            turn.step = Step::Submitted(log.progress());
             turn.ends_at = now.after(self.config.patience());
             out.push(Output::Merge(part.delta.clone()));
         }
@@ -114,7 +122,7 @@ impl Merger {
                 (turn.step, turn.ends_at) = (Step::AskAt(now), ends_at);
             }
             let has_more = self.offers.get(&turn.from).is_some_and(|it| !log.seen().has(*it));
-            if has_more && now < turn.ends_at {
+            if (has_more || turn.has_more) && now < turn.ends_at {
                 return;
             }
             self.offers.remove(&turn.from);
@@ -122,7 +130,12 @@ impl Merger {
         let waiting = self.offers.iter().filter(|it| !log.seen().has(*it.1)).map(|it| *it.0);
         let next = waiting.min_by_key(|it| (Some(*it) <= self.last, *it));
         self.last = next.or(self.last);
-        self.turn =
-            next.map(|from| Turn { from, ends_at, step: Step::AskAt(now), all_after: None });
+        self.turn = next.map(|from| Turn {
+            from,
+            ends_at,
+            step: Step::AskAt(now),
+            all_after: None,
+            has_more: false,
+        });
     }
 }

@@ -92,6 +92,21 @@ fn half_a_merge_changes_nothing_and_is_continued_after_a_snapshot() {
 }
 
 #[test]
+fn with_rules_1_a_whole_document_that_was_cut_off_is_merged_later() {
+    let mut world = World::with_rules(RulesNumber::FIRST);
+    world.split();
+    for nth in 0..20 {
+        world.write_alone(&write(&format!("n{nth}"), &"x".repeat(1_000))).unwrap();
+    }
+    world.restart_alone();
+    world.merges_until_split = Some(1);
+    world.heal();
+    world.run(10_000);
+    world.merge();
+    assert_eq!((world.log.names(name("a")).count(), world.merges), (20, 3));
+}
+
+#[test]
 fn changes_from_before_the_rules_rose_are_merged() {
     let mut world = World::with_rules(RulesNumber::FIRST);
     world.commit(&write("address", "old"));
