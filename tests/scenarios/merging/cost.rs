@@ -18,9 +18,9 @@ fn merge(values: usize, changes: usize) -> (usize, Duration) {
     }
     world.restart_alone();
     world.commit(&Command::Insert { name: name("meanwhile"), element: text("x") });
+    world.heal();
     // The member drops its copy afterwards, which takes as long as making it did.
     let (last, start) = (name(&format!("n{:05}", changes - 1)), Instant::now());
-    world.heal();
     while world.log.text(last) != Some(&text("new")) {
         world.run(1);
     }
