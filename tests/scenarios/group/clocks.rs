@@ -266,20 +266,21 @@ fn a_normal_lease_that_is_granted_while_the_clocks_are_set_back_lasts() {
     assert!(has_door(&world) && !is_bob_granted(&mut world));
 }
 
-/// The liar's first entry moves the members' time ahead, so that they take the step for the difference between two clocks.
+/// The grant has the time of the slowest clock. Ann counts on her lease for 9,980 ms.
 #[test]
 fn a_step_that_members_do_not_notice_ends_no_lease_although_a_liar_adds_to_it() {
     let mut world = World::new(SMALL, custody);
-    grant_to_ann(&mut world, 10);
-    world.run(8_800);
-    let ahead = |world: &World<Custody>| world.stamp().after(Span::millis(245));
-    world.forge(vec![Body::Barrier], ahead(&world));
-    world.clocks_set_by = 490;
-    world.forge(vec![Body::Due(Command::Lease(lease::Command::Expire))], ahead(&world));
+    world.first_clock_set_by = -240;
+    world.run(1_000);
+    assert!(is_granted_by(&mut world, [0, 1], Stamp::ZERO, (ANN, acquire("door", "ann", 10))));
+    world.run(9_450);
+    world.clocks_set_by = 245;
+    let ahead = world.stamp().after(Span::millis(245));
+    world.forge(vec![Body::Due(Command::Lease(lease::Command::Expire))], ahead);
     world.is_up[LIAR] = false;
     let bobs = world.critical(BOB, acquire("door", "bob", 600));
-    world.run(150);
-    assert!(!is_granted(Some(world.response(0, BOB, bobs).expect("an answer"))));
+    world.run(60);
+    assert!(!is_granted(Some(world.response(1, BOB, bobs).expect("an answer"))));
 }
 
 #[test]
