@@ -460,10 +460,11 @@ impl<S: StateMachine> Machine for Council<S> {
 
 impl<S: StateMachine> Council<S> {
     /// The time by which stamps are made and checked. Stamps must rise, so a civil clock that is set back would stop the council. If the
-    /// state ignores time, the clock therefore counts as at most half of `max_offset` behind the last stamp.
+    /// state ignores time, the clock therefore counts as at most half of `max_offset` behind the last stamp. Stamps of earlier views that
+    /// were never committed do not count, because other members do not know them.
     fn time(&self, now: Now) -> Now {
         let least = || {
-            let last = self.pbft.stamped().max(self.clock.last());
+            let last = self.pbft.stamped().max(self.at.stamp);
             let behind = self.pbft.config().max_offset.divided(2);
             Wall::from_micros(Span::millis(last.millis()).minus(behind).as_micros())
         };
@@ -571,7 +572,14 @@ impl<S: StateMachine> Council<S> {
         // The positions that the new-view message determines may not be executed here yet. Members
         // that have executed them reject a stamp that one of their commands already has, so leave
         // room for all of these stamps.
-        let not_executed = MOST_STAMPS.saturating_mul(self.pbft.opened().above(self.executed));
+        let mut last = self.pbft.opened();
+        if S::IGNORES_TIME && now.wall.is_some() {
+            // The clock remembers stamps that were never committed, and the others' time may never reach them.
+            let max_offset = self.pbft.config().max_offset;
+            clock = Clock::new(hlc::Config { max_offset, reserve: None });
+            last = self.pbft.proposed();
+        }
+        let not_executed = MOST_STAMPS.saturating_mul(last.above(self.executed));
         clock.raise(self.pbft.stamped().max(self.at.stamp).plus(not_executed));
         let stamp = clock.clone().stamps(now, count).map_err(Refused::Clock)?;
         let value = Value { digest, stamp };

@@ -85,6 +85,8 @@ struct Group<const IGNORES_TIME: bool = false> {
     now: u64,
     /// How far the civil clocks were set back, in microseconds.
     set_back: u64,
+    /// How far the civil clock of the first member is ahead, in microseconds.
+    first_ahead: u64,
 }
 
 fn name(bytes: &[u8]) -> Digest {
@@ -134,6 +136,7 @@ impl<const IGNORES_TIME: bool> Group<IGNORES_TIME> {
             sent: 0,
             now: 1_000_000,
             set_back: 0,
+            first_ahead: 0,
         };
         (0..4).for_each(|slot| group.step(slot, Input::Tick).unwrap());
         group.deliver_all();
@@ -150,7 +153,8 @@ impl<const IGNORES_TIME: bool> Group<IGNORES_TIME> {
     }
 
     fn step(&mut self, slot: u8, input: Input<'_, u64>) -> Result<(), Refused> {
-        let wall = Wall::from_micros(1_790_000_000_000_000 + self.now - self.set_back);
+        let ahead = if slot == 0 { self.first_ahead } else { 0 };
+        let wall = Wall::from_micros(1_790_000_000_000_000 + self.now + ahead - self.set_back);
         let wall = Some(wall).filter(|_| !self.without_clock.contains(Slot::new(slot)));
         let now = Now { mono: Instant::from_micros(self.now), wall };
         let mut out = Vec::new();
@@ -370,7 +374,6 @@ fn requests_that_are_ordered_again_take_no_effect() {
     assert_eq!(group.member(1).state().total, 12);
 }
 
-// A member without a civil clock must take the time from the stamps that it has executed.
 #[test]
 fn a_state_that_ignores_time_is_served_while_the_clocks_are_set_back() {
     let mut group = Group::<true>::start();
@@ -385,6 +388,72 @@ fn a_state_that_ignores_time_is_served_while_the_clocks_are_set_back() {
     assert_eq!(group.member(3).state().total, 18);
 }
 
+// The stamp of its proposal, which nobody has accepted, must not become the member's time.
+#[test]
+fn a_primary_whose_clock_was_ahead_takes_part_once_it_is_corrected() {
+    let mut group = Group::<true>::start();
+    group.first_ahead = 3_600_000_000;
+    group.send_request(&add(1, 1, 5));
+    group.run_for(Span::secs(5));
+    assert_eq!(group.member(3).state().total, 5);
+    group.first_ahead = 0;
+    // Each primary fails in turn, so the first member must vote, and at last lead.
+    for (down, sequence) in [1, 2, 3].into_iter().zip(2..) {
+        group.disconnected = Members::only(Slot::new(down));
+        group.send_request(&add(1, sequence, 5));
+        group.run_for(Span::secs(30));
+        assert_eq!(group.member(0).state().total, 5 * sequence, "without {down}");
+    }
+    assert!(group.member(0).pbft().leads());
+}
+
+/// The first primary lies: it proposes values at these positions, each stamped 125 ms after the one before.
+fn push_stamps(group: &mut Group<true>, to: &[u8], positions: core::ops::Range<u64>) {
+    for index in positions {
+        let requests = vec![add(9, index, 0)];
+        let digest = digest_of(&requests);
+        group.payloads.insert(digest, requests.clone());
+        let wall = Stamp::at_millis(1_790_000_000_000 + group.now / 1_000);
+        let value = Value { digest, stamp: wall.after(Span::millis(125 * index)) };
+        let vote =
+            Vote { phase: Phase::Prepare, view: View::ZERO, index: Index::new(index), value };
+        let to = to.iter().map(|it| Slot::new(*it)).collect();
+        group.send(0, to, &Packet::Message(Message::Vote(vote), Some(requests)));
+        group.deliver_all();
+    }
+}
+
+// The stamps are far ahead of the clocks, and one member restarts with votes for still later ones that are never committed.
+#[test]
+fn a_liar_that_pushes_the_stamps_ahead_does_not_stop_the_others() {
+    let mut group = Group::<true>::start();
+    let new = |slot, boot| {
+        let mut config = config(slot);
+        (config.pbft.slots, config.pbft.boot) = (32, boot);
+        Council::new(config, Sum::default()).unwrap()
+    };
+    group.members = (0..4).map(|slot| new(slot, 1)).collect();
+    group.outputs = vec![Vec::new(); 4];
+    group.run_for(Span::millis(200));
+    push_stamps(&mut group, &[1, 2, 3], 1..2_001);
+    assert_eq!(group.member(1).executed(), Index::new(2_000));
+    push_stamps(&mut group, &[2], 2_001..2_031);
+    let mut restarted = new(2, 2);
+    for output in &group.outputs[2] {
+        if let Output::Pbft(pbft::Output::Persist { write, .. }) = output {
+            restarted.replay(write);
+        }
+    }
+    group.members[2] = restarted;
+    group.disconnected = Members::only(Slot::new(0));
+    group.run_for(Span::secs(1));
+    group.send_request(&add(1, 1, 5));
+    group.run_for(Span::secs(10));
+    assert_eq!(group.member(1).state().total, 5);
+    group.assert_equal_states(&[1, 2, 3]);
+}
+
+// A member without a civil clock must take the time from the stamps that it has executed.
 #[test]
 fn a_member_without_a_clock_can_lead() {
     let mut group = Group::new();
