@@ -327,6 +327,11 @@ impl Clock {
         self.last = self.last.max(stamp);
     }
 
+    /// Forgets the timestamps above this one, which must be in use nowhere.
+    pub(crate) fn lower(&mut self, stamp: Stamp) {
+        self.last = self.last.min(stamp);
+    }
+
     /// The bound that the host should make durable now, if any. Call this after every timestamp, and when
     /// idle.
     #[must_use]

@@ -72,6 +72,13 @@ impl<S: StateMachine> Replica<S> {
         };
         let source = Source::Entries(prev.index.next(), entries, last);
         self.step_raft(now, raft::Input::Message { from, message }, source, out)?;
+        if self.raft.log().last() == EntryId::new(term, last)
+            && self.is_clock_set_back(now)
+            && let Some(entry) = entries.last()
+        {
+            // Later timestamps are of entries that were replaced, for example those from a time when this clock was ahead.
+            self.clock.lower(entry.stamp);
+        }
         self.finish(now, out);
         Ok(())
     }
@@ -95,7 +102,9 @@ impl<S: StateMachine> Replica<S> {
     pub(crate) fn report_time(&mut self, now: Now) -> Stamp {
         // Not the clock's next timestamp, which a liar's entry has moved.
         let held = self.stamping_time(now).wall.filter(|_| self.distrusts_timestamps(now));
-        let civil = || self.clock.clone().stamp(now).unwrap_or(self.clock.last());
+        // Nor its last one, which may be from a time when this clock was ahead.
+        let wall = now.wall.map_or(self.clock.last(), |it| Stamp::at_millis(it.as_millis()));
+        let civil = || self.clock.clone().stamp(now).unwrap_or(wall.max(self.applied.stamp));
         let time = held.map_or_else(civil, |it| Stamp::at_millis(it.as_millis()));
         self.pace.used(self.monotonic(now), time);
         time

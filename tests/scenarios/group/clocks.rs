@@ -296,3 +296,39 @@ fn while_the_clocks_are_set_back_only_critical_commands_begin_epochs() {
     world.run(5_000);
     assert!(world.submit(acquire("other", "ann", 600)));
 }
+
+/// The first member has led while its clock was ahead, so it has made a timestamp that no other member has accepted.
+fn with_a_corrected_clock() -> World<Custody> {
+    let mut world = World::with_first_clock(SMALL, custody, HOUR);
+    for _ in 0..4 {
+        (0..4).for_each(|at| world.step(at, Input::Wish));
+        world.run(1_000);
+    }
+    assert!(world.groups[0].replica().clock().last() > world.stamp().after(Span::secs(60)));
+    world.first_clock_set_by = 0;
+    world.run(5_000);
+    world
+}
+
+#[test]
+fn a_member_whose_clock_was_ahead_reports_the_right_time_once_it_is_corrected() {
+    let mut world = with_a_corrected_clock();
+    assert!(world.submit(acquire("door", "ann", 600)));
+    world.run(100);
+    let ahead = world.stamp().after(Span::secs(3_600));
+    assert!(!is_granted_by(&mut world, [0, 1], ahead, (BOB, acquire("door", "bob", 10))));
+    assert!(world.charter.opening().stamp < world.stamp());
+}
+
+#[test]
+fn a_member_whose_clock_was_ahead_can_lead_once_it_is_corrected() {
+    let mut world = with_a_corrected_clock();
+    for scope in ["a", "b", "c", "d"] {
+        (0..4).for_each(|at| world.step(at, Input::Wish));
+        world.run(300);
+        assert_eq!(world.leader(), Some(world.charter.opening().epoch as usize % 4));
+        assert!(world.submit(acquire(scope, "ann", 600)));
+        world.run(100);
+        assert!(world.groups[1].replica().state().table().lease(&name(scope)).is_some());
+    }
+}

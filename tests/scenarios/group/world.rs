@@ -93,6 +93,11 @@ pub(super) struct World<S: StateMachine> {
 impl<S: StateMachine<Command: Command>> World<S> {
     /// A group that has a leader.
     pub(super) fn new(limits: Limits, state: fn() -> S) -> Self {
+        Self::with_first_clock(limits, state, 0)
+    }
+
+    /// The same, if the clock of the first member is ahead from the beginning by so many milliseconds.
+    pub(super) fn with_first_clock(limits: Limits, state: fn() -> S, ahead: i64) -> Self {
         let members = Members::first(4);
         let group = |slot| {
             let raft = raft::Config { limits, ..raft::Config::lan(Slot::new(slot), members, 1) };
@@ -109,7 +114,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
             waiting: Vec::new(),
             millis: 0,
             clocks_set_by: 0,
-            first_clock_set_by: 0,
+            first_clock_set_by: ahead,
             is_up: [true; 4],
             flights: VecDeque::new(),
             passes: Box::new(|_, _, _| true),
