@@ -18,7 +18,7 @@ impl<K: Ord + Clone, T> Document<K, T> {
     }
 
     fn sum(&self, place: &K) -> i128 {
-        let shares = self.at(place).filter_map(|(dot, value)| Some((dot.actor, value.share()?)));
+        let shares = self.at(place).filter_map(|(dot, value)| Some((dot.actor, value.share(dot)?)));
         shares.fold(0, |all: i128, (actor, (since, sum))| {
             all.saturating_add(sum.into())
                 .saturating_sub(self.removed_of(place, actor, since).into())
@@ -41,7 +41,7 @@ impl<K: Ord + Clone, T> Document<K, T> {
 
     fn has_share(&self, place: &K, actor: Actor, since: Stamp) -> bool {
         self.at(place)
-            .any(|(dot, it)| dot.actor == actor && it.share().is_some_and(|it| it.0 == since))
+            .any(|(dot, it)| dot.actor == actor && it.share(dot).is_some_and(|it| it.0 == since))
     }
 
     /// Whether an actor knows that a share which it removes will not return.
@@ -58,7 +58,7 @@ impl<K: Ord + Clone, T> Document<K, T> {
     /// What an actor leaves in the place of a value that it removes.
     pub(super) fn reset_for(&self, actor: Actor, of: Dot, value: &Value<T>) -> Option<Value<T>> {
         let (since, sum) =
-            value.share().filter(|_| self.is_new && !self.knows_end_of(actor, of))?;
+            value.share(of).filter(|_| self.is_new && !self.knows_end_of(actor, of))?;
         Some(Value::Reset { of, since, sum })
     }
 
@@ -82,7 +82,7 @@ impl<K: Ord + Clone, T: Clone> Document<K, T> {
         let own = self.at(place).filter(|it| it.0.actor == dot.actor);
         if !self.is_new {
             let mut counts = own.filter(|it| matches!(it.1, Value::Count(_)));
-            let former = counts.next().and_then(|(dot, value)| Some((dot, value.share()?.1)));
+            let former = counts.next().and_then(|(dot, value)| Some((dot, value.share(dot)?.1)));
             let share = Value::Count(former.map_or(amount, |it| it.1.saturating_add(amount)));
             return self.replace(dot, former.map(|it| it.0).into_iter(), (place, share), None);
         }
@@ -92,7 +92,7 @@ impl<K: Ord + Clone, T: Clone> Document<K, T> {
             return Err(Error::Overflow);
         }
         // If the actor's own sum has no room for the amount, it begins a second share.
-        let former = own.filter_map(|(dot, value)| Some((dot, value.share()?))).last();
+        let former = own.filter_map(|(dot, value)| Some((dot, value.share(dot)?))).last();
         let former =
             former.and_then(|(dot, (since, sum))| Some((dot, since, sum.checked_add(amount)?)));
         let (since, sum) = former.map_or((dot.stamp, amount), |it| (it.1, it.2));

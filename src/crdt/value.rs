@@ -52,10 +52,10 @@ impl<T> Value<T> {
         }
     }
 
-    /// When a share of a counter was begun, and its sum.
-    pub(super) const fn share(&self) -> Option<(Stamp, i64)> {
+    /// When the share with this dot was begun, and its sum. One from before rules 3 does not say whether it continues the one before.
+    pub(super) const fn share(&self, dot: Dot) -> Option<(Stamp, i64)> {
         match *self {
-            Self::Count(sum) => Some((Stamp::ZERO, sum)),
+            Self::Count(sum) => Some((dot.stamp, sum)),
             Self::Share { since, sum } => Some((since, sum)),
             _ => None,
         }

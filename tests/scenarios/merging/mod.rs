@@ -3,6 +3,7 @@
 mod cost;
 mod limits;
 mod log;
+mod review;
 mod semantics;
 mod transfers;
 mod world;
