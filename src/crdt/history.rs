@@ -81,13 +81,14 @@ impl History {
 impl Codec for History {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         u32::try_from(self.most).map_err(|_| NoRoom)?.encode(sink)?;
+        self.is_copy.encode(sink)?;
         self.forgotten.encode(sink)?;
         Dots::encode_removals(self.records.len(), self.from(Dot::FIRST.key()), sink)
     }
 
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        let (most, forgotten) = (u32::decode(bytes)? as usize, Codec::decode(bytes)?);
-        let (mut history, mut last) = (Self { forgotten, most, ..Self::new() }, None);
+        let (most, (is_copy, forgotten)) = (u32::decode(bytes)? as usize, Codec::decode(bytes)?);
+        let (mut history, mut last) = (Self { forgotten, most, is_copy, ..Self::new() }, None);
         Dots::decode_removals(bytes, |(by, removed)| {
             let record = (by.key(), removed);
             let rises = last.replace(record) < Some(record);

@@ -211,8 +211,9 @@ struct Copied<S> {
     bytes: usize,
     /// Until when to keep it, because another member has said that it has more.
     kept_until: Instant,
-    /// What the records on the disk contain.
+    /// What the records on the disk contain, and whether the first has rules 3. Only such a one says that it is a copy.
     recorded: VersionVector,
+    is_recorded_as_copy: bool,
 }
 
 /// The parts that other members have asked for, each with the record that must be durable first. They are encoded, so that
@@ -277,11 +278,14 @@ impl<S: Mergeable> Degraded<S> {
 
     /// Takes over the records on the disk after a restart: the document, with all changes joined that were stored after it.
     #[must_use]
-    pub fn restored(mut self, state: &S, document: Document<S::Place, S::Data>) -> Self {
-        let (mut state, recorded) = (state.clone(), document.seen().clone());
+    pub fn restored(mut self, state: &S, mut document: Document<S::Place, S::Data>) -> Self {
+        let (recorded, is_recorded_as_copy) = (document.seen().clone(), document.has_third_rules());
+        document.copy_of(state.document());
+        let mut state = state.clone();
         *state.document_mut() = document;
         let (applied, kept_until) = (Index::ZERO, Instant::ORIGIN);
-        self.copy = Some(Copied { state, applied, bytes: 0, kept_until, recorded });
+        self.copy =
+            Some(Copied { state, applied, bytes: 0, kept_until, recorded, is_recorded_as_copy });
         self
     }
 
@@ -451,13 +455,14 @@ impl<S: Mergeable> Degraded<S> {
     ) -> &mut Copied<S> {
         let (written, applied) = (&mut self.written, present.applied);
         self.copy.get_or_insert_with(|| {
-            let document = present.state.document().clone();
+            let mut state = present.state.clone();
+            state.document_mut().copy_of(present.state.document());
+            let document = state.document().clone();
+            let is_recorded_as_copy = document.has_third_rules();
             let (recorded, kept_until) = (document.seen().clone(), Instant::ORIGIN);
             *written = written.saturating_add(1);
             out.push(Output::StoreAll { number: *written, document });
-            let mut state = present.state.clone();
-            state.document_mut().copy_of(present.state.document());
-            Copied { state, applied, bytes: 0, kept_until, recorded }
+            Copied { state, applied, bytes: 0, kept_until, recorded, is_recorded_as_copy }
         })
     }
 
@@ -471,8 +476,12 @@ impl<S: Mergeable> Degraded<S> {
         self.written = self.written.saturating_add(1);
         let number = self.written;
         let recorded = core::mem::replace(&mut copy.recorded, seen);
+        let has_same_rules = copy.is_recorded_as_copy == document.has_third_rules();
+        copy.is_recorded_as_copy = document.has_third_rules();
         out.push(match document.missing(&document.wanted_by(recorded), usize::MAX) {
-            Some(Part { delta, is_last: true, .. }) => Output::Store { number, delta },
+            Some(Part { delta, is_last: true, .. }) if has_same_rules => {
+                Output::Store { number, delta }
+            }
             _ => Output::StoreAll { number, document: document.clone() },
         });
     }

@@ -1,8 +1,36 @@
 //! Faults that a review has found.
 
-use super::world::{World, add, delete, name};
-use quorate::data::Command;
+use super::world::{World, add, delete, name, text, write};
+use quorate::crdt::{Actor, Document, Wanted};
+use quorate::data::{Command, Data, Place, Response, Text};
+use quorate::group::Mergeable;
+use quorate::hlc::Stamp;
+use quorate::id::{Index, Slot};
+use quorate::limits::ACTORS;
 use quorate::rules::RulesNumber;
+
+fn actor(slot: usize, since: usize) -> Actor {
+    Actor::new(Slot::new(slot as u8), Index::new(since as u64))
+}
+
+/// The place at which a command writes.
+fn place_of(command: &Command) -> Place {
+    let mut world = World::new();
+    world.commit(command);
+    let part = world.log.document().missing(&Wanted::default(), 1).unwrap();
+    part.delta.values().next().unwrap().1.clone()
+}
+
+/// The merge command by which each of these actors adds one to the counter `theirs`.
+fn additions(log: &Data, actors: impl IntoIterator<Item = Actor>, now: Stamp) -> Command {
+    let (mut other, place) = (Document::<Place, Text>::default(), place_of(&add("theirs", 1)));
+    for actor in actors {
+        let mut dot = other.next(actor, Stamp::ZERO);
+        dot.stamp = dot.stamp.max(now);
+        other.join(&other.add(dot, &place, 1).unwrap()).unwrap();
+    }
+    Command::Merge(other.missing(&log.document().wanted(), usize::MAX).unwrap().delta)
+}
 
 #[test]
 fn a_counter_that_was_begun_anew_with_rules_1_is_not_reduced_by_its_former_sum() {
@@ -29,4 +57,21 @@ fn of_a_share_from_rules_1_only_what_is_added_during_its_deletion_stays() {
     world.commit(&add("visits", 1));
     world.merge();
     assert_eq!(world.log.count(name("visits")), 1);
+}
+
+/// With its own actor the member knows so many that a log would retire some.
+#[test]
+fn a_restarted_member_does_not_remove_what_the_log_has_merged_meanwhile() {
+    let mut world = World::new();
+    let incarnations = (0..ACTORS / 2).map(|since| actor(3, since));
+    assert_eq!(world.commit(&additions(&world.log, incarnations, Stamp::ZERO)), Response::Done);
+    world.split();
+    world.write_alone(&add("visits", 1)).unwrap();
+    world.restart_from_records();
+    let log = world.log.document();
+    let late =
+        log.write(log.next(actor(3, 0), Stamp::ZERO), &place_of(&write("late", "")), text("x"));
+    assert_eq!(world.commit(&Command::Merge(late.unwrap())), Response::Done);
+    world.merge();
+    assert_eq!(world.log.text(name("late")), Some(&text("x")));
 }

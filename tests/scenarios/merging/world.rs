@@ -2,7 +2,7 @@
 //! beside a follower. Records are durable at once, and a message takes a millisecond.
 
 use quorate::codec::{Codec, decode_all};
-use quorate::crdt::Actor;
+use quorate::crdt::{Actor, Document};
 use quorate::data::{Command, Data, Response, Text};
 use quorate::group::degraded::{Config, Happened, Input, Output, Present};
 use quorate::group::{Degraded, Mergeable};
@@ -56,6 +56,8 @@ pub(super) struct World {
     /// Only a replica can make a `Present`. Its fields are then replaced.
     blank: Replica<Data>,
     flights: Vec<(usize, usize, Vec<u8>)>,
+    /// What the member that can be cut off has on its disk: a document, and changes.
+    records: Vec<Vec<u8>>,
     millis: u64,
     /// How far the civil clock of the member that is alone is ahead.
     pub(super) ahead: u64,
@@ -87,6 +89,7 @@ impl World {
             degraded: [0, 1, 2].map(degraded),
             blank: Replica::new(replica::Config { raft, clock, roster }, Data::default()).unwrap(),
             flights: Vec::new(),
+            records: Vec::new(),
             millis: 0,
             ahead: 0,
             sequence: 0,
@@ -117,7 +120,16 @@ impl World {
 
     /// Restarts the member from a record of its whole copy.
     pub(super) fn restart_alone(&mut self) {
-        let document = decode_all(&encode(self.degraded[ALONE].document().unwrap())).unwrap();
+        self.records = vec![encode(self.degraded[ALONE].document().unwrap())];
+        self.restart_from_records();
+    }
+
+    /// Restarts the member from the records that it has stored.
+    pub(super) fn restart_from_records(&mut self) {
+        let mut document: Document<_, _> = decode_all(&self.records[0]).unwrap();
+        for change in &self.records[1..] {
+            document.join(&decode_all(change).unwrap()).unwrap();
+        }
         let fresh = Degraded::new(Config::new(), Actor::new(Slot::new(1), Index::ZERO));
         self.degraded[ALONE] = fresh.restored(&self.log, document);
     }
@@ -180,6 +192,13 @@ impl World {
         self.degraded[at].step(now, Input { present, happened }, &mut out)?;
         let mut stored = None;
         for output in out {
+            match &output {
+                Output::StoreAll { document, .. } if at == ALONE => {
+                    self.records = vec![encode(document)]
+                }
+                Output::Store { delta, .. } if at == ALONE => self.records.push(encode(delta)),
+                _ => {}
+            }
             match output {
                 Output::StoreAll { number, .. } | Output::Store { number, .. } => {
                     stored = Some(number)
