@@ -140,6 +140,11 @@ impl VersionVector {
         self.stamps.len()
     }
 
+    /// The timestamp of the newest change of an actor that has not retired.
+    pub(crate) fn newest(&self) -> Stamp {
+        self.iter().map(|it| it.1).filter(|it| *it < RETIRED).fold(Stamp::ZERO, Stamp::max)
+    }
+
     /// The newest change of a member that is here and not in `log`.
     pub(crate) fn unmerged(&self, log: &Self) -> Option<Dot> {
         self.iter().map(Dot::of).filter(|dot| dot.actor != Actor::LOG && !log.has(*dot)).max()

@@ -5,6 +5,7 @@ use super::dot::RETIRED;
 use super::{Actor, Delta, Document, Dot, Error, Part, Progress};
 use crate::bounded::{List, Tree};
 use crate::codec::Codec;
+use crate::hlc::Stamp;
 use crate::limits::{ACTORS, DOCUMENT, HELD, LARGEST_DOCUMENT, VALUES};
 use crate::rules::RulesNumber;
 
@@ -13,6 +14,18 @@ pub(super) const MOST_BYTES: usize = 2 * LARGEST_DOCUMENT;
 
 /// How far one part may go beyond the newest change and the latest time of a clock. It takes 2^30 such parts to use up the timestamps.
 const LEAP: u64 = 1 << 32;
+
+impl<K, T> Delta<K, T> {
+    /// Whether this part goes too far for a document whose newest change has this timestamp.
+    pub(crate) fn leaps_from(&self, newest: Stamp) -> bool {
+        let owed = self.link.iter().flat_map(|it| it.cursor.owed.iter());
+        let mut stamps = (owed.map(|it| it.1).filter(|it| *it != RETIRED))
+            .chain(self.events.iter().map(|it| it.2))
+            .chain(self.values.iter().map(|it| it.0.stamp));
+        let latest = newest.max(Dot::LATEST_TIME).plus(LEAP);
+        stamps.any(|it| it > latest)
+    }
+}
 
 impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
     /// Takes over what a part contains and this document lacks. Returns whether its values or its [`seen`](Self::seen) have changed.
@@ -25,15 +38,8 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
     /// [`Error::Gap`] or [`Error::Full`]. With rules 3, [`Error::UsedDot`] for a timestamp that no clock can have given.
     pub fn join(&mut self, delta: &Delta<K, T>) -> Result<bool, Error> {
         let (link, actors) = (delta.link.first(), self.seen.len());
-        if self.is_new || link.is_some() {
-            let owed = link.into_iter().flat_map(|it| it.cursor.owed.iter());
-            let mut stamps = (owed.map(|it| it.1).filter(|it| *it != RETIRED))
-                .chain(delta.events.iter().map(|it| it.2))
-                .chain(delta.values.iter().map(|it| it.0.stamp));
-            let latest = self.newest.max(Dot::LATEST_TIME).plus(LEAP);
-            if stamps.any(|it| it > latest) {
-                return Err(Error::UsedDot);
-            }
+        if (self.is_new || link.is_some()) && delta.leaps_from(self.newest) {
+            return Err(Error::UsedDot);
         }
         let has_news = if let Some(link) = link {
             let mut stage = self.stage.take();

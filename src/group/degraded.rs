@@ -478,8 +478,11 @@ impl<S: Mergeable> Degraded<S> {
         let recorded = core::mem::replace(&mut copy.recorded, seen);
         let has_same_rules = copy.is_recorded_as_copy == document.has_third_rules();
         copy.is_recorded_as_copy = document.has_third_rules();
+        // After a restart the records before this one must take it.
+        let newest = recorded.newest();
+        let leaps = |delta: &Delta<_, _>| document.has_third_rules() && delta.leaps_from(newest);
         out.push(match document.missing(&document.wanted_by(recorded), usize::MAX) {
-            Some(Part { delta, is_last: true, .. }) if has_same_rules => {
+            Some(Part { delta, is_last: true, .. }) if has_same_rules && !leaps(&delta) => {
                 Output::Store { number, delta }
             }
             _ => Output::StoreAll { number, document: document.clone() },

@@ -75,3 +75,20 @@ fn a_restarted_member_does_not_remove_what_the_log_has_merged_meanwhile() {
     world.merge();
     assert_eq!(world.log.text(name("late")), Some(&text("x")));
 }
+
+/// The merge has the highest timestamp that the log takes, so the next change has a higher one.
+#[test]
+fn a_member_restarts_from_its_records_after_a_merge_from_the_far_future() {
+    let mut world = World::new();
+    world.split();
+    world.write_alone(&add("visits", 1)).unwrap();
+    let far = Stamp::at_millis(1 << 46).plus(1 << 32);
+    assert_eq!(world.commit(&additions(&world.log, [actor(3, 0)], far)), Response::Done);
+    world.heal();
+    world.run(1);
+    world.split();
+    world.write_alone(&add("visits", 1)).unwrap();
+    world.restart_from_records();
+    world.merge();
+    assert_eq!(world.log.count(name("visits")), 2);
+}
