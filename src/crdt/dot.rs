@@ -173,6 +173,12 @@ impl VersionVector {
         new <= ACTORS.saturating_sub(self.stamps.len())
     }
 
+    /// Whether changes of the log can still be recorded after those of these actors, or none of them is new.
+    pub(super) fn keeps_room_for_log(&self, actors: impl Iterator<Item = Actor>) -> bool {
+        let new = actors.filter(|it| *it != Actor::LOG && self.of(*it) == Stamp::ZERO).count();
+        self.of(Actor::LOG) > Stamp::ZERO || new == 0 || self.len().saturating_add(new) < ACTORS
+    }
+
     pub(super) fn raise(&mut self, actor: Actor, to: Stamp) {
         if to <= self.of(actor) {
             return;

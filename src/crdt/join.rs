@@ -125,7 +125,10 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
         let lacked = self.lacked_by(delta);
         let new = values.iter().filter(|it| !self.seen.has(it.0)).map(|it| length(&it.1, &it.2));
         let gone = removals.iter().map(|it| it.1).chain(lacked.iter().copied());
-        if !self.has_room(new, gone) || !self.seen.has_room_for(events.iter().map(|it| it.0)) {
+        let actors = || events.iter().map(|it| it.0);
+        let has_room_for_actors = self.seen.has_room_for(actors())
+            && (!self.is_new || self.seen.keeps_room_for_log(actors()));
+        if !self.has_room(new, gone) || !has_room_for_actors {
             return Err(Error::Full);
         }
         self.drop_values(removals);

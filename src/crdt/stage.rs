@@ -9,7 +9,7 @@ use super::transfer::{Cursor, Link};
 use super::{Actor, Delta, Document, Dot, Error, Value, VersionVector, Wanted};
 use crate::bounded::{List, Tree};
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
-use crate::limits::{HELD, VALUES};
+use crate::limits::{ACTORS, HELD, VALUES};
 
 /// The most removals that wait: those that a sender remembers, and as many that it makes meanwhile.
 const REMOVALS: usize = 2 * VALUES;
@@ -139,6 +139,12 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
     fn commit(&mut self, stage: &Stage<K, T>) -> Result<bool, Error> {
         let Stage { cursor: Cursor { owed, whole, .. }, values, removals, forgotten, .. } = stage;
         let seen = self.seen.and(owed).ok_or(Error::Full)?;
+        if self.is_new
+            && seen.len() == ACTORS
+            && !self.seen.keeps_room_for_log(owed.iter().map(|it| it.0))
+        {
+            return Err(Error::Full);
+        }
         let mut lacked = List::<Dot, HELD>::new();
         if whole.is_some() {
             let dots = self.places.iter().map(|it| Dot::of(*it.0));

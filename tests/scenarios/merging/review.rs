@@ -92,3 +92,23 @@ fn a_member_restarts_from_its_records_after_a_merge_from_the_far_future() {
     world.merge();
     assert_eq!(world.log.count(name("visits")), 2);
 }
+
+#[test]
+fn a_merge_leaves_the_log_room_for_its_own_actor() {
+    let actors = || (0..ACTORS).map(|slot| actor(slot, 0));
+    let change = |slot| {
+        let other = Document::<Place, Text>::default();
+        Command::Merge(
+            other.insert(other.next(slot, Stamp::ZERO), &place_of(&add("x", 1))).unwrap(),
+        )
+    };
+    for merges in
+        [vec![additions(&World::new().log, actors(), Stamp::ZERO)], actors().map(change).collect()]
+    {
+        let mut world = World::new();
+        for merge in &merges {
+            world.commit(merge);
+        }
+        assert_eq!(world.commit(&add("visits", 1)), Response::Count(1));
+    }
+}
