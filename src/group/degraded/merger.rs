@@ -119,7 +119,12 @@ impl Merger {
         let ends_at = now.after(self.config.patience());
         if let Some(turn) = &mut self.turn {
             if matches!(turn.step, Step::Submitted(progress) if progress != log.progress()) {
-                (turn.step, turn.ends_at) = (Step::AskAt(now), ends_at);
+                (turn.step, turn.ends_at) = if turn.has_more {
+                    (Step::AskAt(now), ends_at)
+                } else {
+                    // If the log still lacks something, it may have refused the merge. Others go first, after a pause.
+                    (Step::Submitted(log.progress()), now.after(self.config.interval))
+                };
             }
             let has_more = self.offers.get(&turn.from).is_some_and(|it| !log.seen().has(*it));
             if (has_more || turn.has_more) && now < turn.ends_at {

@@ -1,6 +1,6 @@
 //! Faults that a review has found.
 
-use super::world::{World, add, delete, name, text, write};
+use super::world::{ALONE, World, add, delete, name, text, write};
 use quorate::crdt::{Actor, Document, Wanted};
 use quorate::data::{Command, Data, Place, Response, Text};
 use quorate::group::Mergeable;
@@ -111,4 +111,20 @@ fn a_merge_leaves_the_log_room_for_its_own_actor() {
         }
         assert_eq!(world.commit(&add("visits", 1)), Response::Count(1));
     }
+}
+
+/// The log has no room for the member's actor, and says so only at the last part.
+#[test]
+fn a_merge_that_does_not_fit_is_not_repeated_without_pause() {
+    let mut world = World::new();
+    world.commit(&add("visits", 1));
+    world.split();
+    for nth in 0..12 {
+        world.write_alone(&write(&format!("n{nth}"), &"x".repeat(1_000))).unwrap();
+    }
+    let others = (0..ACTORS).filter(|slot| *slot != ALONE).map(|slot| actor(slot, 0));
+    assert_eq!(world.commit(&additions(&world.log, others, Stamp::ZERO)), Response::Done);
+    world.heal();
+    world.run(1_000);
+    assert!(world.merges <= 12, "{} merge commands in a second", world.merges);
 }
