@@ -1,8 +1,7 @@
 //! The changes that a replica makes. Each returns a [`Delta`], which takes effect when it is joined.
 
-use super::document::length;
 use super::{Delta, Document, Dot, Error, Value};
-use crate::codec::Codec;
+use crate::codec::{Codec, Count};
 use crate::limits::{HELD, PART, VALUES};
 use crate::state_machine::Position;
 
@@ -119,14 +118,12 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
     /// As [`write`](Self::write).
     pub fn write_at(&self, at: Position, place: &K, data: T) -> Result<Delta<K, T>, Error> {
         let (dot, former) = (self.dot_at(at), || self.at(place).filter(|it| it.1.data().is_some()));
-        let value = Value::Data(data);
-        let freed = former().map(|it| length(place, it.1)).fold(0, usize::saturating_add);
-        let grows = length(place, &value) > freed;
-        let value = match value {
-            Value::Data(data) if self.is_new && dot.stamp.millis() != at.stamp.millis() => {
-                Value::Dated { at: at.stamp, data }
-            }
-            value => value,
+        let lengths = former().filter_map(|it| it.1.data()).map(Count::of);
+        let grows = lengths.reduce(usize::saturating_add).is_none_or(|it| Count::of(&data) > it);
+        let value = if self.is_new && dot.stamp.millis() != at.stamp.millis() {
+            Value::Dated { at: at.stamp, data }
+        } else {
+            Value::Data(data)
         };
         self.replace(dot, former().map(|it| it.0), (place, value), Some(grows))
     }

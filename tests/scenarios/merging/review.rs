@@ -1,7 +1,7 @@
 //! Faults that a review has found.
 
 use super::world::{ALONE, World, add, delete, name, text, write};
-use quorate::crdt::{Actor, Document, Wanted};
+use quorate::crdt::{Actor, Document, Error, Wanted};
 use quorate::data::{Command, Data, Place, Response, Text};
 use quorate::group::Mergeable;
 use quorate::hlc::Stamp;
@@ -127,4 +127,17 @@ fn a_merge_that_does_not_fit_is_not_repeated_without_pause() {
     world.heal();
     world.run(1_000);
     assert!(world.merges <= 12, "{} merge commands in a second", world.merges);
+}
+
+#[test]
+fn a_text_does_not_grow_in_a_full_document_after_a_clock_was_ahead() {
+    let mut world = World::new();
+    world.ahead = 3_600_000;
+    world.split();
+    world.write_alone(&add("visits", 1)).unwrap();
+    world.merge();
+    world.commit(&write("address", "short"));
+    world.commit(&Command::SetLimit { bytes: 1 });
+    assert_eq!(world.commit(&write("address", "longer")), Response::Refused(Error::Full));
+    assert_eq!(world.commit(&write("address", "equal")), Response::Done);
 }
