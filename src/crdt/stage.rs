@@ -137,7 +137,7 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
     }
 
     fn commit(&mut self, stage: &Stage<K, T>) -> Result<bool, Error> {
-        let Stage { cursor: Cursor { owed, whole, .. }, values, removals, forgotten, .. } = stage;
+        let Stage { cursor: Cursor { upto, owed, whole }, values, removals, forgotten, .. } = stage;
         let seen = self.seen.and(owed).ok_or(Error::Full)?;
         if self.is_new
             && seen.len() == ACTORS
@@ -148,7 +148,8 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
         let mut lacked = List::<Dot, HELD>::new();
         if whole.is_some() {
             let dots = self.places.iter().map(|it| Dot::of(*it.0));
-            for dot in dots.filter(|it| owed.has(*it) && values.get(&it.key()).is_none()) {
+            let is_told = |dot: Dot| upto.has(dot) || owed.has_retired(dot.actor);
+            for dot in dots.filter(|it| is_told(*it) && values.get(&it.key()).is_none()) {
                 let _ = lacked.push(dot); // The document has no more values.
             }
         }

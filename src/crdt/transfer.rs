@@ -10,6 +10,8 @@
 //! 2. Otherwise it names all its values, and the receiver drops the others that the sender has seen.
 //! 3. Each part of such a *whole* transfer first says which of the values already named were removed since the part before. So the sender
 //!    begins anew only if it has forgotten something that happened between two parts.
+//! 4. It does not name to a log those of the log's values that are newer than all changes of members. No member has removed one, and a
+//!    busy log makes them faster than parts can name them.
 
 use super::compact::{DOT_BYTES, Dots};
 use super::document::digest;
@@ -173,7 +175,13 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
         has: &VersionVector,
         parcel: &mut Parcel<'a, K, T>,
     ) -> bool {
-        self.seen.iter().filter(|it| it.1 != RETIRED).all(|(actor, seen)| {
+        let actors = || self.seen.iter().filter(|it| it.1 != RETIRED);
+        let members = actors().filter(|it| it.0 != Actor::LOG);
+        let newest_of_members = members.map(|it| it.1).fold(Stamp::ZERO, Stamp::max);
+        actors().all(|(actor, seen)| {
+            // Rule 4.
+            let is_own = actor == Actor::LOG && has.of(actor) == Dot::LATEST;
+            let seen = if is_own { seen.min(newest_of_members) } else { seen };
             let lacked_after = cursor.upto.of(actor).max(has.of(actor));
             let after = if cursor.whole.is_some() { cursor.upto.of(actor) } else { lacked_after };
             if after >= seen {
@@ -181,7 +189,7 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
             }
             let (mut changes, mut upto) = (self.changes(actor, after, lacked_after), Stamp::ZERO);
             let is_done = loop {
-                let Some(dot) = changes.peek() else { break true };
+                let Some(dot) = changes.peek().filter(|it| it.stamp <= seen) else { break true };
                 if !parcel.take(&mut changes) {
                     break false;
                 }

@@ -141,3 +141,28 @@ fn a_text_does_not_grow_in_a_full_document_after_a_clock_was_ahead() {
     assert_eq!(world.commit(&write("address", "longer")), Response::Refused(Error::Full));
     assert_eq!(world.commit(&write("address", "equal")), Response::Done);
 }
+
+/// The member remembers one removal, so it names all its values. Between two parts the majority writes more than one part can name.
+#[test]
+fn a_whole_document_is_merged_while_the_majority_writes_faster_than_it_is_sent() {
+    let mut world = World::new();
+    world.log.document_mut().set_history(1);
+    for gone in ["one", "two"] {
+        world.commit(&write(gone, "x"));
+    }
+    world.split();
+    for gone in ["one", "two"] {
+        world.write_alone(&delete(gone)).unwrap();
+    }
+    world.run(190);
+    world.heal();
+    for _ in 0..20 {
+        for nth in 0..2_100 {
+            world.commit(&write(&format!("n{nth}"), "x"));
+        }
+        world.run(1);
+    }
+    let texts = ["one", "two"].map(|it| world.log.text(name(it)));
+    assert_eq!(texts, [None; 2], "after {} merge commands", world.merges);
+    assert_eq!(world.log.names(name("a")).count(), 2_100);
+}
