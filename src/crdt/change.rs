@@ -46,7 +46,8 @@ impl<K: Ord + Clone, T: Clone> Document<K, T> {
     ) -> Result<Delta<K, T>, Error> {
         let removed = || {
             let meant = self.from(first).take_while(|it| is_meant(it.0));
-            meant.filter(|it| self.is_removed_with(dot.actor, it.0, it.2)).take(most)
+            let mut goes = self.removal_by(dot.actor);
+            meant.filter(move |it| goes(it.0, it.2)).take(most)
         };
         let (mut delta, mut next) = (self.change(dot, removed().map(|it| it.1))?, dot);
         for (place, of, value) in removed() {

@@ -4,9 +4,10 @@
 //! same time, only the difference counts. A reset is *spent* once its share is gone. Only the share's actor knows that it will not
 //! return, so only that actor removes a spent reset.
 
+use super::dot::Key;
 use super::{Actor, Delta, Document, Dot, Error, Value};
-use crate::hlc::Stamp;
-use crate::limits::PART;
+use crate::bounded::Tree;
+use crate::limits::{HELD, PART};
 
 impl<K: Ord + Clone, T> Document<K, T> {
     /// The sum of a counter. Additions of several replicas can together leave the range of 64 bits. The result is then the nearest number
@@ -18,30 +19,36 @@ impl<K: Ord + Clone, T> Document<K, T> {
     }
 
     fn sum(&self, place: &K) -> i128 {
-        let shares = self.at(place).filter_map(|(dot, value)| Some((dot.actor, value.share(dot)?)));
+        // For each share the last of its resets.
+        let mut removed = Tree::<Key, (Dot, i64), HELD>::new();
+        for (_, value) in self.at(place) {
+            if let Value::Reset { of, since, sum } = *value {
+                let share = (of.actor, since);
+                let last = removed.get(&share).map_or((of, sum), |it| (of, sum).max(*it));
+                let _ = removed.insert(share, last); // The document has no more values.
+            }
+        }
+        let shares = self.at(place).filter_map(|(dot, it)| Some((dot.actor, it.share(dot)?)));
         shares.fold(0, |all: i128, (actor, (since, sum))| {
-            all.saturating_add(sum.into())
-                .saturating_sub(self.removed_of(place, actor, since).into())
+            let removed = removed.get(&(actor, since)).map_or(0, |it| it.1);
+            all.saturating_add(sum.into()).saturating_sub(removed.into())
         })
     }
 
-    /// How much of a share was removed.
-    fn removed_of(&self, place: &K, actor: Actor, begun: Stamp) -> i64 {
-        if self.resets == 0 {
-            return 0;
-        }
-        let resets = self.at(place).filter_map(|(_, value)| match *value {
-            Value::Reset { of, since, sum } if (of.actor, since) == (actor, begun) => {
-                Some((of, sum))
+    /// Tells whether a place has a share. It reads a place once for all questions about it that follow each other.
+    fn share_finder<'a>(&'a self) -> impl FnMut(&'a K, Key) -> bool {
+        let (mut last, mut shares) = (None, Tree::<Key, (), HELD>::new());
+        move |place, share| {
+            if last.replace(place) != Some(place) {
+                shares.clear();
+                for key in
+                    self.at(place).filter_map(|(dot, it)| Some((dot.actor, it.share(dot)?.0)))
+                {
+                    let _ = shares.insert(key, ()); // The document has no more values.
+                }
             }
-            _ => None,
-        });
-        resets.max().map_or(0, |it| it.1)
-    }
-
-    fn has_share(&self, place: &K, actor: Actor, since: Stamp) -> bool {
-        self.at(place)
-            .any(|(dot, it)| dot.actor == actor && it.share(dot).is_some_and(|it| it.0 == since))
+            shares.get(&share).is_some()
+        }
     }
 
     /// Whether an actor knows that a share which it removes will not return.
@@ -49,10 +56,13 @@ impl<K: Ord + Clone, T> Document<K, T> {
         share.actor == actor || self.seen.has_retired(share.actor)
     }
 
-    /// Whether a value goes when an actor removes its place. A reset stays unless a new one replaces it, or none is needed.
-    pub(super) fn is_removed_with(&self, actor: Actor, place: &K, value: &Value<T>) -> bool {
-        let Value::Reset { of, since, .. } = *value else { return true };
-        self.knows_end_of(actor, of) || self.has_share(place, of.actor, since)
+    /// Tells whether a value goes when an actor removes its place. A reset stays unless a new one replaces it, or none is needed.
+    pub(super) fn removal_by<'a>(&'a self, actor: Actor) -> impl FnMut(&'a K, &Value<T>) -> bool {
+        let mut has_share = self.share_finder();
+        move |place, value| {
+            let Value::Reset { of, since, .. } = *value else { return true };
+            self.knows_end_of(actor, of) || has_share(place, (of.actor, since))
+        }
     }
 
     /// What an actor leaves in the place of a value that it removes.
@@ -65,10 +75,10 @@ impl<K: Ord + Clone, T> Document<K, T> {
     /// The spent resets that an actor may remove.
     pub(super) fn spent(&self, actor: Actor) -> impl Iterator<Item = Dot> {
         let values = self.values.iter().filter(|it| it.1.is_reset()).take(self.resets);
+        let mut has_share = self.share_finder();
         values.filter_map(move |((place, dot), value)| {
             let Value::Reset { of, since, .. } = *value else { return None };
-            (self.knows_end_of(actor, of) && !self.has_share(place, of.actor, since))
-                .then_some(*dot)
+            (self.knows_end_of(actor, of) && !has_share(place, (of.actor, since))).then_some(*dot)
         })
     }
 }
