@@ -203,7 +203,7 @@ pub const DOCUMENT: usize = 8 << 20;
 pub const DOCUMENT: usize = 2 << 10;
 
 /// The highest [limit](crate::crdt::Document::set_limit) of a document, in bytes. With what others have changed at the same time, a
-/// document can have twice as many.
+/// document can have a little more than twice as many.
 pub const LARGEST_DOCUMENT: usize = if cfg!(feature = "alloc") { 32 << 20 } else { DOCUMENT / 2 };
 
 /// The most values in a document with rules 3. On a server its bytes run out first.

@@ -9,8 +9,8 @@ use crate::hlc::Stamp;
 use crate::limits::{ACTORS, DOCUMENT, HELD, LARGEST_DOCUMENT, VALUES};
 use crate::rules::RulesNumber;
 
-/// The most bytes of values with rules 3.
-pub(super) const MOST_BYTES: usize = 2 * LARGEST_DOCUMENT;
+/// The most bytes of values with rules 3: those of two sides, each of which has passed the limit with its last value.
+pub(super) const MOST_BYTES: usize = 2 * (LARGEST_DOCUMENT + LARGEST_DOCUMENT / 8);
 
 /// How far one part may go beyond the newest change and the latest time of a clock. It takes 2^30 such parts to use up the timestamps.
 const LEAP: u64 = 1 << 32;

@@ -18,6 +18,8 @@ mod lease;
 mod lease_time;
 #[cfg(feature = "alloc")]
 mod merging;
+#[cfg(not(feature = "alloc"))]
+mod merging_on_boards;
 mod node;
 mod overload;
 mod pbft;
