@@ -73,20 +73,15 @@ impl<K: Ord + Clone, T: Clone> Document<K, T> {
         grows: Option<bool>,
     ) -> Result<Delta<K, T>, Error> {
         let mut delta = self.change(dot, removed)?;
-        let (replaced, has_all_bytes) = (delta.removed(), self.bytes() >= self.limit());
+        let (is_added, has_all_bytes) = (delta.removed() == 0, self.bytes() >= self.limit());
+        if is_added && !self.resets.is_empty() && self.is_new {
+            delta = self.change(dot, self.spent(dot.actor).take(PART))?;
+        }
+        let (grows, most) =
+            if self.is_new { (grows.unwrap_or(is_added), HELD) } else { (true, VALUES) };
         // The other half of the values is for changes that other replicas make at the same time: these must fit too.
-        if !self.is_new {
-            if has_all_bytes || (replaced == 0 && self.len() >= VALUES / 2) {
-                return Err(Error::Full);
-            }
-        } else if (has_all_bytes && grows.unwrap_or(replaced == 0))
-            || (replaced == 0 && self.values.len() >= HELD / 2)
-        {
-            let spent = self.spent(dot.actor).take(PART.saturating_sub(replaced));
-            delta = self.change(dot, delta.removals.iter().map(|it| it.1).chain(spent))?;
-            if delta.removed() == replaced {
-                return Err(Error::Full);
-            }
+        if (has_all_bytes && grows) || (delta.removed() == 0 && self.values.len() >= most / 2) {
+            return Err(Error::Full);
         }
         delta.values.push((dot, place.clone(), value)).map_err(|_| Error::Full)?;
         Ok(delta)

@@ -52,8 +52,8 @@ impl<K: Ord + Clone, T> Document<K, T> {
     }
 
     /// Whether an actor knows that a share which it removes will not return.
-    fn knows_end_of(&self, actor: Actor, share: Dot) -> bool {
-        share.actor == actor || self.seen.has_retired(share.actor)
+    fn knows_end_of(&self, actor: Actor, of: Actor) -> bool {
+        of == actor || self.seen.has_retired(of)
     }
 
     /// Tells whether a value goes when an actor removes its place. A reset stays unless a new one replaces it, or none is needed.
@@ -61,24 +61,34 @@ impl<K: Ord + Clone, T> Document<K, T> {
         let mut has_share = self.share_finder();
         move |place, value| {
             let Value::Reset { of, since, .. } = *value else { return true };
-            self.knows_end_of(actor, of) || has_share(place, (of.actor, since))
+            self.knows_end_of(actor, of.actor) || has_share(place, (of.actor, since))
         }
     }
 
     /// What an actor leaves in the place of a value that it removes.
     pub(super) fn reset_for(&self, actor: Actor, of: Dot, value: &Value<T>) -> Option<Value<T>> {
         let (since, sum) =
-            value.share(of).filter(|_| self.is_new && !self.knows_end_of(actor, of))?;
+            value.share(of).filter(|_| self.is_new && !self.knows_end_of(actor, of.actor))?;
         Some(Value::Reset { of, since, sum })
     }
 
-    /// The spent resets that an actor may remove.
+    /// The spent resets that an actor may remove, once all resets take a quarter of the limit or of the values.
     pub(super) fn spent(&self, actor: Actor) -> impl Iterator<Item = Dot> {
-        let values = self.values.iter().filter(|it| it.1.is_reset()).take(self.resets);
+        let are_many = self.reset_bytes >= self.limit() / 4 || self.resets.len() >= HELD / 8;
+        let first =
+            |from: Actor| self.resets.iter_from(&(from, Dot::FIRST)).next().map(|it| it.0.0);
+        let next = move |it: &Actor| first(Actor(it.0.checked_add(1)?));
+        let actors =
+            core::iter::successors(are_many.then(|| first(Dot::FIRST.actor)).flatten(), next);
+        let dots = actors.filter(move |it| self.knows_end_of(actor, *it)).flat_map(|of| {
+            let resets = self.resets.iter_from(&(of, Dot::FIRST)).map(|it| *it.0);
+            resets.take_while(move |it| it.0 == of).map(|it| it.1)
+        });
         let mut has_share = self.share_finder();
-        values.filter_map(move |((place, dot), value)| {
-            let Value::Reset { of, since, .. } = *value else { return None };
-            (self.knows_end_of(actor, of) && !has_share(place, (of.actor, since))).then_some(*dot)
+        dots.filter(move |dot| {
+            let Some(place) = self.places.get(&dot.key()) else { return false };
+            let reset = self.value(*dot, place);
+            matches!(reset, Some(Value::Reset { of, since, .. }) if !has_share(place, (of.actor, *since)))
         })
     }
 }
@@ -114,11 +124,8 @@ impl<K: Ord + Clone, T: Clone> Document<K, T> {
         )
     }
 
-    /// The change by which an actor removes its spent resets, if the document is half full and has some.
+    /// The change by which an actor removes its spent resets, if there are many.
     pub(crate) fn sweep(&self, dot: Dot) -> Option<Delta<K, T>> {
-        if self.bytes() < self.limit() / 2 {
-            return None;
-        }
         self.change(dot, self.spent(dot.actor).take(PART)).ok().filter(|it| it.removed() > 0)
     }
 }

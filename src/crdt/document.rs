@@ -32,10 +32,11 @@ pub struct Document<K, T> {
     /// The sum of the digests of all values.
     digest: u64,
     /// The length of their encodings, and the length from which on no change may add to it.
-    bytes: usize,
+    pub(super) bytes: usize,
     limit: usize,
-    /// How many of them are a [`Value::Reset`].
-    pub(super) resets: usize,
+    /// Those that are a [`Value::Reset`], by the actor of their share, and their length.
+    pub(super) resets: Tree<(Actor, Dot), (), HELD>,
+    pub(super) reset_bytes: usize,
     /// Whether it has rules 3.
     pub(super) is_new: bool,
 }
@@ -56,7 +57,8 @@ impl<K: Ord, T> Document<K, T> {
             digest: 0,
             bytes: 0,
             limit: DOCUMENT / 2,
-            resets: 0,
+            resets: Tree::new(),
+            reset_bytes: 0,
             is_new: rules.number() >= RulesNumber::THIRD.number(),
         }
     }
@@ -85,7 +87,7 @@ impl<K: Ord, T> Document<K, T> {
     /// The number of values.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.values.len().saturating_sub(self.resets)
+        self.values.len().saturating_sub(self.resets.len())
     }
 
     /// Whether there are no values.
@@ -94,10 +96,10 @@ impl<K: Ord, T> Document<K, T> {
         self.len() == 0
     }
 
-    /// How many bytes the values take, each with its place and 16 bytes for its dot.
+    /// How many bytes the values take, each with its place and 16 bytes for its dot. What deleted counters leave does not count.
     #[must_use]
     pub const fn bytes(&self) -> usize {
-        self.bytes
+        self.bytes.saturating_sub(self.reset_bytes)
     }
 
     /// From how many [`bytes`](Self::bytes) on it refuses changes that make it larger. Changes that other replicas have made are joined
@@ -230,8 +232,12 @@ impl<K: Codec + Ord + Clone, T: Codec> Document<K, T> {
     /// Adds a value. The caller has checked that there is room.
     pub(super) fn put(&mut self, dot: Dot, place: K, value: Value<T>) {
         self.digest = self.digest.wrapping_add(digest_of(dot, &place, &value));
-        self.bytes = self.bytes.saturating_add(length(&place, &value));
-        self.resets = self.resets.saturating_add(value.is_reset().into());
+        let bytes = length(&place, &value);
+        self.bytes = self.bytes.saturating_add(bytes);
+        if let Value::Reset { of, .. } = value {
+            let _ = self.resets.insert((of.actor, dot), ());
+            self.reset_bytes = self.reset_bytes.saturating_add(bytes);
+        }
         self.newest = self.newest.max(dot.stamp);
         let _ = self.values.insert((place.clone(), dot), value);
         let _ = self.places.insert(dot.key(), place);
@@ -242,8 +248,12 @@ impl<K: Codec + Ord + Clone, T: Codec> Document<K, T> {
         let key = (place, dot);
         if let Some(value) = self.values.remove(&key) {
             self.digest = self.digest.wrapping_sub(digest_of(dot, &key.0, &value));
-            self.bytes = self.bytes.saturating_sub(length(&key.0, &value));
-            self.resets = self.resets.saturating_sub(value.is_reset().into());
+            let bytes = length(&key.0, &value);
+            self.bytes = self.bytes.saturating_sub(bytes);
+            if let Value::Reset { of, .. } = value {
+                self.resets.remove(&(of.actor, dot));
+                self.reset_bytes = self.reset_bytes.saturating_sub(bytes);
+            }
         }
     }
 }

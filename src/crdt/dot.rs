@@ -41,6 +41,11 @@ impl Actor {
         Self(since.number() << 8 | slot.number() as u64)
     }
 
+    /// The first later actor with the same slot.
+    pub(super) fn next(self) -> Option<Self> {
+        self.0.checked_add(1 << 8).map(Self).filter(|it| *it != Self::LOG)
+    }
+
     /// Whether both are members with the same slot, and this one is not the later one.
     const fn is_followed_by(self, other: Self) -> bool {
         other.0 != Self::LOG.0 && self.0 <= other.0 && self.0 & 0xff == other.0 & 0xff
@@ -113,6 +118,12 @@ impl VersionVector {
     /// For each slot the last actor that has retired.
     pub(super) fn retired(&self) -> impl Iterator<Item = Actor> {
         self.iter().filter(|it| it.1 == RETIRED).map(|it| it.0)
+    }
+
+    /// The actor as which a member changes the document. Only a forged merge retires one that is still a member.
+    pub(crate) fn successor_of(&self, actor: Actor) -> Actor {
+        let retired = self.retired().find(|it| actor.is_followed_by(*it));
+        retired.and_then(Actor::next).unwrap_or(actor)
     }
 
     pub(super) fn has_retired(&self, actor: Actor) -> bool {
@@ -286,7 +297,7 @@ impl Codec for VersionVector {
     }
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         let stamps: Map<_, Stamp, ACTORS> = decode_map(bytes)?;
-        let highest = |actor: Actor| if actor == Actor::LOG { Dot::LATEST } else { RETIRED };
+        let highest = |actor: Actor| if actor.next().is_none() { Dot::LATEST } else { RETIRED };
         let vector = Self { stamps };
         let is_listed_twice =
             |actor: Actor| vector.retired().any(|it| it > actor && actor.is_followed_by(it));

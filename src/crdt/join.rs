@@ -192,7 +192,7 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
         let add = |(count, bytes): (usize, usize), it| {
             (count.saturating_add(1), bytes.saturating_add(it))
         };
-        let (count, bytes) = new.fold((self.values.len(), self.bytes()), add);
+        let (count, bytes) = new.fold((self.values.len(), self.bytes), add);
         let (most, most_bytes) = if self.is_new { (HELD, MOST_BYTES) } else { (VALUES, DOCUMENT) };
         if count == self.values.len() || (count <= most && bytes <= most_bytes) {
             return true;

@@ -426,6 +426,7 @@ impl<S: Mergeable> Degraded<S> {
         let copy = self.begin(present, out);
         let (document, wall) =
             (copy.state.document(), now.wall.map(|it| Stamp::at_millis(it.as_millis())));
+        let me = document.seen().successor_of(me);
         let dot = document.next(me, wall.unwrap_or(Stamp::ZERO));
         // The dot is ahead of this clock if an earlier change came from a clock that was.
         let stamp = wall.filter(|_| document.has_third_rules()).unwrap_or(dot.stamp);
@@ -559,7 +560,7 @@ impl<S: Mergeable> Degraded<S> {
             return;
         }
         let log = present.state.document();
-        let change = log.sweep(log.next(self.me, Stamp::ZERO));
+        let change = log.sweep(log.next(log.seen().successor_of(self.me), Stamp::ZERO));
         if change.as_ref().is_none_or(|it| it.removed() < PART) {
             self.sweeps_at = now.after(BETWEEN_SWEEPS);
         }

@@ -62,10 +62,11 @@ fn what_deleted_counters_leave_does_not_keep_a_document_full() {
             }
             world.merge();
         }
-        assert!(world.log.document().is_empty());
-        world.run(11_000);
+        assert_eq!((world.log.document().len(), world.log.document().bytes()), (0, 0));
+        let before = encode(world.log.document()).len();
         assert_eq!(world.commit(&write("address", "x")), Response::Done);
-        assert!(world.log.document().bytes() < 100);
+        world.run(11_000);
+        assert!(encode(world.log.document()).len() < before - 1_000, "their actor has removed it");
     }
 }
 
@@ -93,6 +94,24 @@ fn no_merge_command_ends_all_changes() {
             assert_eq!(world.log.count(name("visits")), 3);
         }
     }
+}
+
+#[test]
+fn a_member_that_a_forged_merge_has_retired_goes_on() {
+    let mut world = World::new();
+    world.split();
+    world.write_alone(&add("visits", 1)).unwrap();
+    world.merge();
+    let part = world.log.document().missing(&Wanted::default(), 100).unwrap();
+    let (place, other) = (&part.delta.values().next().unwrap().1, Document::default());
+    for since in 1..=ACTORS as u64 {
+        let dot = other.next(Actor::new(Slot::new(1), Index::new(since)), Stamp::ZERO);
+        world.commit(&Command::Merge(other.add(dot, place, 0).unwrap()));
+    }
+    world.split();
+    assert_eq!(world.write_alone(&add("visits", 1)), Ok(Response::Count(2)));
+    world.merge();
+    assert_eq!(world.log.count(name("visits")), 2);
 }
 
 /// Each incarnation leaves a share of a counter and an element. One replica follows every change, and one comes at the end.
