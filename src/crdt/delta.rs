@@ -107,7 +107,9 @@ impl<K: Codec, T: Codec> Delta<K, T> {
             delta.values.push(value).map_err(|_| Malformed)
         })?;
         Dots::decode_removals(bytes, |it| delta.removals.push(it).map_err(|_| Malformed))?;
+        let mut pairs = delta.values.iter().zip(delta.values.iter().skip(1));
         let is_sound = delta.values.iter().all(|it| link.cursor.owed.has(it.0))
+            && (link.cursor.whole.is_some() || pairs.all(|(one, next)| one.0.key() < next.0.key()))
             && delta.removals.iter().all(|it| delta.events.has(it.0))
             && delta.events.iter().all(|(actor, _, upto)| upto <= link.cursor.upto.of(actor))
             && link.cursor.owed.includes(&link.cursor.upto);

@@ -36,6 +36,7 @@ impl<K: Codec + Clone, T: Codec + Clone> Stage<K, T> {
     fn is_followed_by(&self, delta: &Delta<K, T>, next: &Cursor) -> bool {
         next.whole.is_some() == self.cursor.whole.is_some()
             && next.upto.includes(&self.cursor.upto)
+            && next.owed.includes(&self.cursor.owed)
             && delta.events.iter().all(|(actor, after, _)| after >= self.cursor.upto.of(actor))
     }
 
@@ -118,6 +119,14 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
         if !self.is_next(stage.as_ref(), delta, link) {
             return Err(Error::Gap);
         }
+        if !delta.is_staged() && link.cursor.whole.is_none() {
+            let values = || delta.values.iter().map(|it| (it.0, &it.1, &it.2));
+            return self.commit(
+                (&link.cursor.owed, &delta.forgotten),
+                values,
+                (&delta.removals, &[]),
+            );
+        }
         let former = if delta.is_staged() { stage.take() } else { None };
         let mut parts =
             former.filter(|_| !link.is_first).unwrap_or_else(|| Stage::new(link.cursor.clone()));
@@ -130,45 +139,64 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
         }
         parts.add(delta, link)?;
         if link.is_last {
-            return self.commit(&parts);
+            let Stage { cursor, values, removals, forgotten, .. } = &parts;
+            let values = || {
+                values
+                    .iter()
+                    .filter_map(|(key, it)| it.as_ref().map(|it| (Dot::of(*key), &it.0, &it.1)))
+            };
+            return self.commit(
+                (&cursor.owed, forgotten),
+                values,
+                (removals, &self.unnamed(&parts)),
+            );
         }
         *stage = Some(parts);
         Ok(false)
     }
 
-    fn commit(&mut self, stage: &Stage<K, T>) -> Result<bool, Error> {
-        let Stage { cursor: Cursor { upto, owed, whole }, values, removals, forgotten, .. } = stage;
-        let seen = self.seen.and(owed).ok_or(Error::Full)?;
-        if self.is_new
-            && seen.len() == ACTORS
-            && !self.seen.keeps_room_for_log(owed.iter().map(|it| it.0))
-        {
-            return Err(Error::Full);
-        }
-        let mut lacked = List::<Dot, HELD>::new();
-        if whole.is_some() {
+    /// The values that the sender of a whole transfer has seen and has not named.
+    fn unnamed(&self, Stage { cursor, values, .. }: &Stage<K, T>) -> List<Dot, HELD> {
+        let mut unnamed = List::new();
+        if cursor.whole.is_some() {
             let dots = self.places.iter().map(|it| Dot::of(*it.0));
-            let is_told = |dot: Dot| upto.has(dot) || owed.has_retired(dot.actor);
+            let is_told = |dot: Dot| cursor.upto.has(dot) || cursor.owed.has_retired(dot.actor);
             for dot in dots.filter(|it| is_told(*it) && values.get(&it.key()).is_none()) {
-                let _ = lacked.push(dot); // The document has no more values.
+                let _ = unnamed.push(dot); // The document has no more values.
             }
         }
-        let before = self.seen.clone();
-        let new = || {
-            let all = values.iter().filter_map(|(key, it)| Some((Dot::of(*key), it.as_ref()?)));
-            all.filter(|it| owed.has(it.0) && !before.has(it.0))
-        };
-        let gone = removals.iter().map(|it| it.1).chain(lacked.iter().copied());
-        let is_covered = removals.iter().all(|it| owed.has(it.0));
-        if !is_covered || !self.has_room(new().map(|(_, it)| length(&it.0, &it.1)), gone) {
-            return Err(if is_covered { Error::Full } else { Error::Gap });
+        unnamed
+    }
+
+    /// Joins all parts of a transfer. Afterwards the document has seen what is `owed`.
+    fn commit<'a, V: Iterator<Item = (Dot, &'a K, &'a Value<T>)>>(
+        &mut self,
+        (owed, forgotten): (&VersionVector, &VersionVector),
+        values: impl Fn() -> V,
+        (removals, unnamed): (&[(Dot, Dot)], &[Dot]),
+    ) -> Result<bool, Error>
+    where
+        K: 'a,
+        T: 'a,
+    {
+        let seen = self.seen.and(owed).ok_or(Error::Full)?;
+        let new = values().filter(|it| !self.seen.has(it.0)).map(|it| length(it.1, it.2));
+        let gone = removals.iter().map(|it| it.1).chain(unnamed.iter().copied());
+        let has_room_for_log = !self.is_new
+            || seen.len() < ACTORS
+            || self.seen.keeps_room_for_log(owed.iter().map(|it| it.0));
+        if !has_room_for_log || !self.has_room(new, gone) {
+            return Err(Error::Full);
         }
         let former = self.values.len();
         self.drop_values(removals);
-        lacked.iter().for_each(|dot| self.drop_value(*dot));
-        let has_news = self.values.len() < former || seen != before;
-        new().for_each(|(dot, (place, value))| self.put(dot, place.clone(), value.clone()));
-        seen.retired().for_each(|actor| self.history.forgotten.raise(actor, RETIRED));
+        unnamed.iter().for_each(|dot| self.drop_value(*dot));
+        let has_news = self.values.len() < former || seen != self.seen;
+        let before = core::mem::replace(&mut self.seen, seen);
+        for (dot, place, value) in values().filter(|it| !before.has(it.0)) {
+            self.put(dot, place.clone(), value.clone());
+        }
+        self.seen.retired().for_each(|actor| self.history.forgotten.raise(actor, RETIRED));
         for (actor, stamp) in owed.iter().filter(|it| it.1 != RETIRED) {
             let missing_upto = forgotten.of(actor).min(stamp);
             if missing_upto > before.of(actor) {
@@ -176,7 +204,6 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
             }
             self.newest = self.newest.max(stamp);
         }
-        self.seen = seen;
         Ok(has_news)
     }
 }
