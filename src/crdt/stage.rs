@@ -235,6 +235,9 @@ impl<K: Codec + Clone, T: Codec + Clone> Codec for Stage<K, T> {
             stage.insert(dot, Codec::decode(bytes)?).map_err(|_| Malformed)
         })?;
         Dots::decode_removals(bytes, |it| stage.removals.push(it).map_err(|_| Malformed))?;
-        Ok(stage)
+        let written = stage.values.iter().filter(|it| it.1.is_some()).map(|it| Dot::of(*it.0));
+        let is_sound =
+            written.chain(stage.removals.iter().map(|it| it.0)).all(|it| stage.cursor.owed.has(it));
+        if is_sound { Ok(stage) } else { Err(Malformed) }
     }
 }
