@@ -22,6 +22,11 @@ impl Choices {
         Self { generator: Rng::new(seed), bytes: Some(Vec::from(bytes).into_iter()) }
     }
 
+    /// Whether there are bytes, used or not.
+    pub(crate) const fn is_steered(&self) -> bool {
+        self.bytes.is_some()
+    }
+
     /// Whether there were bytes, and all are used.
     pub(crate) fn is_spent(&self) -> bool {
         self.bytes.as_ref().is_some_and(|it| it.len() == 0)
@@ -48,6 +53,11 @@ impl Choices {
         let byte = if bound > 1 { self.byte() } else { None };
         let share = byte.map_or(drawn, |byte| byte << 56 | drawn >> 8);
         ((u128::from(share) * u128::from(bound)) >> 64) as u64
+    }
+
+    /// One of these.
+    pub(crate) fn pick<T: Copy, const N: usize>(&mut self, of: [T; N]) -> T {
+        of[self.below(N as u64) as usize]
     }
 
     /// What a byte does to a packet: an extra delay for each copy that arrives, in microseconds. Without a byte, or if

@@ -1,52 +1,54 @@
-//! The clients. Each stays at one member, which sends the requests on to the leader, or takes them without a quorum.
+//! The clients. Each stays at one member, which sends the requests on to the leader, or takes them without a quorum. Others keep
+//! the leader busy.
 
-use super::marks::Mark;
-use super::oracle::{Answer, Attempt, Oracle};
+use super::marks::{Limit, Mark};
+use super::oracle::{Oracle, Request, Taker};
 use super::site::Site;
+use super::workload::{self, HIGHEST, HIGHEST_TAKEN};
 use crate::swarm::oracle::Verdict;
-use quorate::Refused;
-use quorate::crdt::{VersionVector, Wanted};
-use quorate::data::{Data, Response};
-use quorate::group::Mergeable;
+use quorate::crdt::Actor;
+use quorate::data::{Command, Data, Response};
 use quorate::group::degraded::Happened;
-use quorate::id::ClientId;
-use quorate::replica::{Input, Request};
+use quorate::id::{ClientId, Index, Slot};
+use quorate::replica::{self, Input};
+use quorate::{Refused, StateMachine};
 
 /// After what time a client sends a request again, in microseconds.
 const PATIENCE: u64 = 300_000;
+/// The client that asks only leaders, and waits for no answer.
+const BUSY: ClientId = ClientId::new(100);
 
 /// A client. It has one request at a time.
 #[derive(Default, Debug)]
 struct Client {
     home: usize,
     sequence: u64,
-    /// The request that it waits for: its number in the books of the oracle.
-    waits_for: Option<usize>,
+    waits_for: Option<Command>,
     sent_at: u64,
 }
 
 #[derive(Default, Debug)]
-pub(super) struct Clients(Vec<Client>);
+pub(super) struct Clients {
+    all: Vec<Client>,
+    /// The number of the last request of [`BUSY`].
+    sequence: u64,
+}
 
 impl Clients {
     pub(super) fn add(&mut self, home: usize) {
-        self.0.push(Client { home, ..Client::default() });
+        self.all.push(Client { home, ..Client::default() });
     }
 
     pub(super) fn are_waiting(&self) -> bool {
-        self.0.iter().any(|it| it.waits_for.is_some())
+        self.all.iter().any(|it| it.waits_for.is_some())
     }
 }
 
-pub(super) fn session_of(client: usize) -> ClientId {
-    ClientId::new(client as u64 + 1)
-}
-
 impl Site {
-    /// Lets a client read, and send its request again, or the next one.
+    /// Lets a client send its request again, or the next one.
     pub(super) fn call(&mut self, nth: usize, has_new: bool) -> Verdict {
         let members = self.all.len() as u64;
-        let client = &mut self.clients.0[nth];
+        let client = &mut self.clients.all[nth];
         if client.waits_for.is_some() && self.now < client.sent_at + PATIENCE {
             return Ok(());
         }
@@ -58,97 +60,112 @@ impl Site {
             if !has_new {
                 return Ok(());
             }
-            if self.rng.below(20) == 0 {
+            if self.rng.below(40) == 0 {
                 client.home = self.rng.below(members) as usize;
             }
-            client.waits_for = Some(self.oracle.invent(&mut self.rng));
+            client.waits_for = Some(workload::change(&mut self.rng, self.settings));
             client.sequence += 1;
         } else {
-            self.marks.hit(Mark::Repeated);
-        }
-        let home = client.home;
-        if let Some(process) = &self.all[home].process {
-            self.oracle.reads(home, process)?;
+            self.oracle.marks.hit(Mark::Repeated);
         }
         self.send_request(nth)
     }
 
     fn send_request(&mut self, nth: usize) -> Verdict {
-        let Client { home, sequence, waits_for: Some(request), .. } = self.clients.0[nth] else {
+        let Client { home, sequence, waits_for: Some(ref command), .. } = self.clients.all[nth]
+        else {
             return Ok(());
         };
         let Some(process) = &self.all[home].process else { return Ok(()) };
-        let command = self.oracle.command(request).clone();
+        let (client, command) = (ClientId::new(nth as u64 + 1), command.clone());
+        let taker = Taker::Alone { at: home, boot: self.all[home].boot };
+        let is_known = self.oracle.has_applied((client, sequence), taker);
         let leader = process.replica.raft().leader().map(|it| it.position());
-        if let Some(at) = leader.filter(|it| self.sides[*it] == self.sides[home]) {
-            let Some(process) = &self.all[at].process else { return Ok(()) };
-            let sees = self.oracle.sees(request, process.replica.state());
-            let client = session_of(nth);
-            let requests =
-                &[Request::Open { client }, Request::Command { client, sequence, command }];
-            let input = Input::Submit { requests };
-            // The attempt is recorded first, because the answer can come at once.
-            let known = self.oracle.tried(request, Attempt::Log, sees);
-            if self.step_replica(at, input, Some((nth, sequence)))?.is_err() && !known {
-                self.oracle.refused(request, Attempt::Log);
-            }
-            return Ok(());
+        let leader = leader.filter(|it| self.are_linked(*it, home));
+        if let Some(at) = leader.filter(|_| !is_known) {
+            let command = replica::Request::Command { client, sequence, command };
+            let input = Input::Submit { requests: &[replica::Request::Open { client }, command] };
+            return self.step_replica(at, input, Some((client, sequence))).map(drop);
         }
-        let state = process.degraded.state().unwrap_or(process.replica.state());
-        let sees = self.oracle.sees(request, state);
-        let attempt = Attempt::Alone { at: home, boot: self.all[home].boot };
-        let known = self.oracle.tried(request, attempt, sees);
-        let happened = Happened::Write { client: session_of(nth), sequence, command: &command };
+        let happened = Happened::Write { client, sequence, command: &command };
         match self.step_degraded(home, happened)? {
-            Ok(()) if known => Ok(()),
-            Ok(()) => {
-                self.log(|| format!("n{home} takes request {request} alone: {command:?}"));
-                self.oracle.accepts(home, self.now, &command)
-            }
-            Err(why) => {
-                if !known {
-                    self.oracle.refused(request, attempt);
+            result if is_known => {
+                if leader.is_some() {
+                    self.oracle.marks.reach(Limit::RepeatedWithQuorum);
                 }
+                Oracle::repeats(home, result)
+            }
+            Ok(()) => self.oracle.accepts(home, self.now, &command),
+            Err(why) => {
                 if why == Refused::Diverged {
-                    self.marks.hit(Mark::Full);
+                    self.oracle.marks.hit(Mark::Full);
                 }
                 Ok(())
             }
         }
     }
 
+    /// Gives these commands to each member that believes that it leads. As a host does, it drops those that need newer rules.
+    pub(super) fn submit(&mut self, commands: &[Command]) -> Verdict {
+        for at in 0..self.all.len() {
+            let leader = self.all[at].process.as_ref().filter(|it| it.replica.raft().leads());
+            let Some(rules) = leader.and_then(|it| it.replica.state().rules_number()) else {
+                continue;
+            };
+            let mut requests = vec![replica::Request::Open { client: BUSY }];
+            for command in commands.iter().filter(|it| Data::rules_needed_by(it) <= rules).cloned()
+            {
+                self.clients.sequence += 1;
+                let sequence = self.clients.sequence;
+                requests.push(replica::Request::Command { client: BUSY, sequence, command });
+            }
+            self.step_replica(at, Input::Submit { requests: &requests }, None)?.ok();
+        }
+        Ok(())
+    }
+
+    /// The side with a quorum makes some changes.
+    pub(super) fn keep_busy(&mut self) -> Verdict {
+        let count = 1 + self.rng.below(4);
+        let commands = (0..count).map(|_| workload::change(&mut self.rng, self.settings));
+        let commands: Vec<_> = commands.collect();
+        self.submit(&commands)
+    }
+
+    /// A client submits a merge command with the highest timestamp, in the name of this member, of a stranger or of the log.
+    pub(super) fn forge(&mut self, at: usize) -> Verdict {
+        let stranger = Actor::new(Slot::new(20), Index::ZERO);
+        let (actor, stamp) = self.rng.pick([
+            (self.all[at].actor(), HIGHEST),
+            (Actor::LOG, HIGHEST),
+            (stranger, HIGHEST),
+            (stranger, HIGHEST_TAKEN),
+        ]);
+        let command = workload::forged_merge(self.settings, actor, stamp);
+        self.oracle.marks.reach(Limit::Forged);
+        self.submit(&[command])
+    }
+
     /// Asks a member to apply a command alone that needs a quorum.
     pub(super) fn ask_for_too_much(&mut self, at: usize) -> Verdict {
-        let Some(process) = &self.all[at].process else { return Ok(()) };
-        let all = Wanted::after(VersionVector::new());
-        let part = process.replica.state().document().missing(&all, 100);
-        let Some(part) = part else { return Ok(()) };
-        let command = &Data::merge(part.delta);
+        let command = &workload::forged_merge(self.settings, self.all[at].actor(), HIGHEST);
         let happened = Happened::Write { client: ClientId::new(99), sequence: self.now, command };
         let result = self.step_degraded(at, happened)?;
         if result == Err(Refused::NeedsQuorum) {
-            self.marks.hit(Mark::Refused);
+            self.oracle.marks.hit(Mark::Refused);
         }
         Oracle::refuses(at, result)
     }
 
-    /// A client gets an answer.
-    pub(super) fn answered(
-        &mut self,
-        answer: Answer,
-        (nth, sequence): (usize, u64),
-        response: Response,
-    ) {
-        let client = &mut self.clients.0[nth];
-        if client.sequence != sequence {
-            return;
+    /// A client is sent an answer, which may be lost.
+    pub(super) fn answer(&mut self, request: Request, by: Taker, response: Response) -> Verdict {
+        self.log(|| format!("{by:?} answers {request:?}: {response:?}"));
+        let mark = if by == Taker::Log { Mark::Answered } else { Mark::AnsweredAlone };
+        self.oracle.marks.hit(mark);
+        let client = &mut self.clients.all[request.0.number() as usize - 1];
+        if client.sequence == request.1 && self.rng.below(1_000) >= self.delays.lost {
+            client.waits_for = None;
         }
-        let Some(request) = client.waits_for.take() else { return };
-        let is_alone = answer != Answer::Committed;
-        self.marks.hit(if is_alone { Mark::AnsweredAlone } else { Mark::Answered });
-        self.log(|| format!("request {request} is answered by {answer:?}: {response:?}"));
-        if !matches!(response, Response::Refused(_)) {
-            self.oracle.answered(request, answer);
-        }
+        self.oracle.answered(request, by, response)
     }
 }

@@ -23,7 +23,31 @@ pub enum Mark {
     Healed,
 }
 
-const WORDS: [&str; 16] = [
+/// A situation at one of the limits. Its words follow those of [`Mark`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Limit {
+    ManyParts,
+    CutOffInMerge,
+    LostInMerge,
+    BusyMerge,
+    LossyMerge,
+    Forgotten,
+    Restored,
+    DiskFull,
+    WrongClock,
+    DocumentFull,
+    Forged,
+    RepeatedWithQuorum,
+    Raised,
+    Retired,
+    Overflow,
+    BusyTransfer,
+    LossyTransfer,
+    RestoredTransfer,
+    TwoPeers,
+}
+
+const WORDS: [&str; 35] = [
     "members crashed",
     "crashes between two outputs of one step",
     "disks lost",
@@ -40,6 +64,25 @@ const WORDS: [&str; 16] = [
     "commands refused because they need a quorum",
     "merge commands submitted",
     "runs in which everything was merged in the end",
+    "parts that a leader received, and that were not the last",
+    "members cut off in the middle of a merge",
+    "disks lost in the middle of a merge",
+    "merges after the faults, while the group went on writing",
+    "the same, over links that lose a tenth",
+    "parts from a sender that had forgotten removals",
+    "members that started with changes on their disks",
+    "records that waited because the disk was full",
+    "texts written without a quorum by a clock that was seconds or hours off",
+    "changes refused because the document was full",
+    "merge commands with the highest timestamp",
+    "requests repeated at the same member when the quorum was back",
+    "rules raised while a member had changes that the log lacked",
+    "times that actors retired",
+    "additions refused because the counter would overflow",
+    "transfers of a document from replicas that went on writing",
+    "transfers over links that lose a tenth",
+    "transfers from restored replicas",
+    "transfers from two replicas at once",
 ];
 
 /// How often each situation occurred.
@@ -56,6 +99,11 @@ impl Marks {
     /// Counts a situation.
     pub fn hit(&mut self, mark: Mark) {
         self.0[mark as usize] += 1;
+    }
+
+    /// Counts a situation at a limit.
+    pub(super) fn reach(&mut self, limit: Limit) {
+        self.0[Mark::Healed as usize + 1 + limit as usize] += 1;
     }
 
     /// How often a situation occurred.

@@ -1,26 +1,19 @@
 //! A member: its two machines and its disk.
 
+use super::oracle::Request;
+use super::settings::Settings;
 use super::step::Task;
+use super::traced::Traced;
 use quorate::codec::decode_all;
 use quorate::crdt::{Actor, Document};
 use quorate::data::{Command, Data, Place, Text};
 use quorate::group::Degraded;
-use quorate::group::degraded::Config;
 use quorate::id::{EntryId, Index, Members, Slot};
 use quorate::limits::{Limits, SERVER};
 use quorate::raft::{self, Snapshot, Write};
-use quorate::replica::{self, Entry, Replica};
-use quorate::time::Span;
+use quorate::replica::{self, Body, Entry, Replica};
 use quorate::{hlc, membership::roster};
 use std::collections::VecDeque;
-
-/// The limits of members without a quorum are small, so that short runs reach them.
-pub(super) fn config() -> Config {
-    let mut config = Config::new();
-    (config.after, config.longest, config.bytes) = (Span::millis(500), Span::secs(4), 2_000);
-    (config.exchange.interval, config.exchange.bytes) = (Span::millis(50), 300);
-    config
-}
 
 /// What is durable.
 #[derive(Clone, Default, Debug)]
@@ -60,9 +53,10 @@ impl Disk {
     }
 
     /// The document, with the changes that follow it.
-    pub(super) fn document(&self) -> Option<Document<Place, Text>> {
+    pub(super) fn document(&self, settings: Settings) -> Option<Document<Place, Text>> {
         let mut document: Document<_, _> =
             decode_all(self.document.as_ref()?).expect("the document is whole");
+        settings.set_history(&mut document);
         for change in &self.changes {
             let change = decode_all(change).expect("the change is whole");
             document.join(&change).expect("the changes follow each other");
@@ -74,17 +68,22 @@ impl Disk {
 /// A process that runs a member.
 #[derive(Debug)]
 pub(super) struct Process {
-    pub(super) replica: Replica<Data>,
-    pub(super) degraded: Degraded<Data>,
-    /// Requests whose entries are in the log but not applied yet: the client, and the number of its request.
-    pub(super) submitted: VecDeque<(Index, usize, u64)>,
+    pub(super) replica: Replica<Traced>,
+    pub(super) degraded: Degraded<Traced>,
+    /// Requests whose entries are in the log but not applied yet.
+    pub(super) submitted: VecDeque<(Index, Request)>,
     /// How many merge commands it has submitted.
     pub(super) merges: u64,
 }
 
 impl Process {
     /// Starts a member from its disk.
-    pub(super) fn start(member: &Member, founders: Members) -> Self {
+    pub(super) fn start(
+        member: &Member,
+        founders: Members,
+        settings: Settings,
+        first: Traced,
+    ) -> Self {
         let mut raft = raft::Config::lan(member.slot, founders, member.boot);
         raft.since = member.since;
         raft.limits = Limits { entries: 128, runs: 32, batch: 8, ..SERVER };
@@ -94,18 +93,31 @@ impl Process {
         let snapshot = disk.snapshots.iter().max_by_key(|(it, _)| it.boundary.index);
         let snapshot = snapshot.map(|(snapshot, bytes)| (*snapshot, &**bytes));
         let config = replica::Config { raft, clock, roster };
-        let mut replica =
-            Replica::recover(config, Data::default(), snapshot).expect("the snapshot is whole");
+        let mut replica = Replica::recover(config, first, snapshot).expect("the snapshot is whole");
         for (write, entries) in &disk.log {
             replica.replay(write, entries).expect("the log is whole");
         }
         let last = replica.raft().log().last().index;
-        let actor = Actor::new(member.slot, member.since);
-        let mut degraded = Degraded::new(self::config(), actor).restarted(last);
-        if let Some(document) = disk.document() {
+        let mut degraded = Degraded::new(settings.config(), member.actor()).restarted(last);
+        if let Some(document) = disk.document(settings) {
             degraded = degraded.restored(replica.state(), document);
         }
         Self { replica, degraded, submitted: VecDeque::new(), merges: 0 }
+    }
+
+    /// The request in this entry of its log.
+    pub(super) fn request_at(&self, index: Index) -> Option<Request> {
+        match self.replica.entries(index, index).next()?.body {
+            Body::Request(replica::Request::Command { client, sequence, .. }) => {
+                Some((client, sequence))
+            }
+            _ => None,
+        }
+    }
+
+    /// What it shows its clients.
+    pub(super) fn shown(&self) -> &Data {
+        &self.degraded.state().unwrap_or(self.replica.state()).data
     }
 }
 
@@ -135,4 +147,12 @@ pub(super) struct Member {
     pub(super) offset: i64,
     /// It crashes before this output of its next step.
     pub(super) crashes_before: Option<usize>,
+    /// Until then no record of [`Degraded`] finds room on its disk.
+    pub(super) full_until: u64,
+}
+
+impl Member {
+    pub(super) const fn actor(&self) -> Actor {
+        Actor::new(self.slot, self.since)
+    }
 }

@@ -1,45 +1,59 @@
-//! A short run of three [`Reconciler`]s without a log, in which the bytes of a fuzzer make the choices.
+//! A short run of three [`Reconciler`]s without a log, in which a seed or the bytes of a fuzzer make the choices.
 //!
 //! Each choice delivers, loses or repeats a message, changes a document, restarts a replica, or lets time pass. In some runs one
-//! replica lies: it changes bytes of its messages. A liar can keep documents different, so such runs check only P4, the traffic
-//! of P5, and that every document can be stored.
+//! replica is away meanwhile. Then each must get what the others have, while these may go on writing and links may lose a tenth.
+//!
+//! In some runs of a fuzzer one replica lies: it changes bytes of its messages. A liar can keep documents different, so such runs
+//! check only P4, the traffic of P5, and that every document can be stored.
 
-use super::MERGE_LIMIT;
-use super::member::config;
-use super::oracle::{Answer, Attempt, Oracle};
+use super::marks::{Limit, Marks};
+use super::oracle::{Oracle, Taker};
+use super::settings::Settings;
 use super::step::bytes_of;
+use super::traced::Made;
+use super::workload;
 use crate::choices::Choices;
 use crate::fuzz::{Input, Outcome};
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
+use quorate::Machine;
 use quorate::codec::decode_all;
-use quorate::crdt::{Document, Wanted};
-use quorate::data::{Data, Place, Response, Text};
+use quorate::crdt::Document;
+use quorate::data::{Data, Place, Text};
 use quorate::group::Mergeable;
-use quorate::hlc::Stamp;
-use quorate::id::{EntryId, Index, Members, Slot, Term};
+use quorate::id::{ClientId, Members, Slot};
 use quorate::reconcile::{self, Message, Output, Reconciler};
 use quorate::time::Now;
-use quorate::{Machine, Position, StateMachine};
 use std::collections::VecDeque;
 use std::fmt::Write as _;
 
 const REPLICAS: usize = 3;
-/// The most changes in a run. The traffic that P5 allows is enough for so many, also if all replicas must send their whole
-/// documents to each other.
-const CHANGES: usize = 100;
-/// For how many intervals the traffic is watched at least, after the faults.
-const INTERVALS: u64 = 10;
+/// The replica that may be away during the faults.
+const AWAY: usize = REPLICAS - 1;
+/// How many choices a seed makes during the faults. A fuzzer makes as many as it has bytes for.
+const CHOICES: usize = 600;
+/// How many names a large document has.
+const MANY_NAMES: u64 = 100;
+/// How long a message takes after the faults, in microseconds.
+const LATENCY: u64 = 2_000;
+/// A transfer may take so many intervals, and one more for each part that the documents would fill.
+const INTERVALS: u64 = 20;
 
 /// A message under way: its sender, its receiver and its bytes.
 type Flight = (usize, usize, Vec<u8>);
 
-struct Replicas {
+pub(super) struct Replicas {
+    settings: Settings,
     now: u64,
     choices: Choices,
     all: Vec<Reconciler<Place, Text>>,
     has_liar: bool,
+    /// Whether no message reaches [`AWAY`], or comes from it.
+    is_away: bool,
+    /// How many of a thousand messages are lost after the faults.
+    pub(super) lost: u64,
     flights: VecDeque<Flight>,
+    requests: u64,
     oracle: Oracle,
     hash: u64,
     story: Option<String>,
@@ -49,26 +63,47 @@ struct Replicas {
 #[must_use]
 pub fn reconcile(input: Input<'_>) -> Outcome {
     let (_, mut choices) = input.split();
-    let mut replicas = Replicas {
-        now: 1_000_000,
-        has_liar: choices.below(3) == 2,
-        choices,
-        all: (0..REPLICAS).map(|at| reconciler(at, Document::default())).collect(),
-        flights: VecDeque::new(),
-        oracle: Oracle::default(),
-        hash: 0,
-        story: input.with_story.then(String::new),
-    };
-    let violation = replicas.inject_faults().and_then(|()| replicas.require_merge()).err();
-    Outcome { hash: replicas.hash, violation, story: replicas.story }
+    let has_liar = choices.below(3) == 2;
+    Replicas::new(choices, has_liar, input.with_story.then(String::new)).run().0
 }
 
-fn reconciler(at: usize, document: Document<Place, Text>) -> Reconciler<Place, Text> {
+fn reconciler(settings: Settings, at: usize, of: Document<Place, Text>) -> Reconciler<Place, Text> {
     let peers = Members::first(REPLICAS).without(Slot::new(at as u8));
-    Reconciler::new(config().exchange, peers, document)
+    Reconciler::new(settings.config().exchange, peers, of)
 }
 
 impl Replicas {
+    pub(super) fn new(mut choices: Choices, has_liar: bool, story: Option<String>) -> Self {
+        let mut settings =
+            Settings { rules: Settings::PLAIN.rules, ..Settings::choose(&mut choices) };
+        // A long transfer ends only if its sender remembers the removals that it makes between two parts.
+        if settings.history.is_none_or(|it| it >= 40) && choices.below(4) == 0 {
+            settings.names = MANY_NAMES;
+        }
+        let empty = |at| reconciler(settings, at, settings.first_state().document().clone());
+        Self {
+            settings,
+            now: 1_000_000,
+            all: (0..REPLICAS).map(empty).collect(),
+            has_liar,
+            is_away: choices.below(2) == 0,
+            lost: choices.pick([0, 100]),
+            choices,
+            flights: VecDeque::new(),
+            requests: 0,
+            oracle: Oracle::new(settings),
+            hash: 0,
+            story,
+        }
+    }
+
+    pub(super) fn run(mut self) -> (Outcome, Marks) {
+        self.log(|| "replicas without a group".to_owned());
+        let verdict = self.inject_faults().and_then(|()| self.require_transfer());
+        let violation = verdict.and_then(|()| self.require_equality()).err();
+        (Outcome { hash: self.hash, violation, story: self.story }, self.oracle.marks)
+    }
+
     fn log(&mut self, line: impl FnOnce() -> String) {
         if let Some(story) = &mut self.story {
             let _ = writeln!(story, "{:>12.3} {}", self.now as f64 / 1_000.0, line());
@@ -79,22 +114,28 @@ impl Replicas {
         self.choices.below(bound as u64) as usize
     }
 
+    fn interval(&self) -> u64 {
+        self.settings.config().exchange.interval.as_micros()
+    }
+
     fn inject_faults(&mut self) -> Verdict {
-        let mut changes = 0;
-        while !self.choices.is_spent() {
+        if self.settings.names == MANY_NAMES {
+            (0..3 * MANY_NAMES).try_for_each(|_| self.change(0))?;
+        }
+        for _ in 0..if self.choices.is_steered() { usize::MAX } else { CHOICES } {
+            if self.choices.is_spent() {
+                break;
+            }
             let kind = self.below(32);
-            let any = self.below(if kind < 20 { self.flights.len() } else { REPLICAS });
+            let any = self.below(if kind < 18 { self.flights.len() } else { REPLICAS });
             match kind {
-                0..16 => self.flights.remove(any).map_or(Ok(()), |it| self.deliver(it))?,
-                16..18 => self.flights.get(any).cloned().map_or(Ok(()), |it| self.deliver(it))?,
-                18..20 => drop(self.flights.remove(any)),
-                20..25 if changes < CHANGES => {
-                    changes += 1;
-                    self.change(any)?;
-                }
-                25 => self.restart(any)?,
+                0..14 => self.flights.remove(any).map_or(Ok(()), |it| self.deliver(it))?,
+                14..16 => self.flights.get(any).cloned().map_or(Ok(()), |it| self.deliver(it))?,
+                16..18 => drop(self.flights.remove(any)),
+                18..27 => self.change(any)?,
+                27 => self.restart(any)?,
                 _ => {
-                    self.now += self.choices.below(2 * config().exchange.interval.as_micros());
+                    self.now += self.choices.below(2 * self.interval());
                     self.step(any, reconcile::Input::Tick)?;
                 }
             }
@@ -102,66 +143,117 @@ impl Replicas {
         Ok(())
     }
 
-    fn require_merge(&mut self) -> Verdict {
+    /// Each replica gets everything that another one has now.
+    fn require_transfer(&mut self) -> Verdict {
         self.log(|| "the faults end".to_owned());
-        self.oracle.traffic = (0, 0);
-        let (start, interval) = (self.now, config().exchange.interval.as_micros());
-        while self.now < start + INTERVALS * interval || !self.has_liar && !self.are_merged() {
-            ensure(self.now < start + MERGE_LIMIT, "P5", || "the documents differ".to_owned())?;
-            self.now += interval;
-            (0..REPLICAS).try_for_each(|at| self.step(at, reconcile::Input::Tick))?;
-            while let Some(flight) = self.flights.pop_front() {
-                self.deliver(flight)?;
-                self.oracle.merged(REPLICAS)?;
-            }
+        let (is_busy, is_restored) = (self.below(2) == 0, self.below(2) == 0);
+        if is_restored {
+            (0..REPLICAS).try_for_each(|at| self.restart(at))?;
         }
+        let situations = [
+            (true, Limit::TwoPeers),
+            (is_busy, Limit::BusyTransfer),
+            (is_restored, Limit::RestoredTransfer),
+            (self.lost > 0, Limit::LossyTransfer),
+        ];
+        for (_, limit) in situations.into_iter().filter(|it| it.0 && self.is_away) {
+            self.oracle.marks.reach(limit);
+        }
+        (self.is_away, self.oracle.traffic) = (false, (0, 0));
+        let wanted: Vec<_> = self.all.iter().map(|it| it.document().seen().clone()).collect();
+        self.exchange(is_busy, "a transfer does not end", |it| {
+            let mut seen = it.all.iter().map(|it| it.document().seen());
+            seen.all(|seen| wanted.iter().all(|wanted| seen.includes(wanted)))
+        })
+    }
+
+    /// The writing ends, and the documents become equal.
+    fn require_equality(&mut self) -> Verdict {
+        self.exchange(false, "the documents differ", |it| {
+            let summary =
+                |at: usize| (it.all[at].document().seen(), it.all[at].document().digest());
+            (1..REPLICAS).all(|at| summary(at) == summary(0))
+        })?;
         (0..REPLICAS).try_for_each(|at| self.restart(at))?;
         if self.has_liar {
             return Ok(());
         }
-        (0..REPLICAS).try_for_each(|at| self.oracle.finish(&self.state(at)))
+        (0..REPLICAS).try_for_each(|at| self.oracle.finish(at, &self.state(at)))
     }
 
-    fn are_merged(&self) -> bool {
-        let summary =
-            |at: usize| (self.all[at].document().seen(), self.all[at].document().digest());
-        (1..REPLICAS).all(|at| summary(at) == summary(0))
+    /// Runs until something is true. Beside a liar it runs for some intervals.
+    fn exchange(&mut self, is_busy: bool, what: &str, is_done: impl Fn(&Self) -> bool) -> Verdict {
+        let bytes: usize = self.all.iter().map(|it| bytes_of(it.document()).len()).sum();
+        let parts = if self.has_liar { 0 } else { (bytes / self.settings.part) as u64 };
+        let end = self.now + (INTERVALS + parts) * self.interval();
+        while self.now < end && (self.has_liar || !is_done(self)) {
+            self.now += LATENCY;
+            if is_busy && self.choices.generator().below(10) == 0 {
+                let at = self.below(AWAY);
+                self.change(at)?;
+            }
+            for flight in std::mem::take(&mut self.flights) {
+                if self.choices.generator().below(1_000) >= self.lost {
+                    self.deliver(flight)?;
+                }
+            }
+            for at in 0..REPLICAS {
+                if self.all[at].deadline().is_some_and(|it| it.as_micros() <= self.now) {
+                    self.step(at, reconcile::Input::Tick)?;
+                }
+            }
+            self.oracle.merged(REPLICAS)?;
+        }
+        ensure(self.has_liar || is_done(self), "P5", || format!("{what}: {parts} parts"))
     }
 
     fn state(&self, at: usize) -> Data {
-        let mut state = Data::default();
+        let mut state = self.settings.first_state();
         state.document_mut().clone_from(self.all[at].document());
         state
     }
 
     /// A replica applies the next request of a client to a copy of its document, and takes over the difference.
     fn change(&mut self, at: usize) -> Verdict {
-        let (request, mut state) = (self.oracle.invent(&mut self.choices), self.state(at));
-        let (command, sees) =
-            (self.oracle.command(request).clone(), self.oracle.sees(request, &state));
-        self.log(|| format!("n{at} takes request {request}: {command:?}"));
-        // At a position of the last term, the index names the actor.
-        let entry = EntryId::new(Term::new(u64::MAX), Index::new(at as u64));
-        let position = Position { entry, stamp: Stamp::at_millis(self.now / 1_000) };
-        let wanted = Wanted::after(state.document().seen().clone());
-        if matches!(state.apply(position, &command), Response::Refused(_)) {
+        let (command, mut state) =
+            (workload::change(&mut self.choices, self.settings), self.state(at));
+        // Their clocks differ by seconds.
+        let time = self.now / 1_000 + at as u64 * 1_000;
+        let made = Made::alone(&mut state, at as u64, time, &command);
+        self.log(|| format!("n{at} applies {made:?}"));
+        let mut wanted = self.settings.first_state().document().wanted();
+        wanted.seen.clone_from(&made.saw);
+        if let Some(part) = state.document().missing(&wanted, usize::MAX) {
+            let is_taken = self.all[at].change(&part.delta).is_ok();
+            ensure(is_taken || self.has_liar, "P1", || format!("n{at} refuses its own change"))?;
+        }
+        if self.has_liar {
             return Ok(());
         }
-        self.oracle.tried(request, Attempt::Alone { at, boot: 0 }, sees);
-        self.oracle.answered(request, Answer::Alone { at });
-        let Some(part) = state.document().missing(&wanted, usize::MAX) else { return Ok(()) };
-        let result = self.all[at].change(&part.delta);
-        ensure(result.is_ok() || self.has_liar, "P1", || format!("n{at} refuses its own change"))
+        self.requests += 1;
+        let (request, by) = ((ClientId::new(1), self.requests), Taker::Alone { at, boot: 0 });
+        self.oracle.made(request, by, &made, time)?;
+        self.oracle.answered(request, by, made.response)?;
+        self.check(at)
+    }
+
+    /// Compares a replica's document with the model.
+    fn check(&mut self, at: usize) -> Verdict {
+        if self.has_liar || self.oracle.has_compared(self.all[at].document()) {
+            return Ok(());
+        }
+        self.oracle.shows(at, &self.state(at))
     }
 
     /// A replica starts again from its stored document.
     fn restart(&mut self, at: usize) -> Verdict {
         self.log(|| format!("n{at} restarts"));
-        let Ok(document) = decode_all(&bytes_of(self.all[at].document())) else {
+        let Ok(mut document) = decode_all(&bytes_of(self.all[at].document())) else {
             return Err(Violation { oracle: "P1", what: format!("n{at} cannot restart") });
         };
-        self.all[at] = reconciler(at, document);
-        Ok(())
+        self.settings.set_history(&mut document);
+        self.all[at] = reconciler(self.settings, at, document);
+        self.check(at)
     }
 
     fn deliver(&mut self, (from, to, mut bytes): Flight) -> Verdict {
@@ -189,12 +281,13 @@ impl Replicas {
         })?;
         self.hash = fold(self.hash, &(at, &out));
         for output in out {
-            if let Output::Send { to, message } = output {
+            let Output::Send { to, message } = output else { continue };
+            if !self.is_away || at != AWAY && to.position() != AWAY {
                 let bytes = bytes_of(&message);
                 self.oracle.sent(bytes.len());
                 self.flights.push_back((at, to.position(), bytes));
             }
         }
-        Ok(())
+        self.check(at)
     }
 }

@@ -1,13 +1,17 @@
 //! The simulated group: members with their disks and clocks, and the packets under way.
 
 use super::clients::Clients;
-use super::marks::{Mark, Marks};
+use super::faults::Ambush;
+use super::marks::{Limit, Mark};
 use super::member::{Disk, Member, Process, Tenure};
 use super::oracle::Oracle;
+use super::settings::Settings;
 use super::step::{Effect, Packet};
+use super::traced::Traced;
 use crate::choices::Choices;
 use crate::swarm::oracle::{Verdict, Violation};
 use quorate::Machine;
+use quorate::crdt::Document;
 use quorate::id::{Index, Members};
 use quorate::raft::Change;
 use quorate::replica;
@@ -43,25 +47,34 @@ pub(super) const CALM: Delays = Delays { jitter: 1_000, disk: 1_000, lost: 0, do
 
 #[derive(Debug)]
 pub(super) struct Site {
+    pub(super) settings: Settings,
     pub(super) now: u64,
     pub(super) rng: Choices,
     pub(super) all: Vec<Member>,
     /// The side of each member. Packets do not pass from one side to another.
     pub(super) sides: Vec<u64>,
+    /// Two members that do not reach each other, whatever their sides are.
+    pub(super) broken: Option<[usize; 2]>,
     pub(super) flights: BTreeMap<(u64, u64), Flight>,
     pub(super) sent: u64,
     pub(super) delays: Delays,
     pub(super) clients: Clients,
     pub(super) oracle: Oracle,
-    pub(super) marks: Marks,
+    /// The state with which the log begins.
+    pub(super) first: Traced,
+    pub(super) ambush: Option<Ambush>,
     pub(super) events: u64,
     pub(super) hash: u64,
     pub(super) story: Option<String>,
 }
 
 impl Site {
-    pub(super) fn new(seed: u64, members: usize, with_story: bool) -> Self {
-        let mut rng = Choices::new(seed);
+    pub(super) fn new(
+        settings: Settings,
+        mut rng: Choices,
+        members: usize,
+        with_story: bool,
+    ) -> Self {
         let member = |slot| Member {
             slot,
             since: Index::ZERO,
@@ -72,18 +85,22 @@ impl Site {
             boot: 0,
             offset: rng.below(100_000) as i64 - 50_000,
             crashes_before: None,
+            full_until: 0,
         };
         Self {
+            settings,
             now: 1_000_000,
             all: Members::first(members).iter().map(member).collect(),
             rng,
             sides: vec![0; members],
+            broken: None,
             flights: BTreeMap::new(),
             sent: 0,
             delays: CALM,
             clients: Clients::default(),
-            oracle: Oracle::default(),
-            marks: Marks::default(),
+            oracle: Oracle::new(settings),
+            first: Traced::new(settings.first_state(), settings),
+            ambush: None,
             events: 0,
             hash: 0,
             story: with_story.then(String::new),
@@ -101,6 +118,12 @@ impl Site {
         Now::both(Instant::from_micros(self.now), Wall::from_micros(wall))
     }
 
+    /// Whether packets pass between two members.
+    pub(super) fn are_linked(&self, one: usize, other: usize) -> bool {
+        self.sides[one] == self.sides[other]
+            && self.broken.is_none_or(|it| it != [one, other] && it != [other, one])
+    }
+
     /// Starts a member from its disk.
     pub(super) fn start(&mut self, at: usize) {
         let founders = Members::first(self.all.len());
@@ -109,7 +132,11 @@ impl Site {
             return;
         }
         member.boot += 1;
-        member.process = Some(Process::start(member, founders));
+        let first = self.first.clone();
+        member.process = Some(Process::start(member, founders, self.settings, first));
+        if member.disk.document.is_some() {
+            self.oracle.marks.reach(Limit::Restored);
+        }
         self.oracle.started(at);
         self.log(|| format!("n{at} starts"));
     }
@@ -120,17 +147,22 @@ impl Site {
         if member.process.take().is_none() {
             return;
         }
+        if self.now < member.full_until {
+            member.pending[1].clear();
+        }
         for pending in std::mem::take(&mut member.pending) {
             let kept = self.rng.below(pending.len() as u64 + 1) as usize;
             pending.into_iter().take(kept).for_each(|(_, task)| member.disk.store(task));
         }
         member.crashes_before = None;
-        self.marks.hit(Mark::Crash);
+        let stored = member.disk.document(self.settings);
+        self.oracle.crashed(member.actor(), stored.as_ref().map(Document::seen));
+        self.oracle.marks.hit(Mark::Crash);
         self.log(|| format!("n{at} crashes"));
     }
 
-    /// A member loses its disk, unless another one is being replaced.
-    pub(super) fn lose_disk(&mut self, at: usize) {
+    /// A member loses its disk, unless another one is being replaced. Returns whether it has.
+    pub(super) fn lose_disk(&mut self, at: usize) -> bool {
         let voters = |it: &Member| {
             let process = it.process.as_ref()?;
             // Until the last replacement is committed, the group may need both other members.
@@ -144,10 +176,12 @@ impl Site {
             self.crash(at);
             self.all[at].disk = Disk::default();
             self.all[at].tenure = Tenure::Lost;
-            self.oracle.disk_lost(at, &self.all);
-            self.marks.hit(Mark::DiskLost);
+            let documents = self.all.iter().filter_map(|it| it.disk.document(self.settings));
+            self.oracle.disk_lost(&documents.map(|it| it.seen().clone()).collect::<Vec<_>>());
+            self.oracle.marks.hit(Mark::DiskLost);
             self.log(|| format!("n{at} loses its disk"));
         }
+        is_whole
     }
 
     /// The operator: removes a member that has lost its disk, and lets it join again as a new one.
@@ -155,10 +189,10 @@ impl Site {
         for leader in 0..self.all.len() {
             let Some(process) = &self.all[leader].process else { continue };
             let raft = process.replica.raft();
-            let (present, commit, log) = (*raft.configuration(), raft.commit(), raft.log().clone());
             if !raft.leads() {
                 continue;
             }
+            let (present, commit, log) = (*raft.configuration(), raft.commit(), raft.log().clone());
             for at in 0..self.all.len() {
                 let slot = self.all[at].slot;
                 let change = match self.all[at].tenure {
@@ -174,7 +208,7 @@ impl Site {
                         if commit >= entry.index {
                             (self.all[at].tenure, self.all[at].since) =
                                 (Tenure::Holds, entry.index);
-                            self.marks.hit(Mark::Joined);
+                            self.oracle.marks.hit(Mark::Joined);
                             self.start(at);
                         }
                         continue;
@@ -202,7 +236,9 @@ impl Site {
             let flight = self.flights.keys().next().map(|(at, _)| (*at, 0, 0));
             let disk = |(nth, it): (usize, &Member)| {
                 let due = it.pending.iter().enumerate();
-                due.filter_map(|(kind, it)| Some((it.front()?.0, 1 + kind, nth))).min()
+                let room = [0, it.full_until];
+                due.filter_map(|(kind, it)| Some((it.front()?.0.max(room[kind]), 1 + kind, nth)))
+                    .min()
             };
             let tick = |(nth, it): (usize, &Member)| {
                 let process = it.process.as_ref()?;
@@ -247,7 +283,7 @@ impl Site {
             self.perform_one(at, effect)?;
         }
         if cut.is_some() {
-            self.marks.hit(Mark::CrashBetween);
+            self.oracle.marks.hit(Mark::CrashBetween);
             self.crash(at);
         }
         Ok(())

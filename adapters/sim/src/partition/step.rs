@@ -1,20 +1,22 @@
 //! One step of a member: its host gives one of the two machines an input, encodes the outputs, and performs them.
 
-use super::clients::session_of;
-use super::marks::Mark;
-use super::member::Tenure;
-use super::oracle::Answer;
+use super::marks::{Limit, Mark};
+use super::member::{Process, Tenure};
+use super::oracle::{Request, Taker};
 use super::site::{Flight, Site};
+use super::traced::Traced;
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
 use quorate::codec::{Codec, decode_all};
+use quorate::crdt::{Actor, Delta};
 use quorate::data::{Command, Data, Place, Response, Text};
 use quorate::group::Mergeable;
 use quorate::group::degraded::{Happened, Input, Output, Present};
+use quorate::hlc::Stamp;
 use quorate::id::ClientId;
 use quorate::raft::{Receipt, Snapshot, Write};
 use quorate::reconcile::Message;
-use quorate::replica::{self, Entry, Outcome, Request};
+use quorate::replica::{self, Entry, Outcome};
 use quorate::{Machine, Refused};
 use std::rc::Rc;
 
@@ -51,8 +53,8 @@ pub(super) enum Task {
 pub(super) enum Effect {
     Disk(Task),
     Send(usize, Rc<Packet>),
-    /// Answers a client's request with this number.
-    Answer(Answer, (usize, u64), Response),
+    /// Answers a client's request.
+    Answer(Request, Taker, Response),
     /// Submits a merge command.
     Merge(Command),
 }
@@ -105,18 +107,35 @@ impl Site {
                     return Err(Violation { oracle: "P5", what });
                 };
                 self.log(|| format!("n{to} receives from n{from}: {message:?}"));
-                let from = self.all[*from].slot;
-                let happened = Happened::Message { from, message: &message };
-                self.step_degraded(*to, happened).map(drop)
+                let happened = Happened::Message { from: self.all[*from].slot, message: &message };
+                self.step_degraded(*to, happened)?.ok();
+                let leads =
+                    self.all[*to].process.as_ref().is_some_and(|it| it.replica.raft().leads());
+                if let Message::Part(part) = &message {
+                    if self.repeats_changes(*to, &part.delta) {
+                        self.oracle.marks.reach(Limit::Forgotten);
+                    }
+                    if leads && !part.is_last {
+                        self.interrupt(*to, *from);
+                    }
+                }
+                Ok(())
             }
         }
+    }
+
+    /// Whether a part goes back to the first change of the log, which its receiver has. Only those of a whole document do.
+    fn repeats_changes(&self, to: usize, part: &Delta<Place, Text>) -> bool {
+        let seen = self.all[to].process.as_ref().map(|it| it.shown().document().seen());
+        seen.is_some_and(|it| it.of(Actor::LOG) > Stamp::ZERO)
+            && part.events().iter().any(|it| (it.0, it.1) == (Actor::LOG, Stamp::ZERO))
     }
 
     fn send(&mut self, from: usize, to: usize, packet: &Rc<Packet>) {
         if let Packet::Changes(bytes) = &**packet {
             self.oracle.sent(bytes.len());
         }
-        if self.sides[from] != self.sides[to] || self.rng.below(1_000) < self.delays.lost {
+        if !self.are_linked(from, to) || self.rng.below(1_000) < self.delays.lost {
             return;
         }
         let since = (self.all[from].since, self.all[to].since);
@@ -134,7 +153,7 @@ impl Site {
         &mut self,
         at: usize,
         input: replica::Input<'_, Command>,
-        asked: Option<(usize, u64)>,
+        asked: Option<Request>,
     ) -> Result<Result<(), Refused>, Violation> {
         let now = self.time_of(at);
         let Some(process) = &mut self.all[at].process else { return Ok(Err(Refused::Stopped)) };
@@ -145,17 +164,46 @@ impl Site {
         if result.is_err() {
             return Ok(result);
         }
+        self.read_journal(at, None)?;
         let effects = self.encode(at, &out, asked)?;
         self.perform(at, effects)?;
         self.step_degraded(at, Happened::Nothing)?.ok();
         Ok(result)
     }
 
+    /// Tells the oracle what a member has applied in its last step: entries of the log, or this request without a quorum.
+    fn read_journal(&mut self, at: usize, alone: Option<Request>) -> Verdict {
+        for made in self.first.take_journal() {
+            let process = self.all[at].process.as_ref().filter(|_| !made.at.is_aside());
+            let request = process.and_then(|it| it.request_at(made.at.entry.index));
+            self.log(|| format!("n{at} applies {request:?} {made:?}"));
+            let member = &self.all[at];
+            if let Some(request) = request {
+                let has_copy = |it: &Process| it.degraded.state().is_some();
+                if matches!(made.command, Command::RaiseRules { .. })
+                    && made.is_old
+                    && self.all.iter().filter_map(|it| it.process.as_ref()).any(has_copy)
+                {
+                    self.oracle.marks.reach(Limit::Raised);
+                }
+                self.oracle.made(request, Taker::Log, &made, made.at.stamp.millis())?;
+            } else if let Some(request) = alone {
+                if matches!(made.command, Command::Write { .. }) && member.offset.abs() > 1_000_000
+                {
+                    self.oracle.marks.reach(Limit::WrongClock);
+                }
+                let time = self.time_of(at).wall.map_or(0, |it| it.as_millis());
+                self.oracle.made(request, Taker::Alone { at, boot: member.boot }, &made, time)?;
+            }
+        }
+        Ok(())
+    }
+
     fn encode(
         &mut self,
         at: usize,
         outputs: &[replica::Output],
-        mut asked: Option<(usize, u64)>,
+        mut asked: Option<Request>,
     ) -> Result<Vec<Effect>, Violation> {
         let mut effects = Vec::new();
         let Some(process) = &mut self.all[at].process else { return Ok(effects) };
@@ -187,26 +235,24 @@ impl Site {
                     effects.push(Effect::Disk(Task::Snapshot(snapshot, bytes)));
                 }
                 replica::Output::Submitted { first, count } => {
-                    if let Some((client, sequence)) = asked.take() {
+                    if let Some(request) = asked.take() {
                         let last = first.index.plus(u64::from(count) - 1);
-                        process.submitted.push_back((last, client, sequence));
+                        process.submitted.push_back((last, request));
                     }
                 }
                 replica::Output::Applied { index } => {
-                    self.oracle.applied(at, index, replica.state())?;
+                    self.oracle.applied(at, index, &replica.state().data)?;
                     while process.submitted.front().is_some_and(|it| it.0 <= index) {
-                        let Some((_, client, sequence)) = process.submitted.pop_front() else {
+                        let Some((_, request)) = process.submitted.pop_front() else {
                             break;
                         };
-                        let session = session_of(client);
-                        if let Outcome::Done(response) = replica.outcome(session, sequence) {
-                            let request = (client, sequence);
-                            effects.push(Effect::Answer(Answer::Committed, request, *response));
+                        if let Outcome::Done(response) = replica.outcome(request.0, request.1) {
+                            effects.push(Effect::Answer(request, Taker::Log, *response));
                         }
                     }
                 }
                 replica::Output::Following { .. } => process.submitted.clear(),
-                replica::Output::Leading => self.marks.hit(Mark::Elected),
+                replica::Output::Leading => self.oracle.marks.hit(Mark::Elected),
                 _ => {}
             }
         }
@@ -217,9 +263,14 @@ impl Site {
     pub(super) fn step_degraded(
         &mut self,
         at: usize,
-        happened: Happened<'_, Data>,
+        happened: Happened<'_, Traced>,
     ) -> Result<Result<(), Refused>, Violation> {
         let now = self.time_of(at);
+        let (me, boot) = (self.all[at].actor(), self.all[at].boot);
+        let request = match happened {
+            Happened::Write { client, sequence, .. } => Some((client, sequence)),
+            _ => None,
+        };
         let Some(process) = &mut self.all[at].process else { return Ok(Err(Refused::Stopped)) };
         let (was_on, mut out) = (process.degraded.is_degraded(), Vec::new());
         let (present, most) = (Present::of(&process.replica), process.degraded.max_outputs());
@@ -241,8 +292,7 @@ impl Site {
                 Output::Answer { client, sequence } => {
                     let response = degraded.answer(client).copied();
                     let response = response.expect("the answer is there");
-                    let client = client.number() as usize - 1;
-                    Effect::Answer(Answer::Alone { at }, (client, sequence), response)
+                    Effect::Answer((client, sequence), Taker::Alone { at, boot }, response)
                 }
                 Output::Send { to, message } => {
                     Effect::Send(to.position(), Rc::new(Packet::Changes(bytes_of(&message))))
@@ -252,9 +302,12 @@ impl Site {
             });
         }
         let is_on = process.degraded.is_degraded();
-        self.oracle.stepped(at, self.now, process)?;
+        self.read_journal(at, request)?;
+        if let Some(process) = &self.all[at].process {
+            self.oracle.stepped(at, me, self.now, process)?;
+        }
         if is_on != was_on {
-            self.marks.hit(if is_on { Mark::Degraded } else { Mark::Recovered });
+            self.oracle.marks.hit(if is_on { Mark::Degraded } else { Mark::Recovered });
             self.log(|| format!("n{at} is degraded: {is_on}"));
         }
         self.perform(at, effects)?;
@@ -265,23 +318,26 @@ impl Site {
         match effect {
             Effect::Disk(task) => {
                 let kind = matches!(task, Task::Document { .. } | Task::Change { .. });
+                if kind && self.now < self.all[at].full_until {
+                    self.oracle.marks.reach(Limit::DiskFull);
+                }
                 let latency = self.delays.disk / 2 + self.rng.below(self.delays.disk + 1);
                 let pending = &mut self.all[at].pending[usize::from(kind)];
                 let done = (self.now + latency).max(pending.back().map_or(0, |it| it.0));
                 pending.push_back((done, task));
             }
             Effect::Send(to, packet) => self.send(at, to, &packet),
-            Effect::Answer(answer, request, response) => self.answered(answer, request, response),
+            Effect::Answer(request, by, response) => self.answer(request, by, response)?,
             Effect::Merge(command) => {
                 let Some(process) = &mut self.all[at].process else { return Ok(()) };
                 process.merges += 1;
                 let sequence = process.replica.raft().config().boot << 32 | process.merges;
                 let client =
                     ClientId::new(1_000_000 + self.all[at].since.number() * 100 + at as u64);
-                self.marks.hit(Mark::Merged);
+                self.oracle.marks.hit(Mark::Merged);
                 self.log(|| format!("n{at} merges {command:?}"));
-                let requests =
-                    &[Request::Open { client }, Request::Command { client, sequence, command }];
+                let command = replica::Request::Command { client, sequence, command };
+                let requests = &[replica::Request::Open { client }, command];
                 self.step_replica(at, replica::Input::Submit { requests }, None)?.ok();
             }
         }

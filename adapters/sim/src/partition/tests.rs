@@ -1,51 +1,90 @@
-use super::*;
+use super::marks::Marks;
+use super::member::Tenure;
+use super::oracle::{Oracle, Request, Taker};
+use super::reconcilers::Replicas;
+use super::run;
+use super::settings::Settings;
+use super::site::Site;
+use super::traced::Made;
+use super::workload::{name, text};
 use crate::choices::Choices;
-use crate::swarm::oracle::Verdict;
-use oracle::{Answer, Attempt, Oracle};
-use quorate::crdt::Actor;
-use quorate::data::{Command, Data};
-use quorate::group::Degraded;
-use quorate::id::{EntryId, Index, Slot, Term};
-use quorate::{Position, StateMachine, hlc::Stamp};
-
-const ALONE: Answer = Answer::Alone { at: 0 };
+use crate::swarm::oracle::{Verdict, Violation};
+use quorate::crdt::{Actor, Error};
+use quorate::data::{Command, Data, Response};
+use quorate::group::{Degraded, Mergeable};
+use quorate::id::{ClientId, Index};
+use quorate::{Refused, hlc::Stamp};
 
 /// The guarantee that was violated.
 fn violated(verdict: Verdict) -> &'static str {
     verdict.err().map_or("none", |it| it.oracle)
 }
 
-fn apply(state: &mut Data, index: u64, command: &Command) {
-    let entry = EntryId::new(Term::new(1), Index::new(index));
-    state.apply(Position { entry, stamp: Stamp::at_millis(index) }, command);
+fn add(amount: i64) -> Command {
+    Command::Add { name: name("a"), amount }
 }
 
-/// The next request whose command is as wanted, accepted once and answered.
-fn answered(oracle: &mut Oracle, is_meant: fn(&Command) -> bool) -> usize {
-    let mut rng = Choices::new(1);
-    loop {
-        let request = oracle.invent(&mut rng);
-        if is_meant(oracle.command(request)) {
-            oracle.tried(request, Attempt::Alone { at: 0, boot: 1 }, true);
-            oracle.answered(request, ALONE);
-            return request;
-        }
+fn write(value: &str) -> Command {
+    Command::Write { name: name("a"), text: text(value) }
+}
+
+fn insert() -> Command {
+    Command::Insert { name: name("a"), element: text("e") }
+}
+
+fn remove() -> Command {
+    Command::Remove { name: name("a"), element: text("e") }
+}
+
+fn delete() -> Command {
+    Command::Delete { name: name("a") }
+}
+
+const fn taker(at: usize) -> Taker {
+    Taker::Alone { at, boot: 1 }
+}
+
+const fn request(sequence: u64) -> Request {
+    (ClientId::new(1), sequence)
+}
+
+/// An oracle, and the states of two members.
+struct Pair(Oracle, [Data; 2]);
+
+impl Pair {
+    fn new() -> Self {
+        Self(Oracle::new(Settings::PLAIN), [(); 2].map(|()| Settings::PLAIN.first_state()))
     }
-}
 
-/// Three members, each alone and without a quorum, and one client at each.
-fn alone() -> Result<Site, Violation> {
-    split(&[0, 1, 2])
+    /// A member answers a command. Its time is also the number of the request.
+    fn answers(&mut self, at: usize, millis: u64, command: &Command) -> Verdict {
+        self.pretends(at, millis, command, command)
+    }
+
+    /// A member answers one command, and has applied another.
+    fn pretends(&mut self, at: usize, millis: u64, asked: &Command, applied: &Command) -> Verdict {
+        let made = Made {
+            command: asked.clone(),
+            ..Made::alone(&mut self.1[at], at as u64, millis, applied)
+        };
+        self.0.made(request(millis), taker(at), &made, millis)?;
+        self.0.answered(request(millis), taker(at), made.response)
+    }
+
+    /// Both get the changes of the other.
+    fn merge(&mut self) -> Verdict {
+        for at in 0..2 {
+            let other = self.1[1 - at].document().clone();
+            self.1[at].document_mut().catch_up(&other).expect("there is room");
+        }
+        self.0.finish(0, &self.1[0])
+    }
 }
 
 /// A group that has been split into these sides, none of which has a quorum.
 fn split(sides: &[u64]) -> Result<Site, Violation> {
-    let mut site = Site::new(1, sides.len(), false);
-    for at in 0..sides.len() {
-        site.start(at);
-        site.clients.add(at);
-    }
-    site.run(500_000)?;
+    let mut site = Site::new(Settings::PLAIN, Choices::new(1), sides.len(), false);
+    site.begin()?;
     site.sides = sides.to_vec();
     site.run(1_500_000)?;
     Ok(site)
@@ -55,10 +94,9 @@ fn split(sides: &[u64]) -> Result<Site, Violation> {
 fn a_change_travels_only_once_it_is_durable() -> Verdict {
     let mut site = split(&[0, 0, 1, 1, 2])?;
     site.delays.disk = 1_000_000;
-    let actor = Actor::new(Slot::new(0), Index::ZERO);
     let knows = |site: &Site, at: usize| {
         let document = site.all[at].process.as_ref().and_then(|it| it.degraded.document());
-        document.is_some_and(|it| it.seen().of(actor) > Stamp::ZERO)
+        document.is_some_and(|it| it.seen().of(site.all[0].actor()) > Stamp::ZERO)
     };
     for _ in 0..100 {
         if knows(&site, 0) {
@@ -75,84 +113,149 @@ fn a_change_travels_only_once_it_is_durable() -> Verdict {
 }
 
 #[test]
-fn a_lost_change_and_a_repeated_one_violate_p1() {
-    let mut oracle = Oracle::default();
-    let request = answered(&mut oracle, |it| matches!(it, Command::Add { .. }));
-    let (mut state, command) = (Data::default(), oracle.command(request).clone());
-    assert_eq!(violated(oracle.finish(&state)), "P1");
-    apply(&mut state, 1, &command);
-    assert_eq!(violated(oracle.finish(&state)), "none");
-    apply(&mut state, 2, &command);
-    assert_eq!(violated(oracle.finish(&state)), "P1");
+fn a_lost_change_violates_p1_unless_all_its_disks_are_lost() -> Verdict {
+    let mut pair = Pair::new();
+    pair.answers(1, 1, &add(1))?;
+    assert_eq!(violated(pair.0.finish(0, &pair.1[0])), "P1");
+    pair.0.disk_lost(&[pair.1[1].document().seen().clone()]);
+    assert_eq!(violated(pair.0.finish(0, &pair.1[0])), "P1", "another disk has it");
+    pair.0.disk_lost(&[]);
+    pair.0.finish(0, &pair.1[0])
 }
 
 #[test]
-fn two_states_at_one_index_violate_p2() {
-    let (mut oracle, mut state) = (Oracle::default(), Data::default());
-    assert_eq!(violated(oracle.applied(0, Index::new(1), &state)), "none");
-    let request = answered(&mut oracle, |it| matches!(it, Command::Add { .. }));
-    apply(&mut state, 1, oracle.command(request));
-    assert_eq!(violated(oracle.applied(1, Index::new(1), &state)), "P2");
+fn an_answer_that_differs_from_what_was_applied_violates_p1() -> Verdict {
+    let mut pair = Pair::new();
+    pair.answers(0, 1, &add(1))?;
+    assert_eq!(violated(pair.0.answered(request(1), taker(0), Response::Count(2))), "P1");
+    assert_eq!(violated(Oracle::repeats(0, Err(Refused::NotLeader { leader: None }))), "P1");
+    assert_eq!(violated(pair.answers(0, 1, &add(1))), "P1", "it applies the request twice");
+    let nothing = Made { dot: None, ..Made::alone(&mut pair.1[1], 1, 3, &insert()) };
+    assert_eq!(violated(pair.0.made(request(3), taker(1), &nothing, 3)), "P1", "it does nothing");
+    Ok(())
 }
 
 #[test]
-fn an_element_that_comes_back_violates_p3() {
-    let (mut oracle, mut state) = (Oracle::default(), Data::default());
-    let removal = answered(&mut oracle, |it| matches!(it, Command::Remove { .. }));
-    let Command::Remove { name, element } = oracle.command(removal).clone() else { return };
-    assert_eq!(violated(oracle.finish(&state)), "none");
-    let insertion = Command::Insert { name, element };
-    let request = (0..removal).find(|it| *oracle.command(*it) == insertion).expect("it was first");
-    oracle.tried(request, Attempt::Log, true);
-    apply(&mut state, 1, &insertion);
-    assert_eq!(violated(oracle.finish(&state)), "P3");
+fn two_states_at_one_index_violate_p2() -> Verdict {
+    let mut pair = Pair::new();
+    pair.answers(1, 1, &add(1))?;
+    pair.0.applied(0, Index::new(1), &pair.1[0])?;
+    assert_eq!(violated(pair.0.applied(1, Index::new(1), &pair.1[1])), "P2");
+    Ok(())
 }
 
 #[test]
-fn a_member_that_forgets_its_changes_violates_p4() -> Verdict {
-    let mut site = alone()?;
-    while site.all[0].process.as_ref().is_some_and(|it| it.degraded.state().is_none()) {
+fn a_deletion_removes_what_its_author_has_seen() -> Verdict {
+    let mut pair = Pair::new();
+    [add(100), insert(), write("old")]
+        .iter()
+        .zip(1..)
+        .try_for_each(|it| pair.answers(0, it.1, it.0))?;
+    pair.merge()?;
+    pair.answers(1, 9, &delete())?;
+    [add(1), insert()].iter().zip(4..).try_for_each(|it| pair.answers(0, it.1, it.0))?;
+    pair.merge()?;
+    let (state, name) = (&pair.1[0], name("a"));
+    assert_eq!((state.count(name), state.text(name), state.elements(name).count()), (1, None, 1));
+    Ok(())
+}
+
+#[test]
+fn what_the_model_does_not_show_violates_p3() -> Verdict {
+    let elsewhere = Command::Delete { name: name("b") };
+    let cases = [
+        (insert(), remove(), elsewhere.clone(), "an element comes back"),
+        (add(1), delete(), elsewhere.clone(), "a counter comes back"),
+        (write("old"), write("new"), elsewhere, "a text is old"),
+        (write("old"), write("new"), delete(), "a text is missing"),
+        (add(1), add(2), add(4), "an addition counts twice"),
+    ];
+    for (first, asked, applied, what) in cases {
+        let mut pair = Pair::new();
+        pair.answers(0, 1, &first)?;
+        pair.0.shows(0, &pair.1[0])?;
+        let verdict = pair.pretends(0, 2, &asked, &applied);
+        assert_eq!(violated(verdict.and_then(|()| pair.0.shows(0, &pair.1[0]))), "P3", "{what}");
+    }
+    let mut pair = Pair::new();
+    pair.answers(0, 1, &add(i64::MAX))?;
+    assert_eq!(violated(pair.pretends(0, 2, &add(1), &add(0))), "P3", "a counter saturates");
+    Ok(())
+}
+
+#[test]
+fn an_earlier_text_that_counts_violates_p3() -> Verdict {
+    let mut pair = Pair::new();
+    pair.answers(0, 10, &write("later"))?;
+    let made = Made::alone(&mut pair.1[1], 1, 20, &write("earlier"));
+    pair.0.made(request(1), taker(1), &made, 5)?;
+    assert_eq!(violated(pair.merge()), "P3");
+    Ok(())
+}
+
+#[test]
+fn a_member_that_hides_its_changes_violates_p4() -> Verdict {
+    let mut site = split(&[0, 1, 2])?;
+    site.run(1_000_000)?;
+    for _ in 0..3 {
         site.call(0, true)?;
         site.run(10_000)?;
     }
-    let process = site.all[0].process.as_mut().expect("it runs");
-    assert_eq!(violated(site.oracle.reads(0, process)), "none");
-    let request = answered(&mut site.oracle, |it| matches!(it, Command::Insert { .. }));
-    assert_eq!(violated(site.oracle.reads(0, process)), "P4", "it lacks request {request}");
-    let actor = Actor::new(Slot::new(0), Index::ZERO);
-    process.degraded = Degraded::new(member::config(), actor);
-    assert_eq!(violated(site.oracle.stepped(0, site.now, process)), "P4", "it goes back");
+    let (me, now) = (site.all[0].actor(), site.now);
+    let (first, others) = site.all.split_at_mut(1);
+    let process = first[0].process.as_mut().expect("it runs");
+    site.oracle.stepped(0, me, now, process)?;
+    let other = others[0].process.as_ref().expect("it runs");
+    assert_eq!(violated(site.oracle.stepped(1, me, now, other)), "P4", "it lacks its change");
+    process.degraded = Degraded::new(Settings::PLAIN.config(), me);
+    assert_eq!(violated(site.oracle.stepped(0, Actor::LOG, now, process)), "P4", "it goes back");
     Ok(())
 }
 
 #[test]
 fn too_much_traffic_and_no_end_violate_p5() -> Verdict {
-    let mut oracle = Oracle::default();
-    assert_eq!(violated(oracle.merged(3)), "none");
+    let mut oracle = Oracle::new(Settings::PLAIN);
+    oracle.merged(3)?;
     oracle.sent(10_000_000);
     assert_eq!(violated(oracle.merged(3)), "P5");
-    let mut site = alone()?;
+    let mut site = split(&[0, 1, 2])?;
     for at in 0..2 {
         site.crash(at);
         site.all[at].tenure = Tenure::Lost;
     }
-    assert_eq!(violated(require_merge(&mut site)), "P5", "two of three members never come back");
+    assert_eq!(violated(site.require_merge()), "P5", "two of three members never come back");
+    let mut replicas = Replicas::new(Choices::new(1), false, None);
+    replicas.lost = 1_000;
+    assert_eq!(replicas.run().0.violation.map(|it| it.oracle), Some("P5"), "no message arrives");
     Ok(())
 }
 
 #[test]
 fn changes_with_a_quorum_or_beyond_the_limits_violate_p6() -> Verdict {
-    let mut site = alone()?;
-    let (now, request) =
-        (site.now, answered(&mut site.oracle, |it| matches!(it, Command::Add { .. })));
-    let command = site.oracle.command(request).clone();
-    assert_eq!(violated(site.oracle.accepts(0, now, &command)), "none");
+    let mut site = split(&[0, 1, 2])?;
+    let (now, command) = (site.now, add(1));
+    site.oracle.accepts(0, now, &command)?;
     assert_eq!(violated(site.oracle.accepts(0, now - 1_500_000, &command)), "P6", "too early");
     assert_eq!(violated(site.oracle.accepts(0, now + 4_000_000, &command)), "P6", "too late");
     let many = (0..1_000).map(|_| site.oracle.accepts(0, now, &command));
     assert!(many.map(violated).any(|it| it == "P6"), "too many");
     assert_eq!(violated(Oracle::refuses(0, Ok(()))), "P6");
     Ok(())
+}
+
+#[test]
+fn a_refusal_without_need_violates_p7() {
+    let refuses = |room, command: Command, why| {
+        let made = Made::alone(&mut Settings::PLAIN.first_state(), 0, 1, &command);
+        let made = Made { response: Response::Refused(why), dot: None, ..made };
+        let mut oracle = Oracle::new(Settings { room, ..Settings::PLAIN });
+        violated(oracle.made(request(1), taker(0), &made, 1))
+    };
+    assert_eq!(refuses(Some(1), insert(), Error::Full), "none");
+    assert_eq!(refuses(None, insert(), Error::Full), "P7", "there is room");
+    assert_eq!(refuses(Some(1), delete(), Error::Full), "P7", "it makes room");
+    assert_eq!(refuses(Some(1), insert(), Error::UsedDot), "P7", "the timestamps are used up");
+    assert_eq!(refuses(None, add(1), Error::Overflow), "P7", "the counter is small");
 }
 
 #[test]
@@ -163,5 +266,5 @@ fn some_seeds_are_clean_and_reach_every_situation() {
         assert!(report.violation.is_none(), "seed {seed}: {:?}", report.violation);
         marks.add(&report.marks);
     }
-    assert!(marks.lines().starts_with("marks       16 hit of 16"), "{}", marks.lines());
+    assert!(!marks.lines().contains(" 0  "), "{}", marks.lines());
 }

@@ -1,0 +1,132 @@
+//! The state machine of the runs: [`Data`], which tells the oracle of each command that it applies.
+
+use super::settings::Settings;
+use quorate::codec::{Malformed, NoRoom, Sink};
+use quorate::crdt::{Delta, Document, Dot, VersionVector};
+use quorate::data::{Command, Data, Place, Response, Text};
+use quorate::group::Mergeable;
+use quorate::hlc::Stamp;
+use quorate::id::{EntryId, Index, Term};
+use quorate::rules::RulesNumber;
+use quorate::{Position, StateMachine};
+use std::cell::RefCell;
+use std::rc::Rc;
+
+/// A command that was applied.
+#[derive(Clone, Debug)]
+pub(super) struct Made {
+    pub(super) at: Position,
+    pub(super) command: Command,
+    pub(super) response: Response,
+    /// The changes that the state contained before.
+    pub(super) saw: VersionVector,
+    /// The change that it has made, if any.
+    pub(super) dot: Option<Dot>,
+    /// Whether the state had older rules than the newest.
+    pub(super) is_old: bool,
+}
+
+impl Made {
+    /// Applies a command as the member without a quorum does whose actor has this number.
+    pub(super) fn alone(state: &mut Data, actor: u64, millis: u64, command: &Command) -> Self {
+        // At a position of the last term, the index names the actor.
+        let entry = EntryId::new(Term::new(u64::MAX), Index::new(actor));
+        Self::by(state, Position { entry, stamp: Stamp::at_millis(millis) }, command)
+    }
+
+    fn by(state: &mut Data, at: Position, command: &Command) -> Self {
+        let (saw, dot) = (state.document().seen().clone(), state.document().dot_at(at));
+        let is_old = state.rules_number() < Some(RulesNumber::NEWEST);
+        let response = state.apply(at, command);
+        let dot = Some(dot).filter(|it| !saw.has(*it) && state.document().seen().has(*it));
+        Self { at, command: command.clone(), response, saw, dot, is_old }
+    }
+}
+
+/// What the states of all members have applied, until the oracle takes it. Each entry of the log comes once.
+#[derive(Default, Debug)]
+struct Journal {
+    last: Index,
+    made: Vec<Made>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Traced {
+    pub(super) data: Data,
+    settings: Settings,
+    journal: Rc<RefCell<Journal>>,
+}
+
+impl Traced {
+    /// The state with which the log begins.
+    pub(super) fn new(data: Data, settings: Settings) -> Self {
+        Self { data, settings, journal: Rc::default() }
+    }
+
+    /// Takes what this state and all its clones have applied.
+    pub(super) fn take_journal(&self) -> Vec<Made> {
+        std::mem::take(&mut self.journal.borrow_mut().made)
+    }
+}
+
+impl StateMachine for Traced {
+    type Command = Command;
+    type Response = Response;
+
+    fn apply(&mut self, at: Position, command: &Command) -> Response {
+        let mut journal = self.journal.borrow_mut();
+        if !at.is_aside() {
+            if at.entry.index <= journal.last {
+                return self.data.apply(at, command);
+            }
+            journal.last = at.entry.index;
+        }
+        let made = Made::by(&mut self.data, at, command);
+        let response = made.response;
+        journal.made.push(made);
+        response
+    }
+
+    fn weight(command: &Command) -> u64 {
+        Data::weight(command)
+    }
+
+    fn rules_number(&self) -> Option<RulesNumber> {
+        self.data.rules_number()
+    }
+
+    fn set_rules_number(&mut self, rules: RulesNumber) {
+        self.data.set_rules_number(rules);
+    }
+
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        self.data.snapshot(sink)
+    }
+
+    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+        self.data.restore(bytes)?;
+        self.settings.set_history(self.data.document_mut());
+        Ok(())
+    }
+}
+
+impl Mergeable for Traced {
+    type Place = Place;
+    type Data = Text;
+
+    fn document(&self) -> &Document<Place, Text> {
+        self.data.document()
+    }
+
+    fn document_mut(&mut self) -> &mut Document<Place, Text> {
+        self.data.document_mut()
+    }
+
+    fn may_diverge(command: &Command) -> bool {
+        Data::may_diverge(command)
+    }
+
+    fn merge(part: Delta<Place, Text>) -> Command {
+        Data::merge(part)
+    }
+}
