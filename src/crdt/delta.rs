@@ -48,6 +48,11 @@ impl<K, T> Delta<K, T> {
         if is_new { RulesNumber::THIRD } else { RulesNumber::FIRST }
     }
 
+    /// Whether a change in it is so late that few timestamps are left. No clock gives such a one.
+    pub(crate) fn uses_up_timestamps(&self) -> bool {
+        self.events.iter().any(|(_, _, upto)| upto > Dot::RESERVE)
+    }
+
     /// The changes that this part is about.
     #[must_use]
     pub const fn events(&self) -> &DotContext {

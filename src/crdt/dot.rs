@@ -78,6 +78,8 @@ impl Dot {
     pub(super) const LATEST: Stamp = Stamp::at_millis(1 << 47);
     /// The highest time that a clock counts for. One that is centuries ahead must not use up all timestamps.
     pub(super) const LATEST_TIME: Stamp = Stamp::at_millis(1 << 46);
+    /// Half way from there to the highest timestamp.
+    pub(super) const RESERVE: Stamp = Stamp::at_millis(3 << 45);
 
     pub(super) const fn key(self) -> Key {
         (self.actor, self.stamp)

@@ -167,6 +167,8 @@ impl StateMachine for Data {
 
     fn rules_needed_by(command: &Command) -> RulesNumber {
         match command {
+            // Earlier rules would take it, and then refuse every change for good.
+            Command::Merge(delta) if delta.uses_up_timestamps() => RulesNumber::THIRD,
             Command::Merge(delta) => delta.rules_needed(),
             Command::SetLimit { .. } => RulesNumber::THIRD,
             _ => RulesNumber::FIRST,

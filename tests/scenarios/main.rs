@@ -20,6 +20,9 @@ mod lease_time;
 mod merging;
 #[cfg(not(feature = "alloc"))]
 mod merging_on_boards;
+#[cfg(feature = "alloc")]
+#[cfg(feature = "alloc")]
+mod merging_review;
 mod node;
 mod overload;
 mod pbft;

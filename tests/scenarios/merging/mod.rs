@@ -6,4 +6,4 @@ mod log;
 mod review;
 mod semantics;
 mod transfers;
-mod world;
+pub(crate) mod world;

@@ -19,27 +19,27 @@ pub(super) const LEADER: usize = 0;
 pub(super) const ALONE: usize = 1;
 pub(super) const FOLLOWER: usize = 2;
 
-pub(super) fn name(name: &str) -> Name {
+pub(crate) fn name(name: &str) -> Name {
     Name::new(name).unwrap()
 }
 
-pub(super) fn text(text: &str) -> Text {
+pub(crate) fn text(text: &str) -> Text {
     Text::new(text).unwrap()
 }
 
-pub(super) fn add(counter: &str, amount: i64) -> Command {
+pub(crate) fn add(counter: &str, amount: i64) -> Command {
     Command::Add { name: name(counter), amount }
 }
 
-pub(super) fn write(to: &str, value: &str) -> Command {
+pub(crate) fn write(to: &str, value: &str) -> Command {
     Command::Write { name: name(to), text: text(value) }
 }
 
-pub(super) fn delete(what: &str) -> Command {
+pub(crate) fn delete(what: &str) -> Command {
     Command::Delete { name: name(what) }
 }
 
-pub(super) fn encode(value: &impl Codec) -> Vec<u8> {
+pub(crate) fn encode(value: &impl Codec) -> Vec<u8> {
     let mut bytes = Vec::new();
     value.encode(&mut bytes).unwrap();
     bytes
