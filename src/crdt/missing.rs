@@ -159,6 +159,12 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
         Some(self.part(&Wanted { all_after, ..wanted.clone() }, bytes))
     }
 
+    /// The same for a peer that joins each part. One with earlier rules gets rules 3 with the first, so that it sees no change of these
+    /// rules in half.
+    pub(crate) fn answer(&self, wanted: &Wanted, bytes: usize) -> Option<Part<K, T>> {
+        if self.is_new { self.next_part(wanted, bytes) } else { self.missing(wanted, bytes) }
+    }
+
     /// A part as version 0.1.0 reads it: the oldest changes first, whoever made them.
     fn part(&self, wanted: &Wanted, bytes: usize) -> Part<K, T> {
         let nothing = VersionVector::new();

@@ -164,7 +164,7 @@ impl Exchange {
                     (peer.doubts, peer.ask_at) = (peer.doubts.saturating_add(1), now.after(pause));
                     peer.all_after = Some(Progress::START);
                 }
-                if let Some(part) = document.missing(wanted, self.config.bytes) {
+                if let Some(part) = document.answer(wanted, self.config.bytes) {
                     out.push(Output::Send { to: from, message: Message::Part(part) });
                 }
             }

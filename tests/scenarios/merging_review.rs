@@ -43,3 +43,33 @@ fn a_merge_that_uses_up_the_timestamps_needs_the_rules_that_refuse_it() {
     assert_eq!(commit(&mut state, &add("visits", 1)), Response::Count(1));
     assert_eq!(Data::rules_needed_by(&forged(Stamp::at_millis(1 << 46))), RulesNumber::FIRST);
 }
+
+/// A member that was cut off just before the rules rose asks one that has rules 3.
+#[test]
+fn a_replica_with_old_rules_sees_no_half_of_a_transfer() {
+    let mut new = Data::with_rules(RulesNumber::FIRST);
+    commit(&mut new, &write("address", "old"));
+    let old = new.document().clone();
+    commit(&mut new, &Command::RaiseRules { to: RulesNumber::NEWEST });
+    commit(&mut new, &write("address", "newer"));
+    commit(&mut new, &write("other", &"x".repeat(200)));
+    commit(&mut new, &write("address", "newest"));
+    let mut config = reconcile::Config::new();
+    config.bytes = 100;
+    let replica = |it| Reconciler::new(config, Members::first(2), it);
+    let (mut replicas, mut shown) = ([old, new.document().clone()].map(replica), Data::default());
+    let mut message = None;
+    for at in [0, 1].repeat(10) {
+        let (from, mut out) = (Slot::new(1 - at), Vec::new());
+        let input = message.as_ref().map(|message| reconcile::Input::Message { from, message });
+        let input = input.unwrap_or(reconcile::Input::Tick);
+        replicas[usize::from(at)].step(Now::mono(0), input, &mut out).unwrap();
+        message = out.into_iter().find_map(|it| match it {
+            reconcile::Output::Send { to, message } if to == from => Some(message),
+            _ => None,
+        });
+        shown.document_mut().clone_from(replicas[0].document());
+        assert!(shown.text(name("address")).is_some());
+    }
+    assert_eq!(shown.text(name("address")), new.text(name("address")));
+}
