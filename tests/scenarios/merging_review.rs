@@ -73,3 +73,40 @@ fn a_replica_with_old_rules_sees_no_half_of_a_transfer() {
     }
     assert_eq!(shown.text(name("address")), new.text(name("address")));
 }
+
+/// The log takes the highest timestamp that it allows, and goes on from there. A member with older changes on its disk then gets these
+/// entries in one step, and takes another change.
+#[test]
+fn the_records_can_be_read_after_the_timestamps_have_leapt() {
+    let raft = raft::Config::lan(Slot::new(0), Members::first(3), 1);
+    let (clock, roster) = Default::default();
+    let blank = Replica::new(replica::Config { raft, clock, roster }, Data::default()).unwrap();
+    let mut log = Data::with_rules(RulesNumber::NEWEST);
+    let (mut member, mut out) = (Degraded::new(degraded::Config::new(), actor(0, 0)), Vec::new());
+    for sequence in 1..=3 {
+        let (client, command) = (ClientId::new(7), &add("visits", 1));
+        let mut present = Present::of(&blank);
+        present.state = &log;
+        let now = sequence * 3_000_000;
+        let happened = Happened::Write { client, sequence, command };
+        for (now, happened) in [(now - 3_000_000, Happened::Nothing), (now, happened)] {
+            let mut more = Vec::new();
+            member.step(Now::mono(now), Input { present, happened }, &mut more).unwrap();
+            out.extend(more);
+        }
+        assert_eq!(
+            commit(&mut log, &forged(Stamp::at_millis(1 << 46).plus(1 << 32))),
+            Response::Done
+        );
+        commit(&mut log, &add("others", 1));
+    }
+    let mut stored = Data::default();
+    for output in out {
+        match output {
+            Output::StoreAll { document, .. } => *stored.document_mut() = document,
+            Output::Store { delta, .. } => drop(stored.document_mut().join(&delta).unwrap()),
+            _ => {}
+        }
+    }
+    assert_eq!(stored.count(name("visits")), 3);
+}
