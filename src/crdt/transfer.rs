@@ -123,6 +123,7 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
     fn can_continue(&self, cursor: &Cursor, has: &VersionVector) -> bool {
         let told = cursor.whole.as_ref().map_or(&cursor.upto, |it| &it.purged);
         self.seen.includes(&cursor.owed)
+            && cursor.owed.includes(&cursor.upto)
             && self.seen.retired().all(|it| cursor.owed.has_retired(it))
             && self.history.reaches(|actor| told.of(actor).max(has.of(actor)))
     }

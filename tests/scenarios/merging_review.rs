@@ -110,3 +110,22 @@ fn the_records_can_be_read_after_the_timestamps_have_leapt() {
     }
     assert_eq!(stored.count(name("visits")), 3);
 }
+
+#[test]
+fn every_question_gets_an_answer_that_can_be_decoded() {
+    let mut sender = Document::<u8, u8>::with_rules(RulesNumber::NEWEST);
+    let mut receiver = sender.clone();
+    for place in 0..20 {
+        let change = sender.write(sender.next(actor(0, 0), Stamp::ZERO), &place, 0).unwrap();
+        sender.join(&change).unwrap();
+    }
+    receiver.join(&sender.missing(&receiver.wanted(), 30).unwrap().delta).unwrap();
+    let question = encode(&receiver.wanted());
+    for at in 0..question.len() {
+        let mut wrong = question.clone();
+        wrong[at] ^= 0x40;
+        if let Some(part) = decode_all(&wrong).ok().and_then(|it| sender.missing(&it, 30)) {
+            assert_eq!(decode_all::<Part<u8, u8>>(&encode(&part)), Ok(part), "byte {at}");
+        }
+    }
+}
