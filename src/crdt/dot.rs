@@ -13,7 +13,7 @@ use crate::state_machine::Position;
 /// ones. So an actor is a slot together with the log entry that gave it to this incarnation of the node
 /// ([`Config::since`](crate::raft::Config::since)).
 ///
-/// With rules 3, a document that knows more than half of [`ACTORS`] *retires* those in the older half whose slot has a later actor. It
+/// With rules 3, a document that knows more than half of [`ACTORS`] *retires* those whose slot has a later actor in the older half. It
 /// keeps their values, and takes no further changes of theirs.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -132,10 +132,11 @@ impl VersionVector {
         self.of(actor) == RETIRED
     }
 
-    /// The next actor to retire, up to `oldest`: the last whose slot has a later actor.
-    pub(super) fn next_to_retire(&self, oldest: Actor) -> Option<Actor> {
-        let is_replaced =
-            |actor: Actor| self.iter().any(|it| it.0 > actor && actor.is_followed_by(it.0));
+    /// The next actor to retire, up to `oldest`: the last whose slot has a later actor, up to `successor`.
+    pub(super) fn next_to_retire(&self, oldest: Actor, successor: Actor) -> Option<Actor> {
+        let is_replaced = |actor: Actor| {
+            self.iter().any(|it| actor < it.0 && it.0 <= successor && actor.is_followed_by(it.0))
+        };
         let old = self.iter().filter(|it| it.0 <= oldest && it.1 != RETIRED);
         old.map(|it| it.0).filter(|it| is_replaced(*it)).last()
     }

@@ -213,7 +213,9 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
             return;
         }
         let Some((oldest, _)) = self.seen.iter().nth(self.seen.len() / 2) else { return };
-        while let Some(actor) = self.seen.next_to_retire(oldest) {
+        // Other members may still have changes of an actor that was replaced lately. It retires only if the room runs out.
+        let successor = if self.seen.len() > ACTORS / 4 * 3 { Actor::LOG } else { oldest };
+        while let Some(actor) = self.seen.next_to_retire(oldest, successor) {
             self.seen.raise(actor, RETIRED);
             self.history.forgotten.raise(actor, RETIRED);
         }

@@ -129,3 +129,22 @@ fn every_question_gets_an_answer_that_can_be_decoded() {
         }
     }
 }
+
+/// A founder takes a change, passes it to a member that stays cut off, and is replaced. In a group that has had many members, the
+/// first merge of its successor retired it, and the change on the other member's disk was dropped.
+#[test]
+fn an_actor_does_not_retire_as_soon_as_it_is_replaced() {
+    let count = |document: &mut Document<u8, u8>, actor, place| {
+        let change = document.add(document.next(actor, Stamp::ZERO), &place, 1).unwrap();
+        document.join(&change).unwrap();
+    };
+    let (mut log, many) = (Document::with_rules(RulesNumber::NEWEST), ACTORS as u64 / 2);
+    count(&mut log, actor(0, 0), 0);
+    (1..many).for_each(|since| count(&mut log, actor(1, since), 1));
+    let mut cut_off = log.clone();
+    count(&mut cut_off, actor(0, 0), 0);
+    count(&mut log, actor(0, many), 1);
+    assert!(log.seen().iter().count() < ACTORS / 2, "others have retired");
+    log.catch_up(&cut_off).unwrap();
+    assert_eq!(log.count(&0), 2);
+}
