@@ -148,3 +148,23 @@ fn an_actor_does_not_retire_as_soon_as_it_is_replaced() {
     log.catch_up(&cut_off).unwrap();
     assert_eq!(log.count(&0), 2);
 }
+
+/// A member is cut off just before the rules rise. It deletes a counter and begins it anew, while the group deletes it too. Shares
+/// of old rules do not say when they were begun, so the group's deletion is taken from the new share.
+#[test]
+#[ignore = "fails: the counter is -95"]
+fn a_deletion_takes_nothing_from_a_share_that_old_rules_began_anew() {
+    let alone = |state: &mut Data, command: &Command| {
+        let entry = EntryId::new(Term::new(u64::MAX), Index::new(1));
+        state.apply(Position { entry, stamp: Stamp::at_millis(1) }, command);
+    };
+    let mut member = Data::with_rules(RulesNumber::FIRST);
+    alone(&mut member, &add("stock", 100));
+    let mut log = member.clone();
+    commit(&mut log, &Command::RaiseRules { to: RulesNumber::NEWEST });
+    commit(&mut log, &delete("stock"));
+    alone(&mut member, &delete("stock"));
+    alone(&mut member, &add("stock", 5));
+    log.document_mut().catch_up(member.document()).unwrap();
+    assert_eq!(log.count(name("stock")), 5);
+}
