@@ -58,6 +58,12 @@ impl History {
         self.forgotten.iter().all(|(actor, stamp)| stamp <= seen(actor))
     }
 
+    /// Whether each record is of a change that was seen, and names an earlier one.
+    pub(super) fn is_sound(&self, seen: &VersionVector) -> bool {
+        self.from(Dot::FIRST.key())
+            .all(|(by, removed)| removed < by && seen.has(by) && seen.has(removed))
+    }
+
     fn from(&self, key: Key) -> impl Iterator<Item = (Dot, Dot)> {
         self.records
             .iter_from(&(key, Dot::FIRST))

@@ -180,6 +180,9 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
         T: 'a,
     {
         let seen = self.seen.and(owed).ok_or(Error::Full)?;
+        if !removals.iter().all(|(by, it)| it < by && seen.has(*by) && seen.has(*it)) {
+            return Err(Error::Gap);
+        }
         let new = values().filter(|it| !self.seen.has(it.0)).map(|it| length(it.1, it.2));
         let gone = removals.iter().map(|it| it.1).chain(unnamed.iter().copied());
         let has_room_for_log = !self.is_new

@@ -130,6 +130,26 @@ fn every_question_gets_an_answer_that_can_be_decoded() {
     }
 }
 
+/// A record of a change that the document has not seen, or of a value that it has not, goes into parts that no replica can join.
+#[test]
+fn a_document_that_can_be_decoded_can_be_sent() {
+    let mut document = Document::<u8, u8>::with_rules(RulesNumber::NEWEST);
+    for _ in 0..4 {
+        let change = document.write(document.next(actor(0, 0), Stamp::ZERO), &0, 0).unwrap();
+        document.join(&change).unwrap();
+    }
+    let bytes = encode(&document);
+    for at in 0..bytes.len() {
+        let mut wrong = bytes.clone();
+        wrong[at] ^= 0x10;
+        let decoded = decode_all::<Document<u8, u8>>(&wrong).ok();
+        if let Some(part) = decoded.and_then(|it| it.missing(&Wanted::default(), usize::MAX)) {
+            assert_eq!(decode_all(&encode(&part)).as_ref(), Ok(&part), "byte {at}");
+            assert!(Document::default().join(&part.delta).is_ok(), "byte {at}");
+        }
+    }
+}
+
 /// A founder takes a change, passes it to a member that stays cut off, and is replaced. In a group that has had many members, the
 /// first merge of its successor retired it, and the change on the other member's disk was dropped.
 #[test]
