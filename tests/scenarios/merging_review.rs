@@ -170,9 +170,8 @@ fn an_actor_does_not_retire_as_soon_as_it_is_replaced() {
 }
 
 /// A member is cut off just before the rules rise. It deletes a counter and begins it anew, while the group deletes it too. Shares
-/// of old rules do not say when they were begun, so the group's deletion is taken from the new share.
+/// of old rules do not say when they were begun, so the group's deletion was taken from the new share.
 #[test]
-#[ignore = "fails: the counter is -95"]
 fn a_deletion_takes_nothing_from_a_share_that_old_rules_began_anew() {
     let alone = |state: &mut Data, command: &Command| {
         let entry = EntryId::new(Term::new(u64::MAX), Index::new(1));
