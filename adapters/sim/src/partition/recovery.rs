@@ -1,7 +1,7 @@
 //! The second phase of a run: the faults end, and everything must be merged.
 
 use super::marks::{Limit, Mark};
-use super::member::{Member, Tenure};
+use super::member::{Member, Process, Tenure};
 use super::site::{CALM, Site};
 use crate::swarm::oracle::{Verdict, ensure};
 use quorate::Machine;
@@ -29,7 +29,11 @@ impl Site {
             member.full_until = self.now + RECOVERY_LIMIT + MERGE_LIMIT;
         }
         self.oracle.traffic = (0, 0);
-        self.wait(RECOVERY_LIMIT, true, "the group does not recover", Self::is_whole)?;
+        // After a clock was ahead, a leader may be unable to append for that long. So it must have committed a new entry.
+        let last = self.processes().map(|it| it.replica.raft().log().last().index).max();
+        self.wait(RECOVERY_LIMIT, true, "the group does not recover", |it| {
+            it.is_whole() && it.processes().map(|it| it.replica.applied().entry.index).max() > last
+        })?;
         if !self.is_merged() {
             let is_lossy = self.delays.lost > 0;
             self.oracle.marks.reach(if is_lossy { Limit::LossyMerge } else { Limit::BusyMerge });
@@ -65,7 +69,7 @@ impl Site {
         limit: u64,
         is_busy: bool,
         what: &str,
-        is_done: fn(&Self) -> bool,
+        is_done: impl Fn(&Self) -> bool,
     ) -> Verdict {
         let end = self.now + limit;
         while !is_done(self) {
@@ -91,6 +95,10 @@ impl Site {
             })?;
         }
         Ok(())
+    }
+
+    fn processes(&self) -> impl Iterator<Item = &Process> {
+        self.all.iter().filter_map(|it| it.process.as_ref())
     }
 
     /// Whether all members are voters, and one leads.
@@ -120,12 +128,11 @@ impl Site {
 
     /// Whether all members have the same state, no copy and nothing to ask for, and all clients their answers.
     fn is_at_rest(&self) -> bool {
-        let processes = || self.all.iter().filter_map(|it| it.process.as_ref());
         // P2 says that equal indexes mean equal states.
-        let first = processes().next().map(|it| it.replica.applied());
+        let first = self.processes().next().map(|it| it.replica.applied());
         self.is_whole()
             && !self.clients.are_waiting()
-            && processes().all(|it| {
+            && self.processes().all(|it| {
                 it.degraded.state().is_none()
                     && it.degraded.deadline().is_none()
                     && Some(it.replica.applied()) == first
