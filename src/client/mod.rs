@@ -248,6 +248,29 @@ impl<W, R> Client<W, R> {
     pub fn work(&self) -> Option<&W> {
         self.request.as_ref().map(|request| &request.work)
     }
+
+    /// Sets the timeouts of the next requests, and the node that the next attempt goes to.
+    #[doc(hidden)]
+    pub fn prepare(&mut self, first: Option<u8>, attempt: Span, give_up: Span) {
+        self.node = first.filter(|node| *node < self.config.nodes).unwrap_or(self.node);
+        (self.config.attempt, self.config.give_up) = (attempt, give_up);
+    }
+
+    /// Whether an attempt at the present command may still take effect, beside the one whose answer the client waits for.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_lost_attempt(&self) -> bool {
+        self.request.as_ref().is_some_and(|request| {
+            let is_awaited = self.session.is_some() && matches!(request.stage, Stage::Sent { .. });
+            request.unrefused > u64::from(is_awaited)
+        })
+    }
+
+    /// Ends the present request without an outcome, because the host has got one in another way.
+    #[doc(hidden)]
+    pub fn abandon(&mut self) {
+        self.request = None;
+    }
 }
 
 impl<W: Clone + 'static, R> Machine for Client<W, R> {

@@ -128,6 +128,16 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.replica.certify(now, end.entry, out)
     }
 
+    /// As [`Replica::recall_commit`](crate::replica::Replica::recall_commit), if the member holds the opening of the entry's
+    /// epoch. Before that, it would pass the state at that opening, which it must keep.
+    #[doc(hidden)]
+    pub fn recall_commit(&mut self, entry: EntryId) {
+        if self.certified == Some(self.opening.end) && entry.term.epoch() == self.opening.epoch {
+            self.steady = None;
+            self.replica.recall_commit(entry);
+        }
+    }
+
     /// Drops the entries after `last`, because a liar has sent them. The certified log stays: all correct members may have been
     /// misled, and then no other has it (C12).
     fn go_back<X: Outbox<Output> + ?Sized>(&mut self, last: Index, out: &mut GroupOutbox<'_, X>) {

@@ -472,6 +472,13 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
+    /// Takes an entry as committed that this member had applied before its restart, if the log has it. The next step applies
+    /// the log up to it, so that a member without a quorum can answer from the state that it had.
+    #[doc(hidden)]
+    pub fn recall_commit(&mut self, entry: EntryId) {
+        self.raft.certify(entry);
+    }
+
     fn replay_entries(
         &mut self,
         term: Term,
