@@ -4,10 +4,13 @@
 //! the nodes, encodes requests, and explains errors. The host connects, writes, reads and waits, as [`Next`]
 //! says.
 
+mod anyway;
+
 use crate::frame;
 use crate::passing::is_passing;
 use crate::protocol::{self, Ask, ReplyBody, Service, Status, Welcome};
 use crate::store::random;
+use anyway::Accepting;
 use quorate::client::{self, Input, Kind, Outcome, Output, What};
 use quorate::codec::digest;
 use quorate::id::{ClientId, GroupId, Members, NodeId};
@@ -231,11 +234,16 @@ struct Node {
     why: String,
     /// Whether it belongs to another group, so that asking again is useless.
     is_misfit: bool,
+    /// When it last replied. `None` if it has not replied to the last request that it was sent.
+    heard_at: Option<Instant>,
+    /// Whether a hasty attempt to connect to it has taken too long.
+    is_slow: bool,
 }
 
 impl Node {
     fn new(address: String, id: Option<NodeId>) -> Self {
-        Self { address, id, why: "was not asked".to_owned(), is_misfit: false }
+        let why = "was not asked".to_owned();
+        Self { address, id, why, is_misfit: false, heard_at: None, is_slow: false }
     }
 }
 
@@ -244,6 +252,11 @@ pub struct Asking<S: Service> {
     machine: client::Client<WorkOf<S>, SaidOf<S>>,
     outbox: Vec<Output<SaidOf<S>>>,
     group: GroupId,
+    /// The timeout of requests that have none of their own.
+    usual: Duration,
+    /// The timeout of the next request, if it has one of its own.
+    next_timeout: Option<Duration>,
+    /// The timeout of the present request.
     timeout: Duration,
     nodes: Vec<Node>,
     /// How many of the nodes the machine knows.
@@ -252,6 +265,14 @@ pub struct Asking<S: Service> {
     asked: (u8, u64),
     /// Why the request was rejected.
     rejection: String,
+    /// When the last frame was given to the host, and when its receiver had replied before.
+    sent: (Instant, Option<Instant>),
+    /// Set if the present request accepts an answer without a quorum.
+    accepting: Option<Accepting<S>>,
+    /// The client and the number under which the last such request was sent. It has no session in the group.
+    alone: (ClientId, u64),
+    /// How old the state is from which the last request was answered, if that was without a quorum.
+    age: Option<Span>,
 }
 
 impl<S: Service> fmt::Debug for Asking<S> {
@@ -288,11 +309,18 @@ impl<S: Service> Asking<S> {
             machine,
             outbox: Vec::new(),
             group,
+            usual: timeout,
+            next_timeout: None,
             timeout,
             known: known.len(),
             nodes: known,
             asked: (0, 0),
             rejection: String::new(),
+            sent: (Instant::ORIGIN, None),
+            accepting: None,
+            // Sessions with the highest numbers belong to critical commands.
+            alone: (ClientId::new(random() >> 2), 0),
+            age: None,
         })
     }
 
@@ -305,6 +333,11 @@ impl<S: Service> Asking<S> {
         let session = ClientId::new(digest(key) >> 2);
         self.machine = self.machine.in_session(session);
         self
+    }
+
+    /// Gives the next request a timeout of its own. If that is zero, the request is refused.
+    pub const fn within(&mut self, timeout: Duration) {
+        self.next_timeout = Some(timeout);
     }
 
     /// The group.
@@ -328,7 +361,7 @@ impl<S: Service> Asking<S> {
     /// How long the host may wait for a node.
     #[must_use]
     pub fn deadline(&self) -> Instant {
-        self.machine.deadline().unwrap_or(Instant::ORIGIN)
+        self.detour_ends().or(self.machine.deadline()).unwrap_or(Instant::ORIGIN)
     }
 
     /// Records the number of a node that has accepted this client.
@@ -340,15 +373,55 @@ impl<S: Service> Asking<S> {
 
     /// Begins a request. Only one may be under way: begin the next after [`Next::Done`].
     pub fn begin(&mut self, now: Now, work: &WorkOf<S>) -> Next<SaidOf<S>> {
+        match self.forget_last() {
+            Ok(()) => self.ask_group(now, None, Span::from(self.timeout), work),
+            Err(failure) => Next::Done(Err(failure)),
+        }
+    }
+
+    /// Forgets the last request, and takes the timeout of the next.
+    fn forget_last(&mut self) -> Result<(), Failure> {
+        self.timeout = self.next_timeout.take().unwrap_or(self.usual);
+        (self.accepting, self.age) = (None, None);
+        if Span::from(self.timeout) == Span::ZERO {
+            return Err(Failure::Refused("the timeout is zero; give a longer one".to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Gives a request to the machine, which begins with the node `first`, or else with the one that it asked last.
+    fn ask_group(
+        &mut self,
+        now: Now,
+        first: Option<u8>,
+        within: Span,
+        work: &WorkOf<S>,
+    ) -> Next<SaidOf<S>> {
         let kind = match work {
             Work::Command(_) => Kind::Command,
             Work::Query(_) => Kind::Query,
         };
+        self.machine.prepare(first, Span::from(ATTEMPT).min(within), within);
         self.step(now, Input::Ask { work, kind })
     }
 
     /// Continues the request with what was received from a node.
     pub fn hear(&mut self, now: Now, node: u8, heard: Heard<ReplyOf<S>>) -> Next<SaidOf<S>> {
+        if let Some(it) = self.nodes.get_mut(usize::from(node)) {
+            match heard {
+                Heard::Reply(_) => it.heard_at = Some(now.mono),
+                Heard::NotReached(_) | Heard::Lost(_) => it.heard_at = None,
+                Heard::Nothing => {}
+            }
+        }
+        match self.accepting {
+            Some(_) => self.hear_anyway(now, node, heard),
+            None => self.hear_group(now, node, heard),
+        }
+    }
+
+    /// Passes to the machine what was received from a node.
+    fn hear_group(&mut self, now: Now, node: u8, heard: Heard<ReplyOf<S>>) -> Next<SaidOf<S>> {
         let input = match heard {
             Heard::Reply(protocol::Reply { number, body }) => self
                 .reply(node, body)
@@ -396,11 +469,8 @@ impl<S: Service> Asking<S> {
             Some(Output::Done(outcome)) => Next::Done(self.conclude(outcome)),
             Some(Output::Send { node, attempt, what }) => {
                 self.asked = (node, attempt);
-                if let Some(node) = self.nodes.get_mut(usize::from(node)) {
-                    "did not answer".clone_into(&mut node.why); // Replaced when it answers.
-                }
                 match self.frame(attempt, what) {
-                    Ok(frame) => Next::Send { node, frame },
+                    Ok(frame) => self.send(now, node, frame, matches!(what, What::Command { .. })),
                     Err(error) => {
                         self.rejection =
                             format!("the request cannot be sent: {error}; send a smaller one");
@@ -410,6 +480,18 @@ impl<S: Service> Asking<S> {
                 }
             }
         }
+    }
+
+    /// Lets the host send a frame.
+    fn send(&mut self, now: Now, node: u8, frame: Vec<u8>, is_change: bool) -> Next<SaidOf<S>> {
+        if let Some(node) = self.nodes.get_mut(usize::from(node)) {
+            "did not answer".clone_into(&mut node.why); // Replaced when it answers.
+            self.sent = (now.mono, node.heard_at.take());
+        }
+        if let Some(accepting) = &mut self.accepting {
+            accepting.sends_change = is_change;
+        }
+        Next::Send { node, frame }
     }
 
     /// Encodes the current request.
@@ -515,13 +597,14 @@ impl<S: Service> Asking<S> {
         match outcome {
             Outcome::Done(said) => Ok(said),
             Outcome::Rejected => Err(Failure::Refused(self.rejection.clone())),
-            Outcome::NotTaken => {
-                let nodes = self.nodes.iter();
-                let nodes = nodes.map(|node| (node.address.clone(), node.why.clone())).collect();
-                Err(Failure::NoAnswer { within, nodes })
-            }
+            Outcome::NotTaken => Err(self.no_answer(within)),
             Outcome::Unknown => Err(Failure::Unknown { within }),
         }
+    }
+
+    fn no_answer(&self, within: Duration) -> Failure {
+        let nodes = self.nodes.iter().map(|node| (node.address.clone(), node.why.clone()));
+        Failure::NoAnswer { within, nodes: nodes.collect() }
     }
 
     fn what_nodes_did(&self) -> String {

@@ -13,7 +13,7 @@
 
 use crate::protocol::{Hello, Welcome};
 use quorate::StateMachine;
-use quorate::id::{Incarnation, Index, Members, NodeId, Slot};
+use quorate::id::{EntryId, Incarnation, Index, Members, NodeId, Slot};
 use quorate::membership::roster::{MemberId, Roster};
 use quorate::membership::{Address, roster};
 use quorate::replica::Replica;
@@ -63,6 +63,8 @@ pub struct Book {
     expected: BTreeMap<Slot, Entry>,
     /// The last change of the roster, and the configuration, from which the page was made.
     seen: Option<(Index, Members)>,
+    /// The last applied entry that was saved with the page before the node started.
+    pub(crate) applied: EntryId,
 }
 
 impl Book {
@@ -74,7 +76,8 @@ impl Book {
         page: Page,
     ) -> Self {
         let (in_roster, expected) = (BTreeMap::new(), BTreeMap::new());
-        Self { me, slot, since, address, given, page, in_roster, expected, seen: None }
+        let (seen, applied) = (None, EntryId::ZERO);
+        Self { me, slot, since, address, given, page, in_roster, expected, seen, applied }
     }
 
     /// This node.

@@ -13,6 +13,8 @@
 //! that the read is linearizable. If the node stops leading before that, the client learns that the outcome
 //! of a command is unknown, or which node to ask instead.
 
+mod age;
+mod alone;
 mod rules_number;
 
 use crate::backup::transfer::{Kept, Part, part_asked};
@@ -31,15 +33,16 @@ use crate::recording::Recorder;
 use crate::rules::{self, Agreement};
 use crate::settings::Settings;
 use crate::short::{self, Readers};
-use crate::store::{self, Done, Task};
+use crate::store::{Done, Task};
 use crate::trouble;
-use quorate::id::{ClientId, GroupId, Incarnation, Index, NodeId, Slot, Term};
+use alone::Alone;
+use quorate::id::{ClientId, EntryId, GroupId, Incarnation, Index, NodeId, Slot, Term};
 use quorate::limits::Limit;
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use quorate::raft::{Message, Read, Write};
 use quorate::replica::{self, Body, Entry, Header, Input, Outcome, Output, Replica};
-use quorate::time::{Instant, Now};
+use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, Outbox, Refused};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -53,6 +56,8 @@ const TOO_MUCH: &str =
 const NO_JOINING: &str = "a group with `sessions` or `leases` in its configuration keeps the members that it was founded with";
 /// Why a command is refused that boards do not know.
 const NOT_FOR_BOARDS: &str = "a group with `sessions` or `leases` in its configuration keeps only leases, because of its boards";
+/// What a node without a quorum says whose machine has nothing to add.
+const OLD_STATE: &str = "has no quorum: answers reads from an old state, and takes no changes";
 /// How many election timeouts a node that is to stop, and leads no more, waits until another one leads: an election takes
 /// one or two, and the vote of this node may be needed for it.
 const HANDOVER: u64 = 3;
@@ -162,6 +167,16 @@ pub trait Core<S: Service>: Send {
         Vec::new()
     }
 
+    /// For how long the node must know of no leader before it answers without a quorum, if the machine decides that.
+    #[doc(hidden)]
+    fn degraded_after(&self) -> Option<Span> {
+        None
+    }
+
+    /// As [`Replica::recall_commit`].
+    #[doc(hidden)]
+    fn recall_commit(&mut self, _: EntryId) {}
+
     /// Takes a client's request before the driver does. Returns it if the driver must handle it.
     fn take(
         &mut self,
@@ -199,6 +214,10 @@ impl<S: Service> Core<S> for Replica<S> {
 
     fn deadline(&self) -> Option<Instant> {
         Machine::deadline(self)
+    }
+
+    fn recall_commit(&mut self, entry: EntryId) {
+        Replica::recall_commit(self, entry);
     }
 
     fn step<X: Outbox<Output>>(
@@ -302,6 +321,7 @@ pub struct Driver<S: Service, M = Replica<S>> {
     agreement: Option<Agreement>,
     /// The time of the present turn.
     turn: Instant,
+    alone: Alone,
     observer: Observer,
 }
 
@@ -318,6 +338,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             introducing: Index::ZERO,
             written: core.replica().raft().log().last().index,
             core,
+            alone: Alone::new(book.applied),
             observer: Observer::new(&book),
             book,
             outbox: Vec::new(),
@@ -358,14 +379,15 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     }
 
     /// Refuses commands that [boards do not know](Service::is_for_boards), if the settings have limits of the state. Follows
-    /// their policy for the [rules number](crate::rules).
+    /// their policy for the [rules number](crate::rules). Saves which entry was applied, for reads without a quorum after a restart.
     #[must_use]
     pub fn with_settings(mut self, settings: &Settings) -> Self {
         self.has_boards = settings.state != StateLimits::default();
         let agreement = self.agreement.filter(|_| !self.has_boards);
         self.agreement = agreement.map(|_| Agreement::new(self.book.slot(), settings.rules));
         self.observer.note_unused(&settings.unused);
-        self
+        self.alone.after = settings.degraded.after;
+        self.saving_commits()
     }
 
     pub(crate) const fn observer_mut(&mut self) -> &mut Observer {
@@ -452,6 +474,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     pub fn take(&mut self, now: Now, events: impl Iterator<Item = Event<S>>, io: &mut impl Io) {
         self.turn = now.mono;
         self.backup.drop_old(now.mono);
+        self.recall(now, io);
         for event in events {
             let event = match event {
                 Event::Request(connection, request) => {
@@ -462,7 +485,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                         self.reply(connection, request.number, body, io);
                         continue;
                     }
-                    let Some(request) = self.core.take(now, connection, request) else { continue };
+                    let request = self.core.take(now, connection, request);
+                    let request = request.and_then(|it| self.answer_alone(now, connection, it, io));
+                    let Some(request) = request else { continue };
                     Event::Request(connection, request)
                 }
                 Event::Member(from, MemberMessage { header: BESIDE, chunk, .. })
@@ -502,6 +527,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.submit(now, io);
         self.read(now, io);
         self.run_errands(now, io);
+        self.follow_quorum(now.mono, io);
         if let Some(rules) = self.core.replica().state().rules_number()
             && self.agreement.as_ref().is_some_and(|it| !it.is_settled(rules))
         {
@@ -520,7 +546,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             match errand {
                 Errand::Send { to, bytes } => self.send_beside(to, &bytes, io),
                 Errand::Reply { connection, number, body } => {
-                    self.reply(connection, number, body, io);
+                    self.reply(connection, self.with_age(now, number), body, io);
                 }
                 Errand::Submit(requests) => {
                     // The machine asks again if this node does not lead any more, or the log is full.
@@ -559,6 +585,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 }
                 let input = Input::Message { from, header, entries: &entries, chunk: &chunk };
                 let stepped = self.step(now, input);
+                self.alone.age.hear(now.mono, &header.message, self.core.replica());
                 let message = (&header.message, &entries[..]);
                 self.observer.received(now, from, message, self.core.replica());
                 stepped
@@ -674,6 +701,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                     trouble::NUMBER => trouble(),
                     trouble::FIGURES => Some(self.figures(now)),
                     trouble::UNUSED => self.observer.unused(),
+                    trouble::DEGRADED if self.is_alone(now) => {
+                        self.core.answer(number).or_else(|| Some(OLD_STATE.to_owned()))
+                    }
                     other => self.core.answer(other),
                 };
                 let body =
@@ -1003,7 +1033,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     fn update_book(&mut self, log_has_changed: bool, io: &mut impl Io) {
         if self.book.follow(self.core.replica(), log_has_changed) {
             self.observer.members(&self.book);
-            io.disk(Task::Members(store::bytes_of_page(self.book.page())));
+            self.save_hints(io);
             io.members(&self.book);
         }
     }

@@ -25,7 +25,7 @@ use crate::rules;
 use crate::settings::Settings;
 use crate::snapshot::{self, Snapshots};
 use quorate::hlc;
-use quorate::id::{Incarnation, Index, Members, NodeId, Slot};
+use quorate::id::{EntryId, Incarnation, Index, Members, NodeId, Slot};
 use quorate::limits::Limits;
 use quorate::membership::Address;
 use quorate::membership::roster::{self, MemberId};
@@ -415,6 +415,14 @@ pub fn bytes_of_page(page: &Page) -> Vec<u8> {
     postcard::to_stdvec(page).unwrap_or_default()
 }
 
+/// The same, followed by the last applied entry if there is one. Older programs ignore what follows the page.
+pub(crate) fn bytes_of_hints(page: &Page, applied: EntryId) -> Vec<u8> {
+    if applied == EntryId::ZERO {
+        return bytes_of_page(page);
+    }
+    postcard::to_stdvec(&(page, applied)).unwrap_or_default()
+}
+
 /// The address at which others reach a node, as a socket address. A host name is resolved once, here.
 ///
 /// # Errors
@@ -461,9 +469,12 @@ fn book_of<D: Disk>(
         belong: Members::from_bits(membership.founders),
         members: (0..).map(Slot::new).zip(founders.iter().map(entry)).collect(),
     };
-    let kept = kept.and_then(|bytes| postcard::from_bytes(&bytes).ok());
-    let page = kept.unwrap_or_else(founded);
-    Book::new((me, Slot::new(membership.slot), Index::new(membership.since)), address, given, page)
+    let kept = kept.as_deref().and_then(|bytes| postcard::take_from_bytes(bytes).ok());
+    let (page, rest) = kept.unwrap_or_else(|| (founded(), &[]));
+    let me = (me, Slot::new(membership.slot), Index::new(membership.since));
+    let mut book = Book::new(me, address, given, page);
+    book.applied = postcard::from_bytes(rest).unwrap_or(EntryId::ZERO);
+    book
 }
 
 /// The configuration of the replica. Settings that the file omits are those that the node received when it

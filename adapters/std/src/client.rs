@@ -11,7 +11,6 @@ use quorate::time::Span;
 use quorate_host::asking::{Asking, Heard, Next, ReplyOf, SaidOf, Trouble, Work, WorkOf, welcomed};
 use quorate_host::asking::{answer_to, request};
 use quorate_host::backup::{Backup, Download};
-use quorate_host::degraded::client::Anyway;
 use quorate_host::frame;
 use quorate_host::inbox::Inbox;
 use quorate_host::introduction::{Answer, Description, FirstFrame};
@@ -30,8 +29,8 @@ use std::time::{Duration, Instant};
 
 pub use quorate_host::asking::Failure;
 
-/// How long one node may take to answer without a quorum.
-const ALONE: Duration = Duration::from_secs(2);
+/// How often a connection is read to find out whether it has ended.
+const LOOKS: usize = 4;
 
 /// A client of a group.
 pub struct Client<S: Service> {
@@ -66,6 +65,12 @@ impl<S: Service> Client<S> {
         self
     }
 
+    /// Gives the next call a timeout of its own: `client.within(timeout).query(query)`.
+    pub const fn within(&mut self, timeout: Duration) -> &mut Self {
+        self.asking.within(timeout);
+        self
+    }
+
     /// Sends a command, which the group applies at most once, and returns the response.
     ///
     /// # Errors
@@ -82,9 +87,8 @@ impl<S: Service> Client<S> {
         self.ask(&Work::Query(query))?.answer()
     }
 
-    /// Sends a command like [`command`](Self::command). If the group has no quorum, a node that can apply the command without
-    /// one does so, and the group merges the change later. Then the second value is how long ago that node last knew of a
-    /// quorum.
+    /// Sends a command like [`command`](Self::command). A node that knows that it has no quorum applies the command at once, if
+    /// it can, and the group merges the change later. Then the second value is how old that node's state is at most.
     ///
     /// # Errors
     /// [`Failure`].
@@ -96,8 +100,8 @@ impl<S: Service> Client<S> {
         Ok((said.response()?, age))
     }
 
-    /// Reads like [`query`](Self::query). If the group has no quorum, a node answers from an old state. Then the second value is
-    /// how long ago that node last knew of a quorum.
+    /// Reads like [`query`](Self::query). A node that knows that it has no quorum answers at once, from an old state. Then the
+    /// second value is how old that state is at most. This works for every state machine.
     ///
     /// # Errors
     /// [`Failure`].
@@ -107,35 +111,8 @@ impl<S: Service> Client<S> {
     }
 
     fn ask_anyway(&mut self, work: WorkOf<S>) -> Result<(SaidOf<S>, Option<Span>), Failure> {
-        let failure = match self.ask(&work) {
-            Ok(said) => return Ok((said, None)),
-            Err(failure) => failure,
-        };
-        let group = self.asking.group();
-        let mut anyway = Anyway::after::<S>(failure, group, work)?;
-        let addresses: Vec<_> = self.addresses().map(str::to_owned).collect();
-        for address in addresses {
-            let until = Instant::now() + ALONE;
-            let mut connection =
-                match Connection::open(&address, group, until, self.identity.as_ref()) {
-                    Ok((connection, _)) => connection,
-                    Err(trouble) => {
-                        anyway.not_reached(&address, trouble);
-                        continue;
-                    }
-                };
-            let written = connection.write(anyway.frame(), until);
-            let reply = written.and_then(|()| connection.read(frame::Kind::Reply, group, until));
-            match reply {
-                Ok(Some(reply)) => {
-                    if let Some(answered) = anyway.hear::<S>(&address, reply)? {
-                        return Ok(answered);
-                    }
-                }
-                Ok(None) | Err(_) => anyway.lost(&address)?,
-            }
-        }
-        Err(anyway.failure())
+        let next = self.asking.begin_anyway(self.clock.now(), &work);
+        Ok((self.finish(next)?, self.asking.age()))
     }
 
     /// The known addresses: first those given to [`new`](Client::new), then those learned from nodes.
@@ -144,7 +121,11 @@ impl<S: Service> Client<S> {
     }
 
     fn ask(&mut self, work: &WorkOf<S>) -> Result<SaidOf<S>, Failure> {
-        let mut next = self.asking.begin(self.clock.now(), work);
+        let next = self.asking.begin(self.clock.now(), work);
+        self.finish(next)
+    }
+
+    fn finish(&mut self, mut next: Next<SaidOf<S>>) -> Result<SaidOf<S>, Failure> {
         loop {
             let (node, heard) = match next {
                 Next::Done(outcome) => return outcome,
@@ -161,8 +142,13 @@ impl<S: Service> Client<S> {
 
     fn send(&mut self, node: u8, frame: &[u8]) -> Heard<ReplyOf<S>> {
         let until = self.until();
+        let is_closed = self.connections.get_mut(&node).is_some_and(Connection::is_closed);
+        if is_closed || self.asking.needs_new_connection() {
+            self.connections.remove(&node);
+        }
         if !self.connections.contains_key(&node) {
             let (address, group) = (self.asking.address(node), self.asking.group());
+            let until = self.clock.at(self.asking.connect_by(node));
             match Connection::open(address, group, until, self.identity.as_ref()) {
                 Ok((connection, id)) => {
                     self.asking.reached(node, id);
@@ -318,6 +304,25 @@ impl Connection {
         self.stream.tcp().set_nodelay(true)?;
         self.write(&frame::encode(frame::Kind::Hello, group, &Hello::Client)?, until)?;
         self.read(frame::Kind::Hello, group, until)
+    }
+
+    /// Whether the node has closed the connection. The outcome of a request that is sent on it would be unknown. Does not wait.
+    fn is_closed(&mut self) -> bool {
+        let mut bytes = [0; 1 << 10];
+        let mut look = || {
+            self.stream.tcp().set_nonblocking(true)?;
+            // Late replies may come before the end.
+            for _ in 0..LOOKS {
+                match (&self.stream).read(&mut bytes) {
+                    Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
+                    Ok(count) => self.inbox.room().extend(bytes.iter().take(count)),
+                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
+                    Err(error) => return Err(error),
+                }
+            }
+            self.stream.tcp().set_nonblocking(false)
+        };
+        look().is_err()
     }
 
     fn write(&mut self, frame: &[u8], until: Instant) -> Result<(), frame::Error> {

@@ -2,30 +2,29 @@
 
 use crate::ask::Asker;
 use crate::session::Session;
-use crate::stream::Connection;
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::holder;
 use quorate::time::Span;
 use quorate_host::admin::{self, left_in, members_in};
 use quorate_host::asking::{Failure, SaidOf, Work, WorkOf};
 use quorate_host::config::Config;
-use quorate_host::degraded::client::Anyway;
+use quorate_host::degraded::client::Aged;
 use quorate_host::joining::NotJoined;
 use quorate_host::protocol::{Member, Service, Status};
 use quorate_host::tls::Identity;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 /// How many requests a handle and its clones can have in progress at the same time. Further requests wait.
 /// Each request in progress uses a session, and the group keeps some thousands of sessions in all.
+///
+/// Changes that accept an answer without a quorum have as many places of their own, and so have such reads. So they never wait
+/// behind requests that wait for a quorum.
 pub const SESSIONS: usize = 16;
-
-/// How long one node may take to answer without a quorum.
-const ALONE: Duration = Duration::from_secs(2);
 
 /// Sends requests to a group, and finds its leader. Clones share sessions and connections.
 ///
@@ -36,6 +35,8 @@ pub struct Handle<S: Service> {
     pool: Arc<Pool<S>>,
     /// What leases that are held through this handle assume about the clock of this computer.
     pub(crate) holder: holder::Config,
+    /// The timeout of its calls, if that is not the pool's.
+    within: Option<Duration>,
 }
 
 struct Pool<S: Service> {
@@ -43,7 +44,8 @@ struct Pool<S: Service> {
     group: GroupId,
     within: Duration,
     identity: Option<Identity>,
-    turns: Arc<Semaphore>,
+    /// The places of requests that need a quorum, of changes that do not, and of reads that do not.
+    turns: [Arc<Semaphore>; 3],
     /// The sessions that are not in use. The one used last is used next, so that a handle with few requests
     /// needs only one.
     idle: Mutex<Vec<Session<S>>>,
@@ -51,7 +53,7 @@ struct Pool<S: Service> {
 
 impl<S: Service> Clone for Handle<S> {
     fn clone(&self) -> Self {
-        Self { pool: Arc::clone(&self.pool), holder: self.holder }
+        Self { pool: Arc::clone(&self.pool), holder: self.holder, within: self.within }
     }
 }
 
@@ -83,10 +85,21 @@ impl<S: Service> Handle<S> {
         identity: Option<Identity>,
     ) -> Result<Self, Failure> {
         let first = Session::new(nodes, group, within, identity.clone())?;
-        let turns = Arc::new(Semaphore::new(SESSIONS));
+        let turns = [(); 3].map(|()| Arc::new(Semaphore::new(SESSIONS)));
         let idle = Mutex::new(vec![first]);
         let pool = Pool { nodes: nodes.to_vec(), group, within, identity, turns, idle };
-        Ok(Self { pool: Arc::new(pool), holder: holder::Config::default() })
+        Ok(Self { pool: Arc::new(pool), holder: holder::Config::default(), within: None })
+    }
+
+    /// A clone whose calls have a timeout of their own: `handle.within(timeout).read(query).await`. It counts from the call, so
+    /// it includes the wait for a session.
+    #[must_use]
+    pub fn within(&self, timeout: Duration) -> Self {
+        Self { within: Some(timeout), ..self.clone() }
+    }
+
+    fn timeout(&self) -> Duration {
+        self.within.unwrap_or(self.pool.within)
     }
 
     fn asker(&self) -> Asker {
@@ -98,7 +111,7 @@ impl<S: Service> Handle<S> {
     /// # Errors
     /// [`Failure`].
     pub async fn propose(&self, command: S::Command) -> Result<S::Response, Failure> {
-        self.ask(Work::Command(command)).await?.response()
+        self.ask(Work::Command(command), false).await?.0.response()
     }
 
     /// Sends a command under a key. If it is sent again under the same key, through this handle or another one, the group
@@ -111,10 +124,9 @@ impl<S: Service> Handle<S> {
         key: &[u8],
         command: S::Command,
     ) -> Result<S::Response, Failure> {
-        let pool = &self.pool;
-        let _turn = pool.turns.acquire().await;
-        let session = pool.new_session()?;
-        session.with_key(key).ask(Work::Command(command)).await?.response()
+        let (_turn, left) = self.turn(&self.pool.turns[0]).await?;
+        let mut session = self.pool.new_session()?.with_key(key);
+        session.ask(Work::Command(command), left, false).await?.0.response()
     }
 
     /// Sends a linearizable read: the answer contains everything that was acknowledged before the call.
@@ -122,11 +134,11 @@ impl<S: Service> Handle<S> {
     /// # Errors
     /// [`Failure`].
     pub async fn read(&self, query: S::Query) -> Result<S::Answer, Failure> {
-        self.ask(Work::Query(query)).await?.answer()
+        self.ask(Work::Query(query), false).await?.0.answer()
     }
 
-    /// Sends a command like [`propose`](Self::propose). If the group has no quorum, a node that can apply the command without one
-    /// does so, and the group merges the change later. Then the second value is how long ago that node last knew of a quorum.
+    /// Sends a command like [`propose`](Self::propose). A node that knows that it has no quorum applies the command at once, if it
+    /// can, and the group merges the change later. Then the second value is how old that node's state is at most.
     /// If the future is dropped, the command may take effect or not.
     ///
     /// # Errors
@@ -135,59 +147,23 @@ impl<S: Service> Handle<S> {
         &self,
         command: S::Command,
     ) -> Result<(S::Response, Option<Span>), Failure> {
-        let (said, age) = self.ask_anyway(Work::Command(command)).await?;
+        let (said, age) = self.ask(Work::Command(command), true).await?;
         Ok((said.response()?, age))
     }
 
-    /// Reads like [`read`](Self::read). If the group has no quorum, a node answers from an old state. Then the second value is how
-    /// long ago that node last knew of a quorum.
+    /// Reads like [`read`](Self::read). A node that knows that it has no quorum answers at once, from an old state. Then the second
+    /// value is how old that state is at most. This works for every state machine.
     ///
     /// # Errors
     /// [`Failure`].
     pub async fn read_anyway(&self, query: S::Query) -> Result<(S::Answer, Option<Span>), Failure> {
-        let (said, age) = self.ask_anyway(Work::Query(query)).await?;
+        let (said, age) = self.ask(Work::Query(query), true).await?;
         Ok((said.answer()?, age))
-    }
-
-    async fn ask_anyway(&self, work: WorkOf<S>) -> Result<(SaidOf<S>, Option<Span>), Failure>
-    where
-        S::Query: Clone,
-    {
-        let failure = match self.ask(work.clone()).await {
-            Ok(said) => return Ok((said, None)),
-            Err(failure) => failure,
-        };
-        let group = self.pool.group;
-        let mut anyway = Anyway::after::<S>(failure, group, work)?;
-        for address in &self.pool.nodes {
-            let until = Instant::now() + ALONE;
-            let mut connection =
-                match Connection::open(address, group, until, self.pool.identity.as_ref()).await {
-                    Ok((connection, _)) => connection,
-                    Err(trouble) => {
-                        anyway.not_reached(address, trouble);
-                        continue;
-                    }
-                };
-            let reply = match connection.write(anyway.frame(), until).await {
-                Ok(()) => connection.reply(until).await,
-                Err(error) => Err(error),
-            };
-            match reply {
-                Ok(Some(reply)) => {
-                    if let Some(answered) = anyway.hear::<S>(address, reply)? {
-                        return Ok(answered);
-                    }
-                }
-                Ok(None) | Err(_) => anyway.lost(address)?,
-            }
-        }
-        Err(anyway.failure())
     }
 
     /// The status of each node that was given to [`new`](Handle::new), with its address, in that order.
     pub async fn status(&self) -> Vec<(String, Result<Status, Failure>)> {
-        let (group, within) = (self.pool.group, self.pool.within);
+        let (group, within) = (self.pool.group, self.timeout());
         let mut asked = JoinSet::new();
         for (place, address) in self.pool.nodes.iter().cloned().enumerate() {
             let asker = self.asker();
@@ -206,7 +182,7 @@ impl<S: Service> Handle<S> {
     /// # Errors
     /// [`Failure`].
     pub async fn members(&self) -> Result<Vec<Member>, Failure> {
-        let asked = admin::members(&self.pool.nodes, self.pool.within);
+        let asked = admin::members(&self.pool.nodes, self.timeout());
         members_in(self.asker().run(asked, self.pool.group).await?)
     }
 
@@ -216,7 +192,7 @@ impl<S: Service> Handle<S> {
     /// # Errors
     /// [`NotJoined`].
     pub async fn join(&self, node: &Config) -> Result<(), NotJoined> {
-        self.asker().join(node, &self.pool.nodes, self.pool.within).await
+        self.asker().join(node, &self.pool.nodes, self.timeout()).await
     }
 
     /// Tells the group to remove a node, and waits until the node has left. On that node
@@ -226,22 +202,51 @@ impl<S: Service> Handle<S> {
     /// # Errors
     /// [`Failure`]. [`Failure::Unknown`] if the group took the request, but the node has not left in time.
     pub async fn leave(&self, node: NodeId) -> Result<(), Failure> {
-        let leaving = admin::leave(&self.pool.nodes, node, self.pool.within);
+        let leaving = admin::leave(&self.pool.nodes, node, self.timeout());
         left_in(&self.asker().run(leaving, self.pool.group).await?)
     }
 
-    async fn ask(&self, work: WorkOf<S>) -> Result<SaidOf<S>, Failure> {
+    /// Waits for a place. Also returns what is left of the call's own timeout.
+    async fn turn(
+        &self,
+        among: &Arc<Semaphore>,
+    ) -> Result<(Option<OwnedSemaphorePermit>, Option<Duration>), Failure> {
+        let (place, began) = (Arc::clone(among).acquire_owned(), Instant::now());
+        let Some(within) = self.within.filter(|it| !it.is_zero()) else {
+            return Ok((place.await.ok(), self.within));
+        };
+        let place = timeout(within, place).await;
+        let waited = Duration::from_millis(Span::from(began.elapsed()).as_millis());
+        match place {
+            Ok(place) if waited < within => Ok((place.ok(), Some(within - waited))),
+            _ => {
+                let why =
+                    format!("was not asked, because {SESSIONS} other requests were under way");
+                let nodes = self.pool.nodes.iter().map(|it| (it.clone(), why.clone())).collect();
+                Err(Failure::NoAnswer { within, nodes })
+            }
+        }
+    }
+
+    /// `anyway` says that the request accepts an answer without a quorum.
+    async fn ask(&self, work: WorkOf<S>, anyway: bool) -> Result<Aged<SaidOf<S>>, Failure> {
         let pool = Arc::clone(&self.pool);
-        let turn = Arc::clone(&pool.turns).acquire_owned().await;
+        let [strict, changes, reads] = &self.pool.turns;
+        let among = match work {
+            _ if !anyway => strict,
+            Work::Command(_) => changes,
+            Work::Query(_) => reads,
+        };
+        let (turn, left) = self.turn(among).await?;
         let asking = tokio::spawn(async move {
             let mut session = pool.session()?;
-            let outcome = session.ask(work).await;
+            let outcome = session.ask(work, left, anyway).await;
             pool.idle.lock().unwrap_or_else(PoisonError::into_inner).push(session);
             drop(turn);
             outcome
         });
         // If the runtime shuts down, it drops the task, and the outcome is unknown.
-        asking.await.unwrap_or(Err(Failure::Unknown { within: self.pool.within }))
+        asking.await.unwrap_or(Err(Failure::Unknown { within: self.timeout() }))
     }
 }
 

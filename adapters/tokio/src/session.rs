@@ -4,6 +4,7 @@
 use crate::stream::Connection;
 use quorate::id::GroupId;
 use quorate_host::asking::{Asking, Failure, Heard, Next, ReplyOf, SaidOf, Trouble, WorkOf};
+use quorate_host::degraded::client::Aged;
 use quorate_host::frame;
 use quorate_host::lifecycle::Clock;
 use quorate_host::protocol::Service;
@@ -37,12 +38,22 @@ impl<S: Service> Session<S> {
         self
     }
 
-    /// Sends a request, and repeats it until the outcome is known or the time is over.
-    pub(crate) async fn ask(&mut self, work: WorkOf<S>) -> Result<SaidOf<S>, Failure> {
-        let mut next = self.asking.begin(self.clock.now(), &work);
+    /// Sends a request, and repeats it until the outcome is known or the time is over. `within` is a timeout of its own, and
+    /// `anyway` says that it accepts an answer without a quorum.
+    pub(crate) async fn ask(
+        &mut self,
+        work: WorkOf<S>,
+        within: Option<Duration>,
+        anyway: bool,
+    ) -> Result<Aged<SaidOf<S>>, Failure> {
+        if let Some(within) = within {
+            self.asking.within(within);
+        }
+        let begin = if anyway { Asking::begin_anyway } else { Asking::begin };
+        let mut next = begin(&mut self.asking, self.clock.now(), &work);
         loop {
             let (node, heard) = match next {
-                Next::Done(outcome) => return outcome,
+                Next::Done(outcome) => return Ok((outcome?, self.asking.age())),
                 Next::Send { node, frame } => (node, self.send(node, &frame).await),
                 Next::Hear { node } => (node, self.hear(node).await),
             };
@@ -56,8 +67,13 @@ impl<S: Service> Session<S> {
 
     async fn send(&mut self, node: u8, frame: &[u8]) -> Heard<ReplyOf<S>> {
         let until = self.until();
+        let is_closed = self.connections.get_mut(&node).is_some_and(Connection::is_closed);
+        if is_closed || self.asking.needs_new_connection() {
+            self.connections.remove(&node);
+        }
         if !self.connections.contains_key(&node) {
             let (address, group) = (self.asking.address(node), self.asking.group());
+            let until = self.clock.at(self.asking.connect_by(node)).into();
             match Connection::open(address, group, until, self.identity.as_ref()).await {
                 Ok((connection, id)) => {
                     self.asking.reached(node, id);

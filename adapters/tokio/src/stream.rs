@@ -11,6 +11,8 @@ use quorate_host::tls::{Identity, any_node};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::io;
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -18,6 +20,8 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 /// How many bytes one read from the socket can return at least.
 const PIECE: usize = 16 << 10;
+/// How often a connection is read to find out whether it has ended.
+const LOOKS: usize = 4;
 
 /// Reads a frame. If the future is dropped, the bytes that have arrived stay in the inbox.
 pub(crate) async fn read<T: DeserializeOwned>(
@@ -156,6 +160,15 @@ impl Connection {
         let welcome = greeted.await.map_err(|_| Trouble::silence())?;
         let welcome: Welcome = welcome.map_err(|error| Trouble::unwelcomed(&error, group))?;
         Ok((Self { stream, inbox, group }, welcomed(&welcome)?))
+    }
+
+    /// Whether the node has closed the connection. The outcome of a request that is sent on it would be unknown. Does not wait.
+    pub(crate) fn is_closed(&mut self) -> bool {
+        let mut context = Context::from_waker(Waker::noop());
+        let mut look = || pin!(receive(&mut self.stream, &mut self.inbox)).poll(&mut context);
+        // Late replies may come before the end.
+        let mut found = (0..LOOKS).map(|_| look()).take_while(Poll::is_ready);
+        found.any(|it| matches!(it, Poll::Ready(Err(_))))
     }
 
     pub(crate) async fn write(&mut self, frame: &[u8], until: Instant) -> Result<(), frame::Error> {

@@ -1,4 +1,5 @@
-//! The client's side of a request that accepts an answer without a quorum.
+//! A request that accepts an answer without a quorum, after the usual one has failed.
+//! [`Asking::begin_anyway`](crate::asking::Asking::begin_anyway) does not wait for that.
 //!
 //! The client first asks the group as usual. Only if that had no effect, it asks one node after the other for an answer of its
 //! own. It must not ask another node once one may have taken a change: the change could take effect twice.

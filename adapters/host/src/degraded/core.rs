@@ -10,8 +10,7 @@ use quorate::codec::{Codec, decode_all};
 use quorate::crdt::Actor;
 use quorate::group::degraded::{Config, Happened, Input, Output, Present};
 use quorate::group::{Degraded, Mergeable};
-use quorate::hlc::Stamp;
-use quorate::id::{ClientId, Slot};
+use quorate::id::{ClientId, EntryId, Slot};
 use quorate::replica::{self, Replica};
 use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, Outbox, Refused};
@@ -28,8 +27,7 @@ pub struct DegradedCore<S: Service + Mergeable, M = Replica<S>> {
     /// The session with which this node submits what was changed without a quorum.
     client: ClientId,
     sequence: u64,
-    /// When this node last knew of a quorum. None if it has not since its start.
-    heard_at: Option<Instant>,
+    after: Span,
     /// Whether the log says that the node is degraded.
     has_told: bool,
 }
@@ -53,7 +51,7 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
             // Sessions with higher numbers belong to critical commands.
             client: ClientId::new(random() >> 2),
             sequence: 0,
-            heard_at: None,
+            after: config.after,
             has_told: false,
         }
     }
@@ -68,26 +66,9 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
         &mut self.inner
     }
 
-    /// How old the state is.
-    fn age(&self, now: Now) -> Span {
-        match (self.heard_at, now.wall) {
-            (None, Some(wall)) => {
-                // The newest change in the state is from a time at which the group had a leader, or from one after that.
-                let newest = self.degraded.document().map(|it| it.seen().of(Actor::LOG));
-                let applied = self.inner.replica().applied().stamp;
-                let last = newest.unwrap_or(applied).max(applied);
-                Stamp::at_millis(wall.as_millis()).since(last)
-            }
-            (at, _) => now.mono.since(at.unwrap_or(Instant::ORIGIN)),
-        }
-    }
-
     fn feed(&mut self, now: Now, happened: Happened<'_, S>) -> Result<(), Refused> {
         let mut out = Vec::new();
         let present = Present::of(self.inner.replica());
-        if present.leader.is_some() {
-            self.heard_at = Some(now.mono);
-        }
         self.degraded.step(now, Input { present, happened }, &mut out)?;
         for output in out {
             match output {
@@ -101,7 +82,7 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
                     if let Some(((connection, number), response)) =
                         self.waiting.remove(&client).zip(response)
                     {
-                        let number = answered(number, self.age(now));
+                        let number = without_quorum(number);
                         let body = ReplyBody::Done(response);
                         self.errands.push(Errand::Reply { connection, number, body });
                     }
@@ -153,6 +134,11 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
     }
 }
 
+/// The number of the reply to a request that is answered without a quorum. The driver knows the age of the state, and puts it in.
+fn without_quorum(number: u64) -> u64 {
+    if accepts(number) { answered(number, Span::micros(u64::MAX)) } else { number }
+}
+
 fn bytes_of(value: &impl Codec) -> Vec<u8> {
     let mut bytes = Vec::new();
     // A vector takes any number of bytes.
@@ -171,6 +157,14 @@ impl<S: Service + Mergeable, M: Core<S>> Core<S> for DegradedCore<S, M> {
 
     fn room_for_requests(&self) -> Option<usize> {
         self.inner_core().room_for_requests()
+    }
+
+    fn degraded_after(&self) -> Option<Span> {
+        Some(self.after)
+    }
+
+    fn recall_commit(&mut self, entry: EntryId) {
+        self.inner.recall_commit(entry);
     }
 
     fn answer(&self, request: u64) -> Option<String> {
@@ -206,13 +200,18 @@ impl<S: Service + Mergeable, M: Core<S>> Core<S> for DegradedCore<S, M> {
         connection: u64,
         request: Request<S::Command, S::Query>,
     ) -> Option<Request<S::Command, S::Query>> {
-        let is_simple = matches!(request.ask, Ask::Submit(_) | Ask::Query(_));
-        if !self.degraded.is_degraded() || !accepts(request.number) || !is_simple {
+        let is_meant =
+            accepts(request.number) && matches!(request.ask, Ask::Submit(_) | Ask::Query(_));
+        if is_meant && !self.degraded.is_degraded() && self.replica().raft().leader().is_none() {
+            // Otherwise the driver could answer first, from a state without this node's changes.
+            let _ = self.feed(now, Happened::Nothing);
+        }
+        if !is_meant || !self.degraded.is_degraded() {
             return Some(request);
         }
         let Request { number, ask } = request;
         if let Some(body) = self.answer_alone(now, (connection, number), ask) {
-            let number = answered(number, self.age(now));
+            let number = without_quorum(number);
             self.errands.push(Errand::Reply { connection, number, body });
         }
         None

@@ -11,7 +11,7 @@ use quorate::codec::Codec;
 use quorate::group::{
     Charter, Checkpoint, Decree, Fetch, Group, Input, Mergeable, Mode, Output, Segment,
 };
-use quorate::id::{Index, Members, Slot, View};
+use quorate::id::{EntryId, Index, Members, Slot, View};
 use quorate::replica::{self, Entry, Replica};
 use quorate::time::{Instant, Now, Span};
 use quorate::{Event, Machine, Outbox, Refused};
@@ -203,6 +203,10 @@ impl<S: Service<Command: Codec>> Core<S> for GroupCore<S> {
 
     fn room_for_requests(&self) -> Option<usize> {
         self.group.room_for_requests()
+    }
+
+    fn recall_commit(&mut self, entry: EntryId) {
+        self.group.recall_commit(entry);
     }
 
     fn answer(&self, request: u64) -> Option<String> {

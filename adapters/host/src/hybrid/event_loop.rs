@@ -118,7 +118,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
         let Channels { node_disk, council_disk, links, checking, server } = channels;
         let (frames, outgoing) = channel();
         let wires = Wires { tasks: node_disk, link: link_to(config, frames), house: server };
-        let mut driver = Driver::new(&config.node, core, book).with_short_form();
+        let mut driver = Driver::new(&config.node, core, book).with_short_form().saving_commits();
         let names = Names(config.node.member_ids());
         driver.observer_mut().set_council(names.clone());
         driver.observer_mut().note_unused(&config.unused);

@@ -188,7 +188,9 @@ fn book_with(members: Members, config: &Config, stored: &Book) -> Book {
     let entries = members.iter().filter_map(entry).collect();
     let page = Page { as_of: Index::ZERO, belong: members, members: entries };
     let me = (stored.me(), stored.slot(), Index::ZERO);
-    Book::new(me, stored.address(), BTreeMap::new(), page)
+    let mut book = Book::new(me, stored.address(), BTreeMap::new(), page);
+    book.applied = stored.applied;
+    book
 }
 
 /// Recovers a member from its data folder, or creates one there.

@@ -132,6 +132,13 @@ impl Observer {
         at(&self.heard, from)
     }
 
+    /// Notes that the replica takes an entry from before its restart as committed.
+    pub(crate) fn recall_commit(&mut self, entry: quorate::id::EntryId) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.recall_commit(entry);
+        }
+    }
+
     /// Takes an input before its step.
     pub(crate) fn before<S: Service>(
         &mut self,

@@ -81,6 +81,8 @@ enum Record<'a, C: Clone> {
     /// In the same content, the digest of the step follows. It is missing if the node ended during the step.
     Step(Elapsed, Input<'a, C>),
     Full,
+    /// Before the next step, the replica has taken this entry as committed.
+    Recalled(quorate::id::EntryId),
 }
 
 /// An input of a replica.

@@ -87,6 +87,11 @@ impl Recorder {
         }
     }
 
+    /// Records that the replica takes an entry from before its restart as committed.
+    pub(crate) fn recall_commit(&mut self, entry: quorate::id::EntryId) {
+        self.record(&Record::<()>::Recalled(entry));
+    }
+
     /// Records an input before its step, because the step may panic.
     pub(crate) fn before<C: Clone + Serialize>(&mut self, now: Now, input: &Input<'_, C>) {
         if self.is_over {

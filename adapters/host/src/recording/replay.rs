@@ -157,12 +157,17 @@ impl<S: Service, R: Read> Replay<S, R> {
             Error::Damaged { at, why, .. } => Error::Damaged { at, why, steps },
             error => error,
         };
-        let (at, content) = match self.reader.next().map_err(placed)? {
-            Found::Content(at, content) => (at, content),
-            Found::End => return Ok(None),
-            Found::Cut(at) => {
-                self.end = End::Cut { at };
-                return Ok(None);
+        let (at, content) = loop {
+            match self.reader.next().map_err(placed)? {
+                Found::Content(at, content) => match decode::<S>(&content) {
+                    Some((Record::Recalled(entry), _)) => self.replica.recall_commit(entry),
+                    _ => break (at, content),
+                },
+                Found::End => return Ok(None),
+                Found::Cut(at) => {
+                    self.end = End::Cut { at };
+                    return Ok(None);
+                }
             }
         };
         let wrong = |why| Error::Damaged { at, why, steps };
