@@ -371,6 +371,9 @@ pub(crate) enum Lease {
         /// takes one round trip, and does not end the epoch.
         #[arg(long, requires = "council", conflicts_with = "nodes")]
         certified: bool,
+        /// Accept an old answer from a node that has no quorum. It says how old it is, and gives nobody the right to use a lease.
+        #[arg(long, conflicts_with = "council")]
+        without_quorum: bool,
         #[command(flatten)]
         group: LeaseGroup,
         /// Print one JSON object a line for each lease, instead of a table.
@@ -484,7 +487,7 @@ pub(crate) enum Data {
 pub(crate) struct DataOptions {
     #[command(flatten)]
     pub(crate) group: Group,
-    /// If the group has no quorum, accept an old answer, or a change that the group merges later.
+    /// Accept an old answer from a node that has no quorum, or a change that the group merges later.
     #[arg(long)]
     pub(crate) without_quorum: bool,
     /// Print JSON.

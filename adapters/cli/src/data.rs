@@ -1,7 +1,8 @@
 //! `quorate data`: counters, texts and sets that can be changed without a quorum.
 
+use crate::age::{show_aged, tell_age};
 use crate::arguments::{Data, DataOptions, Group};
-use crate::output::{Waiting, plain, readable, show, show_json, tell};
+use crate::output::{Waiting, plain, show};
 use crate::verdict::{Failure, Verdict};
 use quorate::crdt::Error;
 use quorate::data::{Command, Response, Text};
@@ -9,20 +10,20 @@ use quorate::id::GroupId;
 use quorate::lease::{Name, Table};
 use quorate::time::Span;
 use quorate_host::data::{Answer, Beside, Entry, Query};
+use quorate_host::degraded::client::Aged;
 use quorate_host::extended::Extended;
 use quorate_std::client::Client;
 use serde::Serialize;
-use std::time::Duration;
 
 pub(crate) fn run(command: Data) -> Verdict {
     match command {
         Data::Show { name, options } => match query(&options, Query::One { name })? {
-            Answer::Entry(entry) => show_entry(&entry, options.json),
+            (Answer::Entry(entry), age) => show_entry(&entry, age, options.json),
             _ => Err(unexpected()),
         },
         Data::List { prefix, options } => match query(&options, Query::List { prefix })? {
-            Answer::Names(names) => {
-                names.iter().try_for_each(|name| show_name(*name, options.json))
+            (Answer::Names(names), age) => {
+                names.iter().try_for_each(|name| show_name(*name, age, options.json))
             }
             _ => Err(unexpected()),
         },
@@ -45,7 +46,7 @@ fn connect(options: &DataOptions) -> Result<Client<Beside<Table>>, Failure> {
     Ok(client.with_identity(group.identity.clone()))
 }
 
-fn query(options: &DataOptions, query: Query) -> Result<Answer, Failure> {
+fn query(options: &DataOptions, query: Query) -> Result<Aged<Answer>, Failure> {
     let mut client = connect(options)?;
     let waiting = Waiting::show("waiting for an answer");
     let query = Extended::Second(query);
@@ -57,7 +58,7 @@ fn query(options: &DataOptions, query: Query) -> Result<Answer, Failure> {
     drop(waiting);
     tell_age(age);
     match answer {
-        Extended::Second(answer) => Ok(answer),
+        Extended::Second(answer) => Ok((answer, age)),
         Extended::First(_) => Err(unexpected()),
     }
 }
@@ -67,7 +68,7 @@ fn change(options: &DataOptions, command: Command) -> Verdict {
     show_response(ask_change(options, command)?, options.json, refused)
 }
 
-fn ask_change(options: &DataOptions, command: Command) -> Result<Response, Failure> {
+fn ask_change(options: &DataOptions, command: Command) -> Result<Aged<Response>, Failure> {
     let mut client = connect(options)?;
     let waiting = Waiting::show("waiting for an answer");
     let command = Extended::Second(command);
@@ -79,16 +80,20 @@ fn ask_change(options: &DataOptions, command: Command) -> Result<Response, Failu
     drop(waiting);
     tell_age(age);
     match response {
-        Extended::Second(response) => Ok(response),
+        Extended::Second(response) => Ok((response, age)),
         Extended::First(_) => Err(unexpected()),
     }
 }
 
-fn show_response(response: Response, json: bool, refused: impl Fn(Error) -> Failure) -> Verdict {
+fn show_response(
+    (response, age): Aged<Response>,
+    json: bool,
+    refused: impl Fn(Error) -> Failure,
+) -> Verdict {
     match response {
-        Response::Count(count) if json => show_json(&Changed { count }),
+        Response::Count(count) if json => show_aged(&Changed { count }, age),
         Response::Count(count) => show(&count.to_string()),
-        Response::Done if json => show_json(&Done { done: true }),
+        Response::Done if json => show_aged(&Done { done: true }, age),
         Response::Done => show("done"),
         Response::Refused(error) => Err(refused(error)),
         _ => Err(unexpected()),
@@ -106,19 +111,9 @@ pub(crate) fn resize(group: Group, room: u32, json: bool) -> Verdict {
     show_response(ask_change(&options, Command::Resize { room })?, json, refused)
 }
 
-/// Says that the answer came from a node without a quorum.
-fn tell_age(age: Option<Span>) {
-    if let Some(age) = age {
-        let age = readable(Duration::from(age));
-        tell(&format!(
-            "the group has no quorum; the answer is from a node that last had one {age} ago"
-        ));
-    }
-}
-
-fn show_entry(entry: &Entry, json: bool) -> Verdict {
+fn show_entry(entry: &Entry, age: Option<Span>, json: bool) -> Verdict {
     if json {
-        return show_json(entry);
+        return show_aged(entry, age);
     }
     show(&format!("count: {}", entry.count))?;
     let lines = |title: &str, texts: &[Text]| {
@@ -128,8 +123,8 @@ fn show_entry(entry: &Entry, json: bool) -> Verdict {
     lines("element", &entry.elements)
 }
 
-fn show_name(name: Name, json: bool) -> Verdict {
-    if json { show_json(&NameObject { name }) } else { show(&plain(name.as_str())) }
+fn show_name(name: Name, age: Option<Span>, json: bool) -> Verdict {
+    if json { show_aged(&NameObject { name }, age) } else { show(&plain(name.as_str())) }
 }
 
 fn unexpected() -> Failure {

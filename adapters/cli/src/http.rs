@@ -19,7 +19,7 @@ const CONNECTIONS: usize = 1_024;
 /// The most connections of programs that look at the health and the metrics of a member of a Byzantine group.
 const LOOKERS: usize = 64;
 /// How many files the gateway needs for its own connections to each node.
-const OWN: usize = 24;
+const OWN: usize = 36;
 /// How long the group has to answer a request.
 const PATIENCE: Duration = Duration::from_secs(5);
 

@@ -1,5 +1,6 @@
 //! `quorate lease`: acquire, renew, release, list and watch leases.
 
+use crate::age::{show_aged, tell_age};
 use crate::arguments::{Lease as LeaseCommand, LeaseGroup};
 use crate::council::unsigned::Unsigned;
 use crate::council::{asking, members};
@@ -77,8 +78,8 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
             })?;
             migrated((scope, token), to, &response, json)
         }
-        LeaseCommand::List { prefix, certified, group, json } => {
-            list(&mut LeaseClient::connect(&group)?, prefix, certified, json)
+        LeaseCommand::List { prefix, certified, without_quorum, group, json } => {
+            list(&mut LeaseClient::connect(&group)?, prefix, (certified, without_quorum), json)
         }
         LeaseCommand::Limit { leases, group, json } => data::resize(group, leases, json),
         LeaseCommand::Watch { after, for_events, group, json } => {
@@ -227,9 +228,22 @@ fn release(client: &mut LeaseClient, scope: Name, token: Token, json: bool) -> V
     }
 }
 
-fn list(client: &mut LeaseClient, prefix: String, certified: bool, json: bool) -> Verdict {
-    let query = Query::List { prefix };
+fn list(
+    client: &mut LeaseClient,
+    prefix: String,
+    (certified, without_quorum): (bool, bool),
+    json: bool,
+) -> Verdict {
+    let (query, mut age) = (Query::List { prefix }, None);
     let answer = match client {
+        LeaseClient::Raft(client) if without_quorum => {
+            let waiting = Waiting::show("waiting for an answer");
+            let answer;
+            (answer, age) = client.query_anyway(query)?;
+            drop(waiting);
+            tell_age(age);
+            answer
+        }
         LeaseClient::Hybrid(client, unsigned) if certified => {
             if unsigned.if_needed().is_some() {
                 return Err(Failure::Refused(
@@ -253,12 +267,8 @@ fn list(client: &mut LeaseClient, prefix: String, certified: bool, json: bool) -
     if json {
         return leases.iter().try_for_each(|lease| {
             let Lease { scope, holder, token, expires_at, .. } = *lease;
-            show_json(&LeaseObject {
-                scope,
-                holder,
-                token,
-                expires_in_ms: ms(time_until(expires_at)),
-            })
+            let expires_in_ms = ms(time_until(expires_at));
+            show_aged(&LeaseObject { scope, holder, token, expires_in_ms }, age)
         });
     }
     if !leases.is_empty() {

@@ -2,6 +2,7 @@
 //! codes are in [`verdict`].
 
 mod addresses;
+mod age;
 mod arguments;
 mod council;
 mod data;

@@ -1,9 +1,9 @@
 //! Requests about counters, texts and sets, which also work without a quorum.
 
 use crate::answer::{Answer, Refusal, key, name, object, text};
-use crate::gateway::Gateway;
+use crate::call::{Call, Needs};
 use axum::body::Bytes;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response as HttpResponse};
 use quorate::data::{Command, Response};
@@ -72,29 +72,29 @@ struct Done {
 }
 
 pub(crate) async fn list(
-    State(gateway): State<Gateway>,
+    call: Call,
     Query(options): Query<Options>,
 ) -> Result<HttpResponse, Refusal> {
     let prefix = options.prefix.clone();
-    match read(&gateway, &options, Wanted::List { prefix }).await? {
+    match read(call, &options, Wanted::List { prefix }).await? {
         (Said::Names(names), age) => Ok(Aged::answer(Names { names }, age)),
         _ => Err(Refusal::unexpected()),
     }
 }
 
 pub(crate) async fn one(
-    State(gateway): State<Gateway>,
+    call: Call,
     Path(of): Path<String>,
     Query(options): Query<Options>,
 ) -> Result<HttpResponse, Refusal> {
-    match read(&gateway, &options, Wanted::One { name: name(&of)? }).await? {
+    match read(call, &options, Wanted::One { name: name(&of)? }).await? {
         (Said::Entry(entry), age) => Ok(Aged::<Entry>::answer(entry, age)),
         _ => Err(Refusal::unexpected()),
     }
 }
 
 /// The parts of a request for a change.
-type Asked = (State<Gateway>, Path<String>, Query<Options>, HeaderMap, Bytes);
+type Asked = (Call, Path<String>, Query<Options>, HeaderMap, Bytes);
 
 pub(crate) async fn add(asked: Asked) -> Result<HttpResponse, Refusal> {
     let command = |name, body: &[u8]| {
@@ -130,16 +130,15 @@ pub(crate) async fn delete(asked: Asked) -> Result<HttpResponse, Refusal> {
 }
 
 async fn read(
-    gateway: &Gateway,
+    mut call: Call,
     options: &Options,
     query: Wanted,
 ) -> Result<(Said, Option<Span>), Refusal> {
     let query = Extended::Second(query);
-    let _turn = gateway.turn().await?;
     let (said, age) = if options.without_quorum {
-        gateway.data.read_anyway(query).await?
+        call.data(Needs::State).await?.read_anyway(query).await?
     } else {
-        (gateway.data.read(query).await?, None)
+        (call.data(Needs::Quorum).await?.read(query).await?, None)
     };
     match said {
         Extended::Second(said) => Ok((said, age)),
@@ -149,21 +148,22 @@ async fn read(
 
 /// Sends the command that `command` makes of the name and the body.
 async fn change(
-    (State(gateway), Path(of), Query(options), headers, body): Asked,
+    (mut call, Path(of), Query(options), headers, body): Asked,
     command: impl FnOnce(Name, &[u8]) -> Result<Command, Refusal>,
 ) -> Result<HttpResponse, Refusal> {
     let command = command(name(&of)?, &body)?;
     let key = key(&headers, &format!("{command:?}"))?;
     let command = Extended::Second(command);
-    let _turn = gateway.turn().await?;
     let (said, age) = match (key, options.without_quorum) {
         (Some(_), true) => {
             let message = "without a quorum no key can be remembered; leave out Idempotency-Key or without_quorum";
             return Err(Refusal::malformed(message));
         }
-        (Some(key), false) => (gateway.data.propose_once(&key, command).await?, None),
-        (None, true) => gateway.data.propose_anyway(command).await?,
-        (None, false) => (gateway.data.propose(command).await?, None),
+        (Some(key), false) => {
+            (call.data(Needs::Quorum).await?.propose_once(&key, command).await?, None)
+        }
+        (None, true) => call.data(Needs::Taker).await?.propose_anyway(command).await?,
+        (None, false) => (call.data(Needs::Quorum).await?.propose(command).await?, None),
     };
     match said {
         Extended::Second(Response::Count(count)) => Ok(Aged::answer(Count { count }, age)),

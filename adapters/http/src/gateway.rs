@@ -1,6 +1,7 @@
 //! What all requests share: the clients of the group.
 
 use crate::answer::Refusal;
+use crate::call::Turns;
 use crate::{data, leases, metrics, node};
 use axum::Router;
 use axum::body::to_bytes;
@@ -84,8 +85,6 @@ async fn refuse_in_json(request: Request, next: Next) -> Response {
     Response::from_parts(parts, refusal.into_body())
 }
 
-/// The most requests that are sent to the group at once. Further ones wait.
-const TURNS: usize = 8;
 /// The most requests about the nodes themselves that are answered at once.
 const LOOKS: usize = 4;
 /// The most clients that watch at once. Each keeps its connection, and asks the group ten times a second.
@@ -103,8 +102,7 @@ pub struct Gateway {
     /// For watches, which must not keep other requests waiting.
     pub(crate) watching: Handle<Table>,
     pub(crate) asker: Asker,
-    /// A place for each request that is sent to the group.
-    turns: Arc<Semaphore>,
+    pub(crate) turns: Turns,
     /// A place for each request about the nodes themselves.
     looks: Arc<Semaphore>,
     within: Duration,
@@ -119,7 +117,7 @@ pub struct Gateway {
 
 impl Gateway {
     /// A gateway to a group that has these nodes, and perhaps others. It shows the health and the metrics of the first one.
-    /// Each request ends `within` this time.
+    /// Each request ends `within` this time, unless it has a timeout of its own.
     ///
     /// # Errors
     /// [`Failure::Refused`] if `nodes` is empty or longer than a group can be, or if `within` is zero.
@@ -142,7 +140,7 @@ impl Gateway {
             data: Handle::secured(nodes, group, within, identity.clone())?,
             watching: Handle::secured(nodes, group, within, identity.clone())?,
             asker: Asker::new(identity),
-            turns: Arc::new(Semaphore::new(TURNS)),
+            turns: Turns::new(),
             looks: Arc::new(Semaphore::new(LOOKS)),
             within,
             group,
@@ -152,18 +150,18 @@ impl Gateway {
         })
     }
 
-    /// Waits until a request may be sent to the group. Each request needs connections to nodes, and so files of this process.
-    pub(crate) async fn turn(&self) -> Result<OwnedSemaphorePermit, Refusal> {
-        self.place(&self.turns).await
-    }
-
     /// Waits until nodes may be asked about themselves. That also works while requests to the group wait for a quorum.
     pub(crate) async fn look(&self) -> Result<OwnedSemaphorePermit, Refusal> {
-        self.place(&self.looks).await
+        self.place(&self.looks, None).await
     }
 
-    async fn place(&self, among: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Refusal> {
-        let turn = timeout(self.within, Arc::clone(among).acquire_owned()).await;
+    /// Waits for one of these places, as long as the request's own timeout or else the gateway's.
+    pub(crate) async fn place(
+        &self,
+        among: &Arc<Semaphore>,
+        within: Option<Duration>,
+    ) -> Result<OwnedSemaphorePermit, Refusal> {
+        let turn = timeout(within.unwrap_or(self.within), Arc::clone(among).acquire_owned()).await;
         turn.ok().and_then(Result::ok).ok_or_else(|| {
             let message = "too many requests wait; the request had no effect";
             Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "busy", message)

@@ -1,6 +1,7 @@
 //! Requests about leases.
 
 use crate::answer::{Answer, Refusal, key, name, object};
+use crate::call::{Call, Needs};
 use crate::gateway::Gateway;
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, Query, State};
@@ -22,6 +23,8 @@ use tokio::time::timeout;
 
 /// How often a watch without changes sends a comment, so that proxies keep the connection.
 const ALIVE: Duration = Duration::from_secs(10);
+/// The header that says how old an answer without a quorum is at most.
+const AGE: &str = "without-quorum-for-ms";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -40,6 +43,13 @@ pub(crate) struct Renew {
 pub(crate) struct Prefix {
     #[serde(default)]
     prefix: String,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Accepted {
+    /// Whether an old answer is accepted from a node that has no quorum.
+    #[serde(default)]
+    without_quorum: bool,
 }
 
 #[derive(Deserialize)]
@@ -68,7 +78,7 @@ struct Held {
 }
 
 pub(crate) async fn acquire(
-    State(gateway): State<Gateway>,
+    mut call: Call,
     Path(scope): Path<String>,
     headers: HeaderMap,
     body: Bytes,
@@ -76,12 +86,14 @@ pub(crate) async fn acquire(
     let Acquire { holder, duration_ms } = object(&body)?;
     let (scope, holder) = (name(&scope)?, name(&holder)?);
     let command = Command::Acquire { scope, holder, duration: Span::millis(duration_ms) };
-    let said = match (key(&headers, &format!("{command:?}"))?, gateway.turn().await?) {
-        (None, _turn) => gateway.leases.propose(command).await?,
-        (Some(key), _turn) => match gateway.leases.propose_once(&key, command).await? {
+    let key = key(&headers, &format!("{command:?}"))?;
+    let leases = call.leases(Needs::Quorum).await?;
+    let said = match key {
+        None => leases.propose(command).await?,
+        Some(key) => match leases.propose_once(&key, command).await? {
             // This may be the answer to an earlier request, and the lease may have ended since. Only a renewal tells.
             Response::Granted { token, .. } => {
-                match gateway.leases.propose(Command::Renew { scope, token }).await? {
+                match leases.propose(Command::Renew { scope, token }).await? {
                     renewed @ Response::Granted { .. } => renewed,
                     _ => {
                         let message = "the lease that this Idempotency-Key acquired has ended; use another key";
@@ -96,53 +108,72 @@ pub(crate) async fn acquire(
 }
 
 pub(crate) async fn renew(
-    State(gateway): State<Gateway>,
+    mut call: Call,
     Path(scope): Path<String>,
     body: Bytes,
 ) -> Result<HttpResponse, Refusal> {
     let (scope, Renew { token }) = (name(&scope)?, object(&body)?);
     let command = Command::Renew { scope, token: Token::new(Index::new(token)) };
-    let _turn = gateway.turn().await?;
-    granted(scope, None, gateway.leases.propose(command).await?)
+    let leases = call.leases(Needs::Quorum).await?;
+    granted(scope, None, leases.propose(command).await?)
 }
 
 pub(crate) async fn release(
-    State(gateway): State<Gateway>,
+    mut call: Call,
     Path(scope): Path<String>,
     Query(Renew { token }): Query<Renew>,
 ) -> Result<HttpResponse, Refusal> {
     let scope = name(&scope)?;
     let command = Command::Release { scope, token: Token::new(Index::new(token)) };
-    let _turn = gateway.turn().await?;
-    match gateway.leases.propose(command).await? {
+    let leases = call.leases(Needs::Quorum).await?;
+    match leases.propose(command).await? {
         Response::Released => Ok(StatusCode::NO_CONTENT.into_response()),
         other => Err(refusal(&other)),
     }
 }
 
 pub(crate) async fn list(
-    State(gateway): State<Gateway>,
+    call: Call,
     Query(Prefix { prefix }): Query<Prefix>,
+    Query(accepted): Query<Accepted>,
 ) -> Result<HttpResponse, Refusal> {
-    let _turn = gateway.turn().await?;
-    match gateway.leases.read(Wanted::List { prefix }).await? {
-        Said::Leases(leases) => {
-            Ok(Answer(leases.iter().map(held).collect::<Vec<_>>()).into_response())
-        }
-        _ => Err(Refusal::unexpected()),
-    }
+    let answer = |said| match said {
+        Said::Leases(leases) => Answer(leases.iter().map(held).collect::<Vec<_>>()).into_response(),
+        _ => Refusal::unexpected().into_response(),
+    };
+    read(call, accepted, Wanted::List { prefix }, answer).await
 }
 
 pub(crate) async fn one(
-    State(gateway): State<Gateway>,
+    call: Call,
     Path(scope): Path<String>,
+    Query(accepted): Query<Accepted>,
 ) -> Result<HttpResponse, Refusal> {
-    let _turn = gateway.turn().await?;
-    match gateway.leases.read(Wanted::One { scope: name(&scope)? }).await? {
-        Said::Lease(Some(lease)) => Ok(Answer(held(&lease)).into_response()),
-        Said::Lease(None) => Err(refusal(&Response::NotHeld)),
-        _ => Err(Refusal::unexpected()),
+    let answer = |said| match said {
+        Said::Lease(Some(lease)) => Answer(held(&lease)).into_response(),
+        Said::Lease(None) => refusal(&Response::NotHeld).into_response(),
+        _ => Refusal::unexpected().into_response(),
+    };
+    read(call, accepted, Wanted::One { scope: name(&scope)? }, answer).await
+}
+
+/// Sends a query. The age of an answer without a quorum is in a header, because a list has no place for it.
+async fn read(
+    mut call: Call,
+    Accepted { without_quorum }: Accepted,
+    query: Wanted,
+    answer: impl FnOnce(Said) -> HttpResponse,
+) -> Result<HttpResponse, Refusal> {
+    let (said, age) = if without_quorum {
+        call.leases(Needs::State).await?.read_anyway(query).await?
+    } else {
+        (call.leases(Needs::Quorum).await?.read(query).await?, None)
+    };
+    let mut response = answer(said);
+    if let Some(age) = age {
+        response.headers_mut().insert(AGE, age.as_millis().into());
     }
+    Ok(response)
 }
 
 /// Sends each change of a lease as a server-sent event, whose id is the entry of the log that made it. A browser that

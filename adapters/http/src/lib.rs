@@ -17,6 +17,7 @@
 //! | `GET /metrics` | the figures of the node, for Prometheus |
 
 mod answer;
+mod call;
 mod council;
 mod data;
 mod gateway;
