@@ -173,6 +173,12 @@ pub trait Core<S: Service>: Send {
         None
     }
 
+    /// What an operator must know when the node ends, for whatever reason.
+    #[doc(hidden)]
+    fn farewell(&self) -> Option<String> {
+        None
+    }
+
     /// As [`Replica::recall_commit`].
     #[doc(hidden)]
     fn recall_commit(&mut self, _: EntryId) {}
@@ -485,8 +491,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                         self.reply(connection, request.number, body, io);
                         continue;
                     }
-                    let request = self.core.take(now, connection, request);
-                    let request = request.and_then(|it| self.answer_alone(now, connection, it, io));
+                    let request = self.answer_alone(now, connection, request, io);
                     let Some(request) = request else { continue };
                     Event::Request(connection, request)
                 }
@@ -596,6 +601,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             Event::HandOver => self.hand_over(now),
             Event::Introduced(slot, id, address) => {
                 self.introduced.insert(slot, (id, address));
+                self.alone.met_at = Some(now.mono);
                 if slot != self.book.slot()
                     && let Some(question) = self.readers.met(slot, now.mono)
                 {

@@ -27,6 +27,8 @@ pub(super) struct Alone {
     /// Whether it saves the last applied entry.
     pub(super) saves: bool,
     pub(super) age: Age,
+    /// When another member last connected.
+    pub(super) met_at: Option<Instant>,
     /// Since when it knows of no leader.
     lost_at: Option<Instant>,
     /// What it knew about its state when it last had no quorum.
@@ -44,6 +46,7 @@ impl Alone {
             after: quorate::group::degraded::Config::new().after,
             saves: false,
             age: Age::default(),
+            met_at: None,
             lost_at: None,
             last: None,
             saved: (saved, None),
@@ -106,14 +109,24 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         io.disk(Task::Members(store::bytes_of_hints(self.book.page(), self.alone.saved.0)));
     }
 
-    /// Answers a request that accepts it, if the node has no quorum. Returns every other request.
+    /// Whether the group has no entry yet, and its founders are still arriving.
+    fn is_being_founded(&self, now: Now) -> bool {
+        self.core.replica().raft().log().last() == EntryId::ZERO
+            && self.alone.met_at.is_some_and(|at| now.mono.since(at) < self.alone.after)
+    }
+
+    /// Lets the machine take a request, or else answers it if it accepts that and the node has no quorum. Returns every other request.
     pub(super) fn answer_alone(
-        &self,
+        &mut self,
         now: Now,
         connection: u64,
         request: Request<S::Command, S::Query>,
         io: &mut impl Io,
     ) -> Option<Request<S::Command, S::Query>> {
+        if accepts(request.number) && self.is_being_founded(now) {
+            return Some(request);
+        }
+        let request = self.core.take(now, connection, request)?;
         if !accepts(request.number) || !self.is_alone(now) {
             return Some(request);
         }
