@@ -480,6 +480,25 @@ pub(crate) enum Data {
         #[command(flatten)]
         options: DataOptions,
     },
+    /// Set how large the data of the group may become. `quorate status` must show rules 3 or higher.
+    Limit {
+        /// The size, at most 32MiB: a number of bytes, or one with KiB or MiB.
+        #[arg(value_name = "SIZE", value_parser = size)]
+        bytes: u32,
+        #[command(flatten)]
+        group: Group,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Merge the changes that a node has taken without a quorum, after it was removed or its group was recovered. The node must not run.
+    Merge {
+        /// The node's configuration file.
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+        #[command(flatten)]
+        group: Group,
+    },
 }
 
 /// The options of `quorate data`.
@@ -603,6 +622,18 @@ pub(crate) struct LeaseGroup {
 /// Reads a file with a certificate and its key.
 pub(crate) fn identity(file: &str) -> Result<Identity, String> {
     Identity::load(Path::new(file), None).map_err(|error| error.to_string())
+}
+
+/// Parses the size of the data.
+fn size(text: &str) -> Result<u32, String> {
+    let with = |(name, unit)| Some((text.strip_suffix(name)?, unit));
+    let (digits, unit) =
+        [("KiB", 1 << 10), ("MiB", 1 << 20)].into_iter().find_map(with).unwrap_or((text, 1));
+    let bytes = digits.parse::<u32>().ok().and_then(|it| it.checked_mul(unit));
+    let most = quorate::limits::LARGEST_DOCUMENT;
+    bytes.filter(|it| (1..=most).contains(&(*it as usize))).ok_or_else(|| {
+        format!("write a size from 1 to {}MiB, such as 65536, 512KiB or 8MiB", most >> 20)
+    })
 }
 
 /// Parses a duration: a whole number and its unit.

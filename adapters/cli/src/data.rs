@@ -36,6 +36,10 @@ pub(crate) fn run(command: Data) -> Verdict {
             change(&options, Command::Remove { name, element })
         }
         Data::Delete { name, options } => change(&options, Command::Delete { name }),
+        Data::Limit { bytes, group, json } => {
+            change(&DataOptions { group, without_quorum: false, json }, Command::SetLimit { bytes })
+        }
+        Data::Merge { config, group } => crate::merge::run(&config, &group),
     }
 }
 
@@ -64,7 +68,11 @@ fn query(options: &DataOptions, query: Query) -> Result<Aged<Answer>, Failure> {
 }
 
 fn change(options: &DataOptions, command: Command) -> Verdict {
-    let refused = |error: Error| Failure::Refused(error.to_string());
+    let refused = |error| {
+        let advice =
+            if error == Error::Full { ", or allow more with `quorate data limit`" } else { "" };
+        Failure::Refused(format!("{error}{advice}"))
+    };
     show_response(ask_change(options, command)?, options.json, refused)
 }
 

@@ -15,6 +15,7 @@ mod keys;
 mod lease;
 mod log;
 mod members;
+mod merge;
 mod output;
 mod recover;
 mod serve;

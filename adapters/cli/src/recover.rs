@@ -64,6 +64,11 @@ pub(crate) fn recover(config: &Path, is_trial: bool) -> Verdict {
     let leases = figures.iter().find(|(name, _)| *name == "leases").map_or(0, |(_, it)| *it);
     let last = written(applied.entry, applied.stamp);
     show(&format!("node {node} has {leases} leases, and the log up to {last}"))?;
+    if let Some(changes) = survivor.unmerged() {
+        show(&format!(
+            "it has also taken changes without a quorum ({changes}), which a new group merges"
+        ))?;
+    }
     if is_trial {
         return show(
             "nothing was changed; of several nodes that are left, recover the one with the highest term and entry",
@@ -156,7 +161,8 @@ fn refuse_beside(
     })?;
     Err(Failure::Refused(if identity.zip(theirs).is_some_and(|(ours, theirs)| ours != theirs) {
         format!(
-            "a new group has begun already, with node {node} at {address}; let this node join it with an empty data folder: \
+            "a new group has begun already, with node {node} at {address}; give it this node's changes with `quorate data merge`, \
+             and let this node join it with an empty data folder: \
              quorate serve --config FILE --join {address}"
         )
     } else {
@@ -176,10 +182,21 @@ fn explain(since: &str, file: &Path, config: &Config, begun: &Begun) -> Verdict 
         "node {node} is the only member of the new group {group} (identity {:016x}), which refuses all former members",
         begun.identity
     ))?;
+    if let Some((changes, former)) = begun.unmerged.zip(begun.former.as_ref()) {
+        show(&format!(
+            "not merged: the state has no room for the node's changes without a quorum ({changes}), so they stay in {}; make room, and give \
+             `quorate data merge` a configuration file with that folder as `data`",
+            former.display()
+        ))?;
+    }
     if let Some(former) = &begun.former {
         show(&format!("the former data is in {}; remove it when all is well", former.display()))?;
     }
     show(&format!("start it: quorate serve --config {}", file.display()))?;
+    show(&format!(
+        "changes that another node has taken without a quorum are only in its data folder; before you empty that: quorate data merge \
+         --config FILE --nodes {address}"
+    ))?;
     show(&format!(
         "then start the others with empty data folders: quorate serve --config FILE --join {address}"
     ))

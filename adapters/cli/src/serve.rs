@@ -73,7 +73,7 @@ pub(crate) fn run(
     if !join.is_empty() {
         join::join(&config, &asker, join, timeout)?;
     }
-    let unused = settings.unused.clone();
+    let (unused, identity) = (settings.unused.clone(), settings.identity.clone());
     let ended = match runtime {
         Runtime::Std => on_std(&config, settings, record),
         Runtime::Tokio => on_tokio(&config, settings, record),
@@ -84,6 +84,9 @@ pub(crate) fn run(
         if error.is_usage() { Failure::Usage(line) } else { Failure::Refused(line) }
     })?;
     let end = stopped.map_err(log::ended)?;
+    if matches!(end, End::Left) {
+        crate::merge::after_leaving(file, &config, identity);
+    }
     let (id, group) = (config.node.id, config.group.id);
     log::info(match end {
         End::Signal => format!("node {id} of group {group} has ended"),

@@ -104,7 +104,12 @@ fn lines(rows: &[Row]) -> Vec<String> {
     lines.extend(unused(rows));
     let (count, all) = (rows.iter().filter(|row| row.status.is_ok()).count(), rows.len());
     if count > 0 {
-        let leases = leases(rows).map_or_else(String::new, |leases| format!("; {leases}"));
+        lines.extend(
+            usage(rows, "data_bytes", "data_limit_bytes")
+                .map(|it| format!("the data takes {it} bytes")),
+        );
+        let leases = usage(rows, "leases", "leases_limit");
+        let leases = leases.map_or_else(String::new, |leases| format!("; leases {leases}"));
         let rules = rules::summary(rows.iter().map(|row| Rules::of(&row.figures)), "node");
         lines.push(format!("{count} of {all} nodes answer; {}{leases}; {rules}", leading(rows)));
     }
@@ -178,12 +183,12 @@ fn read_figures(text: &str) -> BTreeMap<String, u64> {
     text.lines().filter_map(figure).collect()
 }
 
-/// How many leases the group holds and may hold, as the node knows it that has applied most.
-fn leases(rows: &[Row]) -> Option<String> {
+/// How much the group holds and may hold, by the figures with these names, as the node knows it that has applied most.
+fn usage(rows: &[Row], used: &str, limit: &str) -> Option<String> {
     let applied = |row: &&Row| row.status.as_ref().map_or(0, |status| status.applied);
     let figures =
-        &rows.iter().filter(|row| row.figures.contains_key("leases")).max_by_key(applied)?.figures;
-    Some(format!("leases {} of {}", figures.get("leases")?, figures.get("leases_limit")?))
+        &rows.iter().filter(|row| row.figures.contains_key(used)).max_by_key(applied)?.figures;
+    Some(format!("{} of {}", figures.get(used)?, figures.get(limit)?))
 }
 
 const HEAD: [&str; 12] = [

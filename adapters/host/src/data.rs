@@ -273,7 +273,12 @@ impl<L: Service + Clone> Service for Beside<L> {
     }
 
     fn figures(&self) -> Vec<(&'static str, u64)> {
-        self.first.figures()
+        let (mut figures, document) = (self.first.figures(), self.data.document());
+        figures.extend([
+            ("data_bytes", document.bytes() as u64),
+            ("data_limit_bytes", document.limit() as u64),
+        ]);
+        figures
     }
 }
 

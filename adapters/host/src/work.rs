@@ -2,7 +2,7 @@
 //! runtime's channels, and decides when the node ends.
 
 use crate::book::{Book, Entry};
-use crate::console::Line;
+use crate::console::{Level, Line};
 use crate::driver::{self, Core, Driver, Io};
 use crate::group_record::Founding;
 use crate::lifecycle::Stopped;
@@ -339,6 +339,20 @@ impl<S: Service, M: Core<S>> Work<S, M> {
     /// # Errors
     /// [`Stopped`], if the node must end.
     pub fn turn(
+        &mut self,
+        now: Now,
+        happened: impl Iterator<Item = Event<S>>,
+    ) -> Result<bool, Stopped> {
+        let goes_on = self.handle(now, happened);
+        if goes_on != Ok(true)
+            && let Some(line) = self.core().farewell()
+        {
+            Line::new(Level::Warn, line).by(self.driver.book().me().node).log();
+        }
+        goes_on
+    }
+
+    fn handle(
         &mut self,
         now: Now,
         happened: impl Iterator<Item = Event<S>>,

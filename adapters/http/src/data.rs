@@ -6,6 +6,7 @@ use axum::body::Bytes;
 use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response as HttpResponse};
+use quorate::crdt::Error;
 use quorate::data::{Command, Response};
 use quorate::lease::Name;
 use quorate::time::Span;
@@ -168,6 +169,9 @@ async fn change(
     match said {
         Extended::Second(Response::Count(count)) => Ok(Aged::answer(Count { count }, age)),
         Extended::Second(Response::Done) => Ok(Aged::answer(Done { done: true }, age)),
+        Extended::Second(Response::Refused(error @ Error::Overflow)) => {
+            Err(Refusal::new(StatusCode::BAD_REQUEST, "refused", error.to_string()))
+        }
         Extended::Second(Response::Refused(error)) => {
             Err(Refusal::new(StatusCode::INSUFFICIENT_STORAGE, "full", error.to_string()))
         }

@@ -105,9 +105,13 @@ fn is_gauge(name: &str) -> bool {
     GAUGES.contains(&name) || name.starts_with("log_") || name.starts_with("council_")
 }
 
-const GAUGES: [&str; 13] = [
+const GAUGES: [&str; 18] = [
     "connections",
     "connections_limit",
+    "data_bytes",
+    "data_limit_bytes",
+    "degraded",
+    "degraded_overdue",
     "has_primary",
     "is_joining",
     "is_primary",
@@ -118,6 +122,7 @@ const GAUGES: [&str; 13] = [
     "requests_waiting",
     "rules",
     "rules_known",
+    "unmerged_bytes",
     "view",
 ];
 
@@ -126,7 +131,7 @@ fn help(name: &str) -> &'static str {
     HELP.iter().find(|it| it.0 == name).map_or("A figure of a later version", |it| it.1)
 }
 
-const HELP: [(&str, &str); 45] = [
+const HELP: [(&str, &str); 50] = [
     ("clock_ahead", "How far the clock of the node is ahead of the group's time"),
     ("clock_behind", "How far the clock of the node is behind the group's time"),
     ("connections", "The open connections of members and clients"),
@@ -137,6 +142,13 @@ const HELP: [(&str, &str); 45] = [
     ("council_primary", "The node that is the primary of the council"),
     ("council_waiting", "The requests to the council that wait to be executed"),
     ("council_view", "The view that the member of the council is in or wants to enter"),
+    ("data_bytes", "The size of the counters, texts and sets"),
+    ("data_limit_bytes", "The size beyond which the group refuses to let them grow"),
+    ("degraded", "Whether the node works without a quorum"),
+    (
+        "degraded_overdue",
+        "Whether it has done so for max_divergence_duration_ms, and takes no more changes",
+    ),
     ("elections_started", "How often the node has asked for votes"),
     ("elections_won", "How often the node has become the leader"),
     ("epochs_left", "How often the node has left an epoch"),
@@ -173,6 +185,10 @@ const HELP: [(&str, &str); 45] = [
         "How often an entry had a timestamp too far ahead of the node's clock",
     ),
     ("truncations", "How often entries of another leader have replaced entries of the log"),
+    (
+        "unmerged_bytes",
+        "The changes that the node has taken without a quorum since its start, and that the group lacks",
+    ),
     ("view", "The view that the member is in or wants to enter"),
     ("views_entered", "How often the member of the council has entered a view"),
 ];

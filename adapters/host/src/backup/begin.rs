@@ -4,7 +4,7 @@ use super::file::Backup;
 use super::replacing::{finish, replace};
 use crate::book::{Entry, Page, written};
 use crate::config::Config;
-use crate::degraded;
+use crate::degraded::{self, Changes};
 use crate::files::keep;
 use crate::folder::{self, Folder, Identity, Membership};
 use crate::group_record;
@@ -113,6 +113,8 @@ pub struct Begun {
     pub identity: u64,
     /// The folder with the former data of the node, if it had any. No node may use it again.
     pub former: Option<PathBuf>,
+    /// The changes from a time without a quorum for which the state had no room. They stay with the former data.
+    pub unmerged: Option<Changes>,
 }
 
 /// Finishes what [`restore`] or [`Survivor::begin_group`] was doing in the data folder when it was interrupted. Returns whether
@@ -162,6 +164,12 @@ impl<S: Service + Mergeable> Survivor<S> {
         &self.replica
     }
 
+    /// The changes that the node has taken without a quorum, and that its log lacks.
+    #[must_use]
+    pub fn unmerged(&self) -> Option<Changes> {
+        Changes::between(self.replica.state().document(), self.aside.as_ref()?)
+    }
+
     /// The identity of the lost group, if the node had learned it.
     #[must_use]
     pub fn identity(&self) -> Option<u64> {
@@ -179,20 +187,25 @@ impl<S: Service + Mergeable> Survivor<S> {
     }
 
     /// Begins a new group with this state, whose only member is this node. Changes that the node has taken without a quorum
-    /// belong to the state. The former data moves to a subfolder.
+    /// belong to the state, if it has room for them. The former data moves to a subfolder.
     ///
     /// # Errors
     /// [`Error`].
     pub fn begin_group(self, now: Now) -> Result<Begun, Error> {
+        let mut unmerged = self.unmerged();
         let Self { config, replica, aside, store } = self;
         let former = store.incarnation();
         // Frees the lock on the folder.
         drop(store);
-        let merge = |state: &mut S| match aside {
-            Some(aside) => state.document_mut().catch_up(&aside).map_err(|_| Error::State),
-            None => Ok(()),
+        let merge = |state: &mut S| {
+            let mut merged = state.document().clone();
+            if aside.is_some_and(|aside| merged.catch_up(&aside).is_ok()) {
+                (*state.document_mut(), unmerged) = (merged, None);
+            }
+            Ok(())
         };
-        begin(&config, replica, merge, former, now)
+        let begun = begin(&config, replica, merge, former, now)?;
+        Ok(Begun { unmerged, ..begun })
     }
 }
 
@@ -207,6 +220,15 @@ pub fn restore<S: Service>(
     now: Now,
 ) -> Result<Begun, Error> {
     folder::check_empty(&config.node.data)?;
+    begin(config, replica_of(config, backup, state)?, |_| Ok(()), 0, now)
+}
+
+/// A replica with the state in a backup.
+pub(crate) fn replica_of<S: Service>(
+    config: &Config,
+    backup: &Backup,
+    state: S,
+) -> Result<Replica<S>, Error> {
     if backup.kind != S::KIND {
         return Err(Error::OtherKind { found: backup.kind.clone(), wanted: S::KIND });
     }
@@ -214,7 +236,7 @@ pub fn restore<S: Service>(
     let membership = first_member(backup.replication_factor, backup.election_timeout_ms);
     let setup = replica_config(config, membership, Limits::default(), 0);
     let replica = Replica::recover(setup, state, Some((base.snapshot, &backup.state)));
-    begin(config, replica.map_err(|_| Error::State)?, |_| Ok(()), 0, now)
+    replica.map_err(|_| Error::State)
 }
 
 /// The membership of the node with which a group begins.
@@ -272,7 +294,7 @@ fn begin<S: Service>(
         let voters = replica.roster_config().replication_factor;
         Ok(folder.set_membership(first_member(voters, timeout))?)
     })?;
-    Ok(Begun { identity, former })
+    Ok(Begun { identity, former, unmerged: None })
 }
 
 /// Saves the first snapshot of a group, and begins a log that continues after it.

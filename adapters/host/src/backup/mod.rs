@@ -18,6 +18,7 @@ mod file;
 mod replacing;
 pub(crate) mod transfer;
 
+pub(crate) use begin::replica_of;
 pub use begin::{Begun, Error, Survivor, finish_interrupted, restore};
 pub use file::{Backup, Damaged};
 pub use transfer::Download;

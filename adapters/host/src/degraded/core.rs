@@ -2,6 +2,7 @@
 
 use super::disk::{Aside, Opened};
 use super::request::{accepts, answered};
+use super::unmerged::Changes;
 use crate::driver::{Core, Errand};
 use crate::protocol::{Ask, ReplyBody, Request, Service};
 use crate::store::random;
@@ -16,6 +17,23 @@ use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, Outbox, Refused};
 use std::collections::BTreeMap;
 
+/// The most clients that wait until their changes are durable.
+const WAITING: usize = 4_096;
+/// The pause between two attempts to write to a disk that has failed.
+const REPAIR: Span = Span::millis(500);
+/// Why a change is refused then.
+const NO_DISK: &str =
+    "it cannot write to its disk at present; free some space there, or see its log";
+
+/// What a node does about its quorum.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Normal,
+    Degraded,
+    /// It has been degraded for so long that it takes no more changes.
+    Overdue,
+}
+
 /// A machine that goes on without a quorum.
 pub struct DegradedCore<S: Service + Mergeable, M = Replica<S>> {
     inner: M,
@@ -28,8 +46,12 @@ pub struct DegradedCore<S: Service + Mergeable, M = Replica<S>> {
     client: ClientId,
     sequence: u64,
     after: Span,
-    /// Whether the log says that the node is degraded.
-    has_told: bool,
+    /// What the log has said last.
+    phase: Phase,
+    /// The number of the last record that the disk was given.
+    written: u64,
+    /// From when on a disk that has failed may be tried again.
+    repair_at: Instant,
 }
 
 impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
@@ -52,7 +74,9 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
             client: ClientId::new(random() >> 2),
             sequence: 0,
             after: config.after,
-            has_told: false,
+            phase: Phase::Normal,
+            written: 0,
+            repair_at: Instant::ORIGIN,
         }
     }
 
@@ -73,9 +97,13 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
         for output in out {
             match output {
                 Output::StoreAll { number, document } => {
+                    self.written = number;
                     self.disk.replace(number, bytes_of(&document));
                 }
-                Output::Store { number, delta } => self.disk.append(number, bytes_of(&delta)),
+                Output::Store { number, delta } => {
+                    self.written = number;
+                    self.disk.append(number, bytes_of(&delta));
+                }
                 Output::Forget => self.disk.replace(0, Vec::new()),
                 Output::Answer { client, sequence: _ } => {
                     let response = self.degraded.answer(client).cloned();
@@ -104,6 +132,58 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
         Ok(())
     }
 
+    /// Tells clients that their changes may be merged or not.
+    fn give_up(&mut self, requests: impl IntoIterator<Item = (u64, u64)>) {
+        let reply =
+            |(connection, number)| Errand::Reply { connection, number, body: ReplyBody::Unknown };
+        self.errands.extend(requests.into_iter().map(reply));
+    }
+
+    /// After the disk has failed: ends the wait of clients, and writes the whole document anew from time to time.
+    fn repair(&mut self, now: Instant) {
+        let waiting = std::mem::take(&mut self.waiting);
+        self.give_up(waiting.into_values());
+        if now >= self.repair_at && self.disk.needs_document() {
+            self.repair_at = now.after(REPAIR);
+            let document = self.degraded.document().map(bytes_of);
+            self.disk.replace(self.written, document.unwrap_or_default());
+        }
+    }
+
+    /// Logs when the node has lost or found its quorum, or takes no more changes.
+    fn follow_phase(&mut self, now: Instant) {
+        let (phase, line) = match (self.degraded.is_degraded(), self.degraded.is_overdue(now)) {
+            (false, _) => (Phase::Normal, "this node reaches a quorum again"),
+            (true, false) => (
+                Phase::Degraded,
+                "this node reaches no quorum; clients that accept it get answers from an old state, and can change data that merge later",
+            ),
+            (true, true) => (
+                Phase::Overdue,
+                "max_divergence_duration_ms has passed without a quorum; this node takes no more changes until it has one, still answers \
+                 reads, and passes its changes to every member that it reaches",
+            ),
+        };
+        if std::mem::replace(&mut self.phase, phase) != phase {
+            self.errands.push(Errand::Log(line.to_owned()));
+        }
+    }
+
+    /// What the node does without a quorum, in one line for operators.
+    fn line(&self) -> String {
+        let refuses = match self.phase {
+            Phase::Overdue => {
+                "; max_divergence_duration_ms has passed, so it takes no more".to_owned()
+            }
+            _ if self.disk.durable().is_none() => format!("; {NO_DISK}"),
+            _ => String::new(),
+        };
+        let bytes = self.degraded.diverged();
+        format!(
+            "has no quorum: answers from an old state, and has {bytes} bytes of changes that the group lacks{refuses}"
+        )
+    }
+
     /// Answers a request without a quorum.
     fn answer_alone(
         &mut self,
@@ -114,16 +194,24 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
         match ask {
             Ask::Submit(replica::Request::Open { .. }) => Some(ReplyBody::Opened),
             Ask::Submit(replica::Request::Command { client, sequence, command }) => {
-                if self.disk.durable().is_none() {
-                    return Some(ReplyBody::Busy("the node's disk has failed".to_owned()));
+                let is_new = !self.degraded.has_answered(client, sequence);
+                if is_new && self.disk.durable().is_none() {
+                    return Some(ReplyBody::Busy(NO_DISK.to_owned()));
                 }
-                self.waiting.insert(client, (connection, number));
+                if is_new && self.waiting.len() >= WAITING {
+                    return Some(ReplyBody::Busy(
+                        "too many changes wait for its disk; try again later".to_owned(),
+                    ));
+                }
+                let earlier = self.waiting.insert(client, (connection, number));
                 let happened = Happened::Write { client, sequence, command: &command };
-                let refused = match self.feed(now, happened) {
-                    Ok(()) => return None,
-                    Err(refused) => refused.to_string(),
+                let Err(refused) = self.feed(now, happened) else {
+                    self.give_up(earlier);
+                    return None;
                 };
-                self.waiting.remove(&client).map(|_| ReplyBody::Busy(refused))
+                self.waiting.remove(&client);
+                self.waiting.extend(earlier.map(|it| (client, it)));
+                Some(ReplyBody::Busy(refused.to_string()))
             }
             Ask::Query(query) => {
                 let state = self.degraded.state().unwrap_or(self.inner.replica().state());
@@ -163,22 +251,35 @@ impl<S: Service + Mergeable, M: Core<S>> Core<S> for DegradedCore<S, M> {
         Some(self.after)
     }
 
+    fn farewell(&self) -> Option<String> {
+        let changes =
+            Changes::between(self.replica().state().document(), self.degraded.document()?)?;
+        Some(format!(
+            "this node ends with changes that were taken without a quorum, and that the group may lack ({changes}); they stay in {}, so \
+             keep that folder until they are merged",
+            self.disk.folder().display()
+        ))
+    }
+
     fn recall_commit(&mut self, entry: EntryId) {
         self.inner.recall_commit(entry);
     }
 
     fn answer(&self, request: u64) -> Option<String> {
         if request == trouble::DEGRADED {
-            return self.degraded.is_degraded().then(|| {
-                let bytes = self.degraded.diverged();
-                format!("has no quorum: answers from an old state, and has {bytes} bytes of changes that the group lacks")
-            });
+            return self.degraded.is_degraded().then(|| self.line());
         }
         self.inner.answer(request)
     }
 
     fn figures(&self) -> Vec<(&'static str, u64)> {
-        self.inner.figures()
+        let mut figures = self.inner.figures();
+        figures.extend([
+            ("degraded", u64::from(self.phase != Phase::Normal)),
+            ("degraded_overdue", u64::from(self.phase == Phase::Overdue)),
+            ("unmerged_bytes", self.degraded.diverged() as u64),
+        ]);
+        figures
     }
 
     fn named_figures(&self) -> Vec<(String, u64)> {
@@ -206,7 +307,12 @@ impl<S: Service + Mergeable, M: Core<S>> Core<S> for DegradedCore<S, M> {
             // Otherwise the driver could answer first, from a state without this node's changes.
             let _ = self.feed(now, Happened::Nothing);
         }
-        if !is_meant || !self.degraded.is_degraded() {
+        // The log does not know a change that was taken without a quorum, and would apply it again.
+        let is_repeated = matches!(
+            request.ask,
+            Ask::Submit(replica::Request::Command { client, sequence, .. }) if self.degraded.has_answered(client, sequence)
+        );
+        if !(is_repeated || is_meant && self.degraded.is_degraded()) {
             return Some(request);
         }
         let Request { number, ask } = request;
@@ -225,18 +331,12 @@ impl<S: Service + Mergeable, M: Core<S>> Core<S> for DegradedCore<S, M> {
     }
 
     fn errands(&mut self, now: Now) -> Vec<Errand<S>> {
-        let durable = self.disk.durable().unwrap_or(0);
-        let _ = self.feed(now, Happened::Stored(durable));
-        let is_degraded = self.degraded.is_degraded();
-        if is_degraded != self.has_told {
-            self.has_told = is_degraded;
-            let line = if is_degraded {
-                "this node reaches no quorum; clients that accept it get answers from an old state, and can change data that merge later"
-            } else {
-                "this node reaches a quorum again"
-            };
-            self.errands.push(Errand::Log(line.to_owned()));
+        let durable = self.disk.durable();
+        let _ = self.feed(now, Happened::Stored(durable.unwrap_or(0)));
+        if durable.is_none() {
+            self.repair(now.mono);
         }
+        self.follow_phase(now.mono);
         std::mem::take(&mut self.errands)
     }
 }

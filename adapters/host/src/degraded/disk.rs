@@ -1,4 +1,7 @@
 //! The changes on the disk that a node has taken without a quorum.
+//!
+//! After a failed write the log is closed, and further changes are dropped: a failed sync is never tried again. The next whole
+//! document opens the log as a restart does, and goes into a new file. It contains the dropped changes.
 
 use crate::console::tell;
 use crate::disk::{self, RealDisk};
@@ -7,18 +10,16 @@ use crate::store::random;
 use quorate::codec::{Codec, decode_all};
 use quorate::crdt::{Delta, Document};
 use std::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 
 /// The folder in the data folder of a node.
-const FOLDER: &str = "aside";
+pub(super) const FOLDER: &str = "aside";
 /// The length of a file. Most nodes never write to it.
 const SEGMENT: u64 = 1 << 20;
-/// Reported as the number of the last durable record once the disk has failed.
-const FAILED: u64 = u64::MAX;
 
 /// Why the changes on the disk cannot be read. The node must not start: it would lose answered changes.
 #[derive(Debug)]
@@ -65,12 +66,24 @@ enum Task {
 /// The thread that writes the changes.
 pub struct Aside {
     tasks: Sender<Task>,
-    durable: Arc<AtomicU64>,
+    progress: Arc<Progress>,
+    folder: PathBuf,
+}
+
+/// What the thread reports.
+#[derive(Default)]
+struct Progress {
+    /// The number of the last durable record.
+    durable: AtomicU64,
+    /// Whether records are dropped, because a write has failed.
+    has_failed: AtomicBool,
+    /// Whether the thread has failed since it was last given a document to begin anew with.
+    needs_document: AtomicBool,
 }
 
 impl fmt::Debug for Aside {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Aside({})", self.durable.load(Ordering::Relaxed))
+        write!(f, "Aside({})", self.progress.durable.load(Ordering::Relaxed))
     }
 }
 
@@ -95,26 +108,27 @@ impl Aside {
         })?;
         let log = exists.then(|| open(&folder, &mut document)).transpose()?;
         let (tasks, waiting) = channel();
-        let durable = Arc::new(AtomicU64::new(0));
-        let reported = Arc::clone(&durable);
-        let write = move || {
-            let report = |number| {
-                reported.fetch_max(number, Ordering::AcqRel);
-                wake();
-            };
-            if let Err(error) = run(log, &folder, &waiting, report) {
-                tell(format_args!("changes without a quorum can no longer be stored: {error}"));
-                report(FAILED);
-            }
-        };
+        let progress = Arc::new(Progress::default());
+        let (reported, path) = (Arc::clone(&progress), folder.clone());
+        let write = move || run(log, &path, &waiting, &reported, wake);
         thread::Builder::new().name("aside".to_owned()).spawn(write).map_err(OpenError::Thread)?;
-        Ok((Self { tasks, durable }, document))
+        Ok((Self { tasks, progress, folder }, document))
     }
 
-    /// The number of the last durable record. None once the disk has failed.
+    /// The number of the last durable record. None from when the disk has failed until it works again.
     #[must_use]
     pub fn durable(&self) -> Option<u64> {
-        Some(self.durable.load(Ordering::Acquire)).filter(|number| *number != FAILED)
+        let works = !self.progress.has_failed.load(Ordering::Acquire);
+        works.then(|| self.progress.durable.load(Ordering::Acquire))
+    }
+
+    pub(super) fn folder(&self) -> &Path {
+        &self.folder
+    }
+
+    /// Whether the whole document must be written anew. True once for each failure.
+    pub(super) fn needs_document(&self) -> bool {
+        self.progress.needs_document.swap(false, Ordering::AcqRel)
     }
 
     pub(super) fn replace(&self, number: u64, document: Vec<u8>) {
@@ -167,38 +181,64 @@ where
     if is_sound { Ok(log) } else { Err(OpenError::Record) }
 }
 
-/// Writes until no more tasks can come. Everything that waits together becomes durable with one sync.
+/// Writes until no more tasks can come.
 fn run(
     mut log: Option<Log<RealDisk>>,
     folder: &Path,
     waiting: &Receiver<Task>,
-    report: impl Fn(u64),
-) -> Result<(), log::Error> {
+    progress: &Progress,
+    wake: impl Fn(),
+) {
     while let Ok(first) = waiting.recv() {
-        let mut newest = 0;
-        for task in std::iter::once(first).chain(waiting.try_iter()) {
-            let log = match &mut log {
-                Some(log) => log,
-                None => {
-                    let options = Options { segment_bytes: SEGMENT, salt: random() };
-                    log.insert(Log::open(RealDisk::open(folder)?, options, |_| {})?.0)
+        let had_failed = progress.has_failed.load(Ordering::Acquire);
+        let tasks = std::iter::once(first).chain(waiting.try_iter());
+        let tasks = tasks.skip_while(|task| had_failed && matches!(task, Task::Append(..)));
+        match write(&mut log, folder, tasks) {
+            Ok(None) => continue,
+            Ok(Some(number)) => {
+                progress.durable.fetch_max(number, Ordering::AcqRel);
+                progress.has_failed.store(false, Ordering::Release);
+                if had_failed {
+                    tell(format_args!("changes without a quorum can be stored again"));
                 }
-            };
-            newest = match task {
-                Task::Replace(number, document) => {
-                    log.rebase(&document)?;
-                    number
+            }
+            Err(error) => {
+                log = None;
+                progress.has_failed.store(true, Ordering::Release);
+                progress.needs_document.store(true, Ordering::Release);
+                if !had_failed {
+                    let folder = folder.display();
+                    tell(format_args!(
+                        "changes without a quorum are refused until they can be stored in {folder}, which the node keeps trying: {error}"
+                    ));
                 }
-                Task::Append(number, change) => {
-                    log.append(&change)?;
-                    number
-                }
-            };
+            }
         }
-        if let Some(log) = &mut log {
-            log.sync()?;
-        }
-        report(newest);
+        wake();
     }
-    Ok(())
+}
+
+/// Makes these tasks durable with one sync. Returns the highest number among them.
+fn write(
+    log: &mut Option<Log<RealDisk>>,
+    folder: &Path,
+    tasks: impl Iterator<Item = Task>,
+) -> Result<Option<u64>, log::Error> {
+    let mut newest = None;
+    for task in tasks {
+        let log = match log {
+            Some(log) => log,
+            None => {
+                let options = Options { segment_bytes: SEGMENT, salt: random() };
+                log.insert(Log::open(RealDisk::open(folder)?, options, |_| {})?.0)
+            }
+        };
+        let number = match task {
+            Task::Replace(number, document) => log.rebase(&document).map(|_| number),
+            Task::Append(number, change) => log.append(&change).map(|_| number),
+        };
+        newest = newest.max(Some(number?));
+    }
+    log.as_mut().map(Log::sync).transpose()?;
+    Ok(newest)
 }

@@ -8,6 +8,8 @@ pub mod client;
 mod core;
 pub(crate) mod disk;
 pub mod request;
+mod unmerged;
 
 pub use core::DegradedCore;
 pub use disk::{Aside, OpenError, Opened};
+pub use unmerged::{Changes, Unmerged};

@@ -1,0 +1,134 @@
+//! Changes that a node has taken without a quorum, and that no leader will ask it for: it has left its group, or the group has begun
+//! anew.
+
+use super::disk;
+use crate::backup::{self, Backup, Error};
+use crate::book::Page;
+use crate::config::Config;
+use crate::folder::{Folder, Identity};
+use crate::protocol::Service;
+use crate::store::OpenError;
+use quorate::codec::Codec;
+use quorate::crdt::{Actor, Delta, Document};
+use quorate::group::Mergeable;
+use quorate::reconcile;
+use std::fmt;
+use std::path::PathBuf;
+
+/// How many changes a group lacks. A value that replaces another counts as written and as removed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Changes {
+    written: usize,
+    removed: usize,
+}
+
+impl fmt::Display for Changes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { written, removed } = *self;
+        write!(
+            f,
+            "{written} value{} written, {removed} removed",
+            if written == 1 { "" } else { "s" }
+        )
+    }
+}
+
+impl Changes {
+    /// The changes of members that `own` has and the group's document lacks. `None` if there are none.
+    pub(crate) fn between<K, T>(group: &Document<K, T>, own: &Document<K, T>) -> Option<Self>
+    where
+        K: Codec + Ord + Clone,
+        T: Codec + Clone,
+    {
+        let count = |part: Delta<K, T>| {
+            let is_new = |dot| !group.seen().has(dot);
+            let written =
+                part.values().filter(|it| it.0.actor != Actor::LOG && is_new(it.0)).count();
+            Self { written, removed: part.removed() }
+        };
+        parts(group, own).map(count).reduce(|sum, it| Self {
+            written: sum.written.saturating_add(it.written),
+            removed: sum.removed.saturating_add(it.removed),
+        })
+    }
+}
+
+/// The parts that give the group's document these changes, in order.
+fn parts<K, T>(group: &Document<K, T>, own: &Document<K, T>) -> impl Iterator<Item = Delta<K, T>>
+where
+    K: Codec + Ord + Clone,
+    T: Codec + Clone,
+{
+    let lacks =
+        own.seen().iter().any(|(actor, upto)| actor != Actor::LOG && upto > group.seen().of(actor));
+    let mut wanted = lacks.then(|| group.wanted().except(Actor::LOG));
+    std::iter::from_fn(move || {
+        let part = own.missing(wanted.as_ref()?, reconcile::Config::new().bytes)?;
+        wanted.take_if(|_| part.is_last);
+        wanted.iter_mut().for_each(|it| it.advance(&part));
+        Some(part.delta)
+    })
+}
+
+/// Such changes in the data folder of a node that does not run. The folder stays locked.
+pub struct Unmerged<S: Mergeable> {
+    config: Config,
+    document: Document<S::Place, S::Data>,
+    folder: Folder,
+}
+
+impl<S: Mergeable> fmt::Debug for Unmerged<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Unmerged({})", self.folder.path().display())
+    }
+}
+
+impl<S: Service + Mergeable> Unmerged<S> {
+    /// Reads the changes of a node. `None` if it has none.
+    ///
+    /// # Errors
+    /// [`Error`] if the node runs, or its folder cannot be read.
+    pub fn open(config: &Config) -> Result<Option<Self>, Error> {
+        let data = &config.node.data;
+        if !data.join(disk::FOLDER).exists() {
+            return Ok(None);
+        }
+        let folder = Folder::open(data, Identity { group: config.group.id, node: config.node.id })?;
+        let document = disk::read(data).map_err(OpenError::Aside)?;
+        Ok(document.map(|document| Self { config: config.clone(), document, folder }))
+    }
+
+    /// Where the changes are.
+    #[must_use]
+    pub fn path(&self) -> PathBuf {
+        self.folder.path().join(disk::FOLDER)
+    }
+
+    /// The addresses of the other members, as the node last knew them.
+    #[must_use]
+    pub fn members(&self) -> Vec<String> {
+        let page = self.folder.members().and_then(|it| postcard::from_bytes::<Page>(&it).ok());
+        let saved = page.into_iter().flat_map(|it| it.members.into_values());
+        let saved = saved.map(|it| (it.node.number(), it.address));
+        // The configuration file takes precedence.
+        let given = self.config.members.iter().map(|it| (it.id, it.address.clone()));
+        let mut all: std::collections::BTreeMap<_, _> = saved.chain(given).collect();
+        all.remove(&self.config.node.id);
+        all.into_values().collect()
+    }
+
+    /// What the group lacks that this backup is of, and the commands that merge it. Send them in this order; repeating one does no
+    /// harm. `None` if the group lacks nothing. `state` is the empty state of a new group.
+    ///
+    /// # Errors
+    /// [`Error`] if the backup cannot be read.
+    pub fn commands(
+        &self,
+        backup: &Backup,
+        state: S,
+    ) -> Result<Option<(Changes, Vec<S::Command>)>, Error> {
+        let replica = backup::replica_of(&self.config, backup, state)?;
+        let (group, own) = (replica.state().document(), &self.document);
+        Ok(Changes::between(group, own).map(|it| (it, parts(group, own).map(S::merge).collect())))
+    }
+}
