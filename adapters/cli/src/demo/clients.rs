@@ -21,7 +21,7 @@ const FOR: Span = Span::millis(1_500);
 /// How long a lease lasts that is never released.
 const FOR_GOOD: Span = Span::secs(24 * 3_600);
 /// How long a client waits for an answer before it counts the request as unanswered.
-const PATIENCE: Duration = Duration::from_secs(5);
+pub(super) const PATIENCE: Duration = Duration::from_secs(5);
 /// The prefix of the names of leases that are never released.
 const KEPT: &str = "kept/";
 

@@ -1,10 +1,11 @@
 //! `quorate demo --partition`: five processes whose network falls apart into two sides, and then into three.
 //!
 //! Clients on every side go on changing a counter, a set and texts. Clients that want leases get them only on a side with a
-//! quorum. When the network is whole again, the group merges the changes: each acknowledged one must be at every node
-//! exactly once. No two clients may have held a lease at the same time, and the fencing tokens must rise.
+//! quorum. When the network is whole again, the group merges the changes while clients write without a pause. Each
+//! acknowledged change must be at every node exactly once.
+//! No two clients may have held a lease at the same time, and the fencing tokens must rise.
 
-use super::clients::{CLIENTS, Clients, kept_leases};
+use super::clients::{CLIENTS, Clients, PATIENCE, kept_leases};
 use super::ledger::Ledger;
 use super::nodes::{COUNT, GROUP, Nodes};
 use super::writers::{Record, SHARED, Writers, Written, name};
@@ -27,8 +28,6 @@ use std::time::{Duration, Instant};
 const CHANGES: u64 = 12;
 /// How many requests for leases a side with a quorum must answer before the network changes again.
 const LEASES: u64 = 50;
-/// How long to wait for an answer before accepting one without a quorum.
-const BRIEFLY: Duration = Duration::from_millis(200);
 
 /// Runs the demo; the last line of standard output is the verdict.
 pub(crate) fn run(runtime: Runtime) -> ExitCode {
@@ -94,20 +93,27 @@ impl Demo {
         let all = self.nodes.addresses();
         let first = self.sides.len() + self.former.len();
         let former = std::mem::take(&mut self.sides);
+        let merges = former.len() > 1 && sides.len() == 1;
         for (number, nodes) in (first..).zip(sides) {
             let addresses: Vec<_> = nodes.iter().map(|node| all[*node].clone()).collect();
             let leases = Clients::start(self.start, &addresses, number * CLIENTS);
-            let writers = Writers::start(number, &addresses, &self.record);
+            let writers = Writers::start(number, &addresses, &self.record, !merges);
             self.sides.push(Side { nodes: nodes.clone(), addresses, leases, writers });
         }
         // These clients have seen the network change.
         former.iter().for_each(Side::end);
-        let was_divided = former.len() > 1;
         self.former.extend(former);
-        if was_divided && let [side] = &self.sides[..] {
+        if merges && let [side] = &self.sides[..] {
             side.await_merge(&before)?;
             let took = began.elapsed().as_millis();
-            say(self.start, &format!("the group has merged all changes after {took} ms"));
+            let meanwhile = side.writers.acknowledged();
+            side.writers.slow_down();
+            say(
+                self.start,
+                &format!(
+                    "the group has merged all changes after {took} ms; clients made {meanwhile} more meanwhile, without a pause"
+                ),
+            );
         }
         self.sides.iter().try_for_each(Side::await_answers)
     }
@@ -236,7 +242,7 @@ impl Side {
 
 /// What a name has, as the nodes at these addresses know it, and how old that is if they have no quorum.
 fn read(addresses: &[String], name: Name) -> Result<(Entry, Option<Span>), String> {
-    let client = Client::<Beside<Table>>::new(addresses, GROUP, BRIEFLY);
+    let client = Client::<Beside<Table>>::new(addresses, GROUP, PATIENCE);
     let mut client = client.map_err(|error| error.to_string())?;
     match client.query_anyway(Extended::Second(Query::One { name })) {
         Ok((Extended::Second(Answer::Entry(entry)), age)) => Ok((entry, age)),

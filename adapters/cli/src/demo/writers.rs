@@ -1,5 +1,6 @@
 //! Clients that change a counter, a set and texts, also without a quorum, and record which changes were acknowledged.
 
+use super::clients::PATIENCE;
 use super::nodes::GROUP;
 use quorate::data::{Command, Response, Text};
 use quorate::lease::{Name, Table};
@@ -14,9 +15,7 @@ use std::time::Duration;
 
 /// The name whose counter and set all clients change.
 pub(super) const SHARED: &str = "visits";
-/// How long a client waits for a quorum before it accepts an answer without one.
-const PATIENCE: Duration = Duration::from_millis(500);
-/// The pause between two changes of a client.
+/// The pause between two changes of a client, unless the group is merging.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// The changes that clients have sent.
@@ -99,13 +98,15 @@ pub(super) type Record = Arc<Mutex<Written>>;
 /// The clients of one side of the network: one adds to the counter, one to the set, and one writes a text.
 pub(super) struct Writers {
     stop: Arc<AtomicBool>,
+    pauses: Arc<AtomicBool>,
     acknowledged: Arc<AtomicU64>,
     threads: Vec<JoinHandle<()>>,
 }
 
 impl Writers {
-    /// Starts the clients. No two sides may have the same number.
-    pub(super) fn start(side: usize, addresses: &[String], record: &Record) -> Self {
+    /// Starts the clients, with pauses between their changes or without. No two sides may have the same number.
+    pub(super) fn start(side: usize, addresses: &[String], record: &Record, pauses: bool) -> Self {
+        let pauses = Arc::new(AtomicBool::new(pauses));
         let stop = Arc::new(AtomicBool::new(false));
         let acknowledged = Arc::new(AtomicU64::new(0));
         let (shared, own) = (name(SHARED), name(&format!("text-{side}")));
@@ -125,7 +126,7 @@ impl Writers {
         let start = |change: Box<dyn Fn(i64) -> Command + Send>| {
             let mut client = Client::new(addresses, GROUP, PATIENCE).ok()?;
             let (stop, record) = (Arc::clone(&stop), Arc::clone(record));
-            let acknowledged = Arc::clone(&acknowledged);
+            let (acknowledged, pauses) = (Arc::clone(&acknowledged), Arc::clone(&pauses));
             Some(thread::spawn(move || {
                 for round in 1.. {
                     if stop.load(Ordering::SeqCst) {
@@ -133,12 +134,19 @@ impl Writers {
                     }
                     let is_done = send(&mut client, change(round), &record);
                     acknowledged.fetch_add(u64::from(is_done), Ordering::SeqCst);
-                    thread::sleep(PAUSE);
+                    if !is_done || pauses.load(Ordering::SeqCst) {
+                        thread::sleep(PAUSE);
+                    }
                 }
             }))
         };
         let threads = changes.into_iter().filter_map(start).collect();
-        Self { stop, acknowledged, threads }
+        Self { stop, pauses, acknowledged, threads }
+    }
+
+    /// Lets the clients pause between their changes from now on.
+    pub(super) fn slow_down(&self) {
+        self.pauses.store(true, Ordering::SeqCst);
     }
 
     /// How many changes were acknowledged.
