@@ -1,9 +1,10 @@
 //! Measures groups of real processes with their disks and connections: leases and linearizable reads, under 1 to 1,024
 //! clients. The same load runs in turns on Quorate, on three members of etcd if the program `etcd` is installed, and on a
-//! [bare] group that does only the IO.
+//! [bare] group that does only the IO. Then one node is measured with a quorum and [alone].
 //!
-//! `cargo bench -p quorate-cli --bench servers -- [--ours] [--seconds N] [--row NAME] [--program FILE]...`
+//! `cargo bench -p quorate-cli --bench servers -- [--ours] [--alone] [--seconds N] [--row NAME] [--program FILE]...`
 
+mod alone;
 mod bare;
 mod etcd;
 mod figures;
@@ -66,11 +67,12 @@ const HEADING: &str = "work   clients  connections  group   |   a second   media
 fn main() -> ExitCode {
     let mut words = std::env::args().skip(1).filter(|word| word != "--bench");
     let (mut with_etcd, mut seconds, mut row) = (true, 3, None);
-    let mut programs = Vec::new();
+    let (mut programs, mut only_alone) = (Vec::new(), false);
     while let Some(word) = words.next() {
         let count = |word: Option<String>| word?.parse().ok().filter(|count| *count > 0);
         match word.as_str() {
             "--ours" => with_etcd = false,
+            "--alone" => only_alone = true,
             "--seconds" => match count(words.next()) {
                 Some(count) => seconds = count,
                 None => return usage(),
@@ -91,10 +93,16 @@ fn main() -> ExitCode {
         programs.push(env!("CARGO_BIN_EXE_quorate").to_owned());
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    match runtime
-        .map_err(Failed::from)
-        .and_then(|runtime| runtime.block_on(run(&programs, with_etcd, seconds, row)))
-    {
+    let measure = async {
+        if !only_alone {
+            run(&programs, with_etcd, seconds, row).await?;
+        }
+        for program in programs.iter().filter(|_| only_alone || row.is_none()) {
+            alone::run(program, Path::new(env!("CARGO_TARGET_TMPDIR")), seconds).await?;
+        }
+        Ok(())
+    };
+    match runtime.map_err(Failed::from).and_then(|runtime| runtime.block_on(measure)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{error}");
@@ -105,8 +113,9 @@ fn main() -> ExitCode {
 
 fn usage() -> ExitCode {
     eprintln!(
-        "usage: [--ours] [--seconds N] [--row NAME] [--program FILE]...\n\
+        "usage: [--ours] [--alone] [--seconds N] [--row NAME] [--program FILE]...\n\
          --ours     without etcd\n\
+         --alone    only the rows of a node without a quorum\n\
          --seconds  how long each row is measured, at least 1\n\
          --row      only this row, by its work, clients and connections: lease,256,8\n\
          --program  another `quorate` than the one of this build; several take turns, each with a line of its own"

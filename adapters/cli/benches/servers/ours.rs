@@ -14,6 +14,7 @@ use quorate_host::frame::{self, Kind};
 use quorate_host::inbox::Inbox;
 use quorate_host::lease::Query;
 use quorate_host::protocol::{Ask, Hello, ReplyBody, Request, Welcome};
+use quorate_host::trouble;
 use quorate_std::ask::Asker;
 use std::collections::hash_map::RandomState;
 use std::fs::{self, File};
@@ -26,13 +27,15 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::task::LocalSet;
 
-const GROUP: GroupId = GroupId::new(1);
+pub(crate) const GROUP: GroupId = GroupId::new(1);
 const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Three running nodes.
 pub(crate) struct Group {
-    leader: String,
-    _nodes: Processes,
+    pub(crate) leader: String,
+    /// The leader's place among the nodes.
+    place: usize,
+    nodes: Processes,
 }
 
 impl Group {
@@ -55,15 +58,28 @@ impl Group {
         }
         let begun = Instant::now();
         while begun.elapsed() < PATIENCE {
-            for address in &addresses {
+            for (place, address) in addresses.iter().enumerate() {
                 let status = Asker::default().status(address, GROUP, Duration::from_secs(1));
                 if status.is_ok_and(|status| status.role == "leader") {
-                    return Ok(Self { leader: address.clone(), _nodes: nodes });
+                    return Ok(Self { leader: address.clone(), place, nodes });
                 }
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
         Err("the nodes of Quorate have elected no leader".into())
+    }
+
+    /// Kills the followers, and waits until the leader knows that it has no quorum.
+    pub(crate) async fn lose_quorum(&mut self) -> Result<(), Failed> {
+        self.nodes.keep_only(self.place);
+        let begun = Instant::now();
+        while Asker::default().answer(&self.leader, GROUP, PATIENCE, trouble::DEGRADED)?.is_none() {
+            if begun.elapsed() > PATIENCE {
+                return Err("the node does not notice that it has no quorum".into());
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        Ok(())
     }
 
     /// Runs a load, and returns the latency of each request.
@@ -143,8 +159,23 @@ impl Client {
     }
 }
 
-type State = Beside<Table>;
+pub(crate) type State = Beside<Table>;
 type Answer = <State as quorate_host::protocol::Service>::Answer;
+
+/// Opens a client's connection to a node.
+pub(crate) async fn open(leader: &str) -> Result<(TcpStream, Inbox), Failed> {
+    let mut stream = TcpStream::connect(leader).await?;
+    stream.set_nodelay(true)?;
+    stream.write_all(&frame::encode(Kind::Hello, GROUP, &Hello::Client)?).await?;
+    let mut inbox = Inbox::default();
+    loop {
+        match inbox.take::<Welcome>(Kind::Hello, GROUP)? {
+            Some(Welcome::Here { .. }) => return Ok((stream, inbox)),
+            Some(refusal) => return Err(format!("a node of Quorate said {refusal:?}").into()),
+            None => receive(&mut stream, &mut inbox).await?,
+        }
+    }
+}
 
 /// Opens a connection for these clients, and lets them work until the time is over.
 async fn connect(
@@ -152,17 +183,7 @@ async fn connect(
     mut clients: Vec<Client>,
     latencies: &Latencies,
 ) -> Result<(), Failed> {
-    let mut stream = TcpStream::connect(leader).await?;
-    stream.set_nodelay(true)?;
-    stream.write_all(&frame::encode(Kind::Hello, GROUP, &Hello::Client)?).await?;
-    let mut inbox = Inbox::default();
-    loop {
-        match inbox.take::<Welcome>(Kind::Hello, GROUP)? {
-            Some(Welcome::Here { .. }) => break,
-            Some(refusal) => return Err(format!("a node of Quorate said {refusal:?}").into()),
-            None => receive(&mut stream, &mut inbox).await?,
-        }
-    }
+    let (mut stream, mut inbox) = open(leader).await?;
     let mut requests = Vec::new();
     for (number, client) in (0..).zip(&mut clients) {
         requests.extend(client.ask(number)?);
@@ -186,7 +207,7 @@ async fn connect(
     Ok(())
 }
 
-async fn receive(stream: &mut TcpStream, inbox: &mut Inbox) -> Result<(), Failed> {
+pub(crate) async fn receive(stream: &mut TcpStream, inbox: &mut Inbox) -> Result<(), Failed> {
     let room = inbox.room();
     room.reserve(16 << 10);
     match stream.read_buf(room).await? {

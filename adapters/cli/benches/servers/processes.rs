@@ -13,6 +13,12 @@ impl Processes {
         self.0.push(command.stdin(Stdio::null()).stdout(Stdio::null()).spawn()?);
         Ok(())
     }
+
+    /// Kills all but the process that was started at this place.
+    pub(crate) fn keep_only(&mut self, place: usize) {
+        let kept = self.0.swap_remove(place);
+        *self = Self(vec![kept]);
+    }
 }
 
 impl Drop for Processes {
