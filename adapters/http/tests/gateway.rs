@@ -28,11 +28,16 @@ impl Group {
 
     /// The gateway is also given these nodes.
     async fn start_with(others: &[String]) -> Self {
+        Self::start_beside(others, "").await
+    }
+
+    /// The node's file also has these members.
+    async fn start_beside(others: &[String], members: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let address = format!("127.0.0.1:{port}");
         let text = format!(
-            "[node]\nid = 1\nlisten = \"{address}\"\ndata = \"data\"\n[[member]]\nid = 1\naddress = \"{address}\"\n"
+            "[node]\nid = 1\nlisten = \"{address}\"\ndata = \"data\"\n[[member]]\nid = 1\naddress = \"{address}\"\n{members}"
         );
         let config = Config::parse("node.toml", &text, folder.path()).unwrap();
         let node = Node::start(&config, Beside::new(table())).await.unwrap();
@@ -46,6 +51,13 @@ impl Group {
 
     /// Sends a request with these headers, and reads the answer to its end.
     async fn ask(&self, request: &str, headers: &str, body: &str) -> Answer {
+        let answer = self.exchange(request, headers, body).await;
+        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+        (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
+    }
+
+    /// The same, and returns the answer with its head.
+    async fn exchange(&self, request: &str, headers: &str, body: &str) -> String {
         let mut stream = TcpStream::connect(&self.http).await.unwrap();
         let text = format!(
             "{request} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\nContent-Length: {}\r\n{headers}\r\n{body}",
@@ -55,8 +67,7 @@ impl Group {
         stream.write_all(text.as_bytes()).await.unwrap();
         let mut answer = String::new();
         stream.read_to_string(&mut answer).await.unwrap();
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-        (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
+        answer
     }
 
     async fn get(&self, path: &str) -> Answer {
@@ -265,4 +276,32 @@ async fn the_description_has_every_request() {
             assert_eq!(is_described, is_answered, "{request}");
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_that_needs_no_quorum_waits_behind_none_that_does() {
+    // The second member accepts connections, and says nothing.
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let member = format!("[[member]]\nid = 2\naddress = \"{}\"\n", silent.local_addr().unwrap());
+    let group = std::sync::Arc::new(Group::start_beside(&[], &member).await);
+    for group in std::iter::repeat_n(group.clone(), 40) {
+        tokio::spawn(async move { group.get("/v1/data/visits").await });
+    }
+    let asked = async {
+        let (code, body) = group.get("/v1/data/visits?without_quorum=true").await;
+        assert!(code == 200 && number(&body, "without_quorum_for_ms") >= 2_000, "{body}");
+        let answer = group.exchange("GET /v1/leases?without_quorum=true", "", "").await;
+        assert!(
+            answer.contains("\r\nwithout-quorum-for-ms: ") && answer.ends_with("[]"),
+            "{answer}"
+        );
+        let (code, body) =
+            group.ask("POST /v1/data/n/count?without_quorum=true", "", r#"{"amount": 1}"#).await;
+        assert!(code == 503 && body.contains("no_quorum"), "{body}");
+        assert_eq!(group.ask("PUT /v1/leases/db?timeout_ms=100", "", ANN).await.0, 503);
+        for wrong in ["0", "60001", "soon"] {
+            assert_eq!(group.get(&format!("/v1/data?timeout_ms={wrong}")).await.0, 400);
+        }
+    };
+    timeout(Duration::from_secs(15), asked).await.expect("sooner than the gateway's timeout");
 }

@@ -93,7 +93,13 @@ impl Group {
         Self::start_with(count, &format!("replication_factor = {count}"), runtime, true)
     }
 
-    fn start_with(count: usize, settings: &str, runtime: &'static str, is_recorded: bool) -> Self {
+    /// Starts a group with these lines in `[consensus_group]`.
+    pub(crate) fn start_with(
+        count: usize,
+        settings: &str,
+        runtime: &'static str,
+        is_recorded: bool,
+    ) -> Self {
         Self::start_limited(count, settings, runtime, is_recorded, &[])
     }
 

@@ -22,6 +22,7 @@ mod scripts;
 mod simulations;
 mod status;
 mod tls;
+mod without_quorum;
 mod wrong_input;
 
 #[path = "../../../host/tests/ports/mod.rs"]

@@ -1,4 +1,4 @@
-//! What a leader says about its followers and its commands, and a follower about its clock.
+//! What a leader says about its followers and its commands, a follower about its clock, and a member without a quorum about the age of its state.
 
 use quorate::id::{ClientId, GroupId, NodeId, Slot};
 use quorate::lease::{Response, Table};
@@ -6,9 +6,10 @@ use quorate::replica;
 use quorate::time::{Instant, Now, Wall};
 use quorate_host::book::Book;
 use quorate_host::config::Config;
+use quorate_host::degraded::request::{accepting, age_in};
 use quorate_host::driver::{Driver, Event, Io};
 use quorate_host::frame::{self, Kind};
-use quorate_host::lease::{Answer, table};
+use quorate_host::lease::{Answer, Query, table};
 use quorate_host::protocol::{Ask, Reply, ReplyBody, Request};
 use quorate_host::store::{self, Store, Task};
 use quorate_host::trouble;
@@ -25,6 +26,8 @@ struct Effects {
     tasks: Vec<Task>,
     sent: Vec<(Slot, Arc<[u8]>)>,
     replies: Vec<ReplyBody<Response, Answer>>,
+    /// The number of the last reply.
+    number: u64,
 }
 
 impl Io for Effects {
@@ -34,6 +37,7 @@ impl Io for Effects {
     fn reply(&mut self, _: u64, frame: Vec<u8>) {
         let read = frame::read(&mut &frame[..], &mut Vec::new(), Kind::Reply, GroupId::new(1));
         let reply: Reply<Response, Answer> = read.expect("a reply is a frame");
+        self.number = reply.number;
         self.replies.push(reply.body);
     }
     fn disk(&mut self, task: Task) {
@@ -182,4 +186,33 @@ fn a_follower_says_how_far_its_clock_differs_from_the_groups_time() {
     assert!((300..=320).contains(&ahead) && behind == 0, "{ahead} {behind}");
     let [ahead, behind] = clocks([400_000, 0]);
     assert!(ahead == 0 && (380..=400).contains(&behind), "{ahead} {behind}");
+}
+
+#[test]
+fn the_age_of_a_state_is_not_understated_also_if_old_messages_arrive_late() {
+    for (is_leader, delay) in [(true, 0), (false, 0), (false, 10_000_000)] {
+        let folder = tempfile::tempdir().unwrap();
+        let mut group = Group::start(folder.path());
+        let leader = group.leader();
+        (0..1_000).for_each(|_| group.pass());
+        let (who, cut_at) = (if is_leader { leader } else { (leader + 1) % 3 }, group.micros);
+        if delay > 0 {
+            // The member's process stands still, and then reads what its leader had sent before.
+            group.submit(leader, 7);
+            group.micros += delay;
+            let sent = group.members[leader].effects.sent.clone();
+            let (_, frame) = sent.iter().find(|it| it.0.position() == who).expect("an append");
+            let message =
+                frame::read(&mut &frame[..], &mut Vec::new(), Kind::Member, GroupId::new(1));
+            let from = Slot::new(u8::try_from(leader).unwrap());
+            group.take(who, vec![Event::Member(from, message.unwrap())]);
+        }
+        group.cut_off = Some(who);
+        (0..300).for_each(|_| group.pass());
+        let ask = Ask::Query(Query::List { prefix: String::new() });
+        group.take(who, vec![Event::Request(1, Request { number: accepting(1), ask })]);
+        let age = age_in(group.members[who].effects.number).expect("an old answer").as_micros();
+        let least = group.micros - cut_at;
+        assert!((least..least + 500_000).contains(&age), "{age}, at least {least}");
+    }
 }

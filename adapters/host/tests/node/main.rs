@@ -1,6 +1,7 @@
 //! Tests of what a node and a member of a council do with a real or a recorded disk, without sockets. One program, because most
 //! of its code is compiled for each.
 
+mod anyway;
 mod book;
 mod clocks;
 mod council;

@@ -1,6 +1,7 @@
 //! A test of nodes on tokio that go on without a quorum.
 
 use crate::ports::free_addresses;
+use crate::tally::Tally;
 use quorate::data::{Command, Response};
 use quorate::lease::{self, Name, Table};
 use quorate::time::Span;
@@ -8,11 +9,11 @@ use quorate_host::data::{Answer, Beside, Query};
 use quorate_host::extended::Extended;
 use quorate_host::lease::table;
 use quorate_host::settings::Settings;
-use quorate_tokio::{Config, Failure, GroupId, Handle, Node};
+use quorate_tokio::{Config, Failure, GroupId, Handle, Node, SESSIONS};
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -102,4 +103,44 @@ async fn a_node_takes_changes_without_a_quorum_and_the_group_merges_them() {
     for node in [first, second, third] {
         node.shutdown().await.unwrap();
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_state_machine_is_read_at_once_while_other_requests_wait() {
+    let folder = tempfile::tempdir().unwrap();
+    let (files, addresses) = files(folder.path());
+    let start = async |file: &str| {
+        Node::start(&Config::load(Path::new(file)).unwrap(), Tally::default()).await.unwrap()
+    };
+    let (first, second, third) =
+        (start(&files[0]).await, start(&files[1]).await, start(&files[2]).await);
+    let group = Handle::<Tally>::new(&addresses, GroupId::new(1), 10 * PATIENCE).unwrap();
+    assert_eq!(group.propose(7).await, Ok(1));
+    let is_everywhere = async || {
+        let all: Vec<_> = group.status().await.into_iter().map(|it| it.1.unwrap()).collect();
+        all.iter().all(|it| it.last == all[0].applied)
+    };
+    timeout(PATIENCE, async { while !is_everywhere().await {} }).await.unwrap();
+    second.shutdown().await.unwrap();
+    third.shutdown().await.unwrap();
+    let lost = Instant::now();
+    first.shutdown().await.unwrap();
+    // The leader has closed the connection, so nobody can have received this.
+    let brief = group.within(Duration::from_millis(300));
+    assert!(matches!(brief.propose(8).await, Err(Failure::NoAnswer { .. })));
+
+    let first = start(&files[0]).await;
+    for group in std::iter::repeat_n(group.clone(), 2 * SESSIONS) {
+        tokio::spawn(async move { group.read(()).await });
+    }
+    for _ in 0..2 {
+        let least = Span::from(lost.elapsed());
+        let (numbers, age) = timeout(PATIENCE, group.read_anyway(())).await.unwrap().unwrap();
+        assert!(numbers == [7] && age >= Some(least), "{numbers:?}, {age:?}, {least:?}");
+    }
+    let refused = timeout(PATIENCE, group.propose_anyway(9)).await.unwrap().unwrap_err();
+    assert!(refused.to_string().contains("no quorum, which this command needs"), "{refused}");
+    let failure = timeout(PATIENCE, brief.read(())).await.unwrap().unwrap_err();
+    assert!(failure.to_string().contains("other requests were under way"), "{failure}");
+    first.shutdown().await.unwrap();
 }

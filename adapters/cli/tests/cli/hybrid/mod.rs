@@ -6,4 +6,5 @@ mod nodes;
 mod reads;
 mod settings;
 mod speakers;
+mod without_quorum;
 mod words;

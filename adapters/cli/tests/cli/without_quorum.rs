@@ -1,0 +1,161 @@
+//! Nodes without a quorum: how soon and how honestly they answer, and what becomes of their changes.
+
+use crate::group::{Group, on_each_runtime};
+use crate::program::{Ran, await_some, command, quorate};
+use serde_json::Value;
+use std::thread;
+use std::time::{Duration, Instant};
+
+on_each_runtime! {
+    a_node_without_a_quorum_answers_at_once_and_says_how_old_that_is,
+    a_restarted_node_answers_from_the_state_that_it_had,
+    a_node_says_when_it_takes_no_more_changes,
+    a_removed_node_hands_in_its_changes,
+}
+
+/// Far less than the timeout of [`Group::ask`], on a busy machine.
+const AT_ONCE: Duration = Duration::from_secs(15);
+
+/// A group of three in which all nodes have applied a lease and an addition of 1.
+fn start(runtime: &'static str, longest_ms: u32, is_recorded: bool) -> Group {
+    let settings = format!("max_divergence_duration_ms = {longest_ms}");
+    let group = Group::start_with(3, &settings, runtime, is_recorded);
+    group.ask("lease acquire db --holder ann --for 1h").done();
+    group.ask("data add visits 1").done();
+    await_some("nodes that have applied everything", || {
+        let rows = group.status();
+        let last = rows.iter().map(|row| row["last"].as_u64()).max()?;
+        rows.iter().all(|row| row["applied"].as_u64() == last).then_some(())
+    });
+    group
+}
+
+/// Kills the other nodes, and waits until this one knows that it has no quorum.
+fn leave_alone(group: &mut Group, node: usize) {
+    (1..=3).filter(|other| *other != node).for_each(|other| group.kill(other));
+    await_some("a node without a quorum", || group.status()[node - 1].get("degraded").map(drop));
+}
+
+/// Runs a command that accepts an answer without a quorum, and returns the object that it prints.
+fn anyway(group: &Group, arguments: &str) -> Value {
+    let began = Instant::now();
+    let ran = group.ask(&format!("{arguments} --without-quorum --json"));
+    assert!(began.elapsed() < AT_ONCE, "{arguments} took {:?}", began.elapsed());
+    assert!(ran.code == Some(0) && ran.err.contains("has no quorum"), "{ran:?}");
+    serde_json::from_str(&ran.out).expect("one object")
+}
+
+fn age(answer: &Value) -> Duration {
+    Duration::from_millis(answer["without_quorum_for_ms"].as_u64().expect("an age"))
+}
+
+fn a_node_without_a_quorum_answers_at_once_and_says_how_old_that_is(runtime: &'static str) {
+    let mut group = start(runtime, 600_000, false);
+    group.kill(1);
+    group.kill(2);
+    let lost = Instant::now();
+    leave_alone(&mut group, 3);
+    for (request, field, value) in [
+        ("data add visits 2", "count", Value::from(3)),
+        ("data show visits", "count", 3.into()),
+        ("lease list", "holder", "ann".into()),
+    ] {
+        let least = lost.elapsed();
+        let answer = anyway(&group, request);
+        assert!(answer[field] == value && age(&answer) >= least, "{answer}, {least:?}");
+    }
+}
+
+fn a_restarted_node_answers_from_the_state_that_it_had(runtime: &'static str) {
+    let mut group = start(runtime, 600_000, true);
+    group.kill(2);
+    group.kill(3);
+    let lost = Instant::now();
+    leave_alone(&mut group, 1);
+    group.kill(1);
+    thread::sleep(Duration::from_secs(1));
+    group.spawn(1);
+    for (request, field, value) in
+        [("data show visits", "count", Value::from(1)), ("lease list", "holder", "ann".into())]
+    {
+        let least = lost.elapsed();
+        let answer = anyway(&group, request);
+        assert!(answer[field] == value && age(&answer) >= least, "{answer}, {least:?}");
+    }
+    assert_eq!(group.terminate(1), Some(0));
+    let replay = Ran::of(command("sim replay --until 1000000000").arg(group.recording(1))).done();
+    assert!(replay.contains("lease db of ann"), "{replay}");
+}
+
+fn a_node_says_when_it_takes_no_more_changes(runtime: &'static str) {
+    let mut group = start(runtime, 500, false);
+    leave_alone(&mut group, 1);
+    let words = "max_divergence_duration_ms has passed";
+    await_some("a line in the log", || group.log(1).contains(words).then_some(()));
+    assert!(group.ask("status").out.contains(words));
+    assert_eq!(group.status()[0]["figures"]["degraded_overdue"], 1);
+    let began = Instant::now();
+    let line = group.ask("data add visits 1 --without-quorum").failed(3);
+    assert!(line.contains("takes no more changes") && began.elapsed() < AT_ONCE, "{line}");
+    assert_eq!(anyway(&group, "data show visits")["count"], 1);
+}
+
+fn a_removed_node_hands_in_its_changes(runtime: &'static str) {
+    let mut group = start(runtime, 600_000, false);
+    leave_alone(&mut group, 1);
+    anyway(&group, "data add visits 7");
+    assert_eq!(group.terminate(1), Some(0));
+    let log = group.log(1);
+    assert!(log.contains("(1 value written, 0 removed); they stay in "), "{log}");
+    group.spawn(2);
+    group.spawn(3);
+    group.ask_without(1, "leave 1").done();
+    group.spawn(1);
+    assert!(await_some("the end of the node", || group.has_ended(1)));
+    assert_eq!(group.ask_without(1, "data show visits").done(), "count: 8\n", "{}", group.log(1));
+}
+
+#[test]
+fn a_recovered_group_gets_the_changes_of_all_nodes_that_are_left() {
+    let mut group = start("std", 600_000, false);
+    leave_alone(&mut group, 2);
+    anyway(&group, "data add visits 20");
+    // More than one command holds.
+    (0..12).for_each(|n| drop(anyway(&group, &format!("data insert long {n:a<1000}"))));
+    group.kill(2);
+    group.spawn(1);
+    anyway(&group, "data add visits 300");
+    group.kill(1);
+    let out = quorate(&format!("recover --config {}", group.config(1).display())).done();
+    assert!(
+        out.contains("(1 value written, 0 removed)") && out.contains("quorate data merge"),
+        "{out}"
+    );
+    group.spawn(1);
+    let merge = format!("data merge --config {}", group.config(2).display());
+    let out = group.ask(&merge).done();
+    assert!(out.contains("(13 values written, 0 removed)"), "{out}");
+    assert!(group.ask(&merge).done().contains("already"));
+    assert_eq!(group.ask("data show visits").done(), "count: 321\n");
+    assert_eq!(group.ask("data show long").done().lines().count(), 13);
+}
+
+#[test]
+fn the_group_keeps_the_limit_of_its_data_and_counters_do_not_overflow() {
+    let mut group = Group::start(1, "std");
+    await_some("the newest rules", || (group.ask("data limit 1KiB").code == Some(0)).then_some(()));
+    group.ask(&format!("data add most {}", i64::MAX)).done();
+    assert!(group.ask("data add most 1").failed(1).contains("64 bits"));
+    group.ask(&format!("data write first {:a<1024}", "")).done();
+    group.kill(1);
+    group.spawn(1);
+    let write = format!("data write long {:a<1024}", "");
+    assert!(group.ask(&write).failed(1).contains("quorate data limit"));
+    assert!(group.ask("status").done().contains(" of 1024 bytes\n"));
+    group.ask("data limit 32MiB").done();
+    group.ask(&write).done();
+    assert!(group.status()[0]["figures"]["data_bytes"].as_u64() > Some(2_048));
+    for wrong in ["0", "33MiB", "4096MiB", "1GB", "MiB"] {
+        assert_eq!(group.ask(&format!("data limit {wrong}")).code, Some(2), "{wrong}");
+    }
+}
