@@ -104,14 +104,15 @@ fn lines(rows: &[Row]) -> Vec<String> {
     lines.extend(unused(rows));
     let (count, all) = (rows.iter().filter(|row| row.status.is_ok()).count(), rows.len());
     if count > 0 {
-        lines.extend(
-            usage(rows, "data_bytes", "data_limit_bytes")
-                .map(|it| format!("the data takes {it} bytes")),
-        );
+        let data = usage(rows, "data_bytes", "data_limit_bytes");
+        let data = data.map_or_else(String::new, |data| format!("; data {data} bytes"));
         let leases = usage(rows, "leases", "leases_limit");
         let leases = leases.map_or_else(String::new, |leases| format!("; leases {leases}"));
         let rules = rules::summary(rows.iter().map(|row| Rules::of(&row.figures)), "node");
-        lines.push(format!("{count} of {all} nodes answer; {}{leases}; {rules}", leading(rows)));
+        lines.push(format!(
+            "{count} of {all} nodes answer; {}{data}{leases}; {rules}",
+            leading(rows)
+        ));
     }
     lines
 }

@@ -151,7 +151,7 @@ fn the_group_keeps_the_limit_of_its_data_and_counters_do_not_overflow() {
     group.spawn(1);
     let write = format!("data write long {:a<1024}", "");
     assert!(group.ask(&write).failed(1).contains("quorate data limit"));
-    assert!(group.ask("status").done().contains(" of 1024 bytes\n"));
+    assert!(group.ask("status").done().contains(" of 1024 bytes; "));
     group.ask("data limit 32MiB").done();
     group.ask(&write).done();
     assert!(group.status()[0]["figures"]["data_bytes"].as_u64() > Some(2_048));
