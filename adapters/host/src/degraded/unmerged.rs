@@ -70,6 +70,9 @@ where
     })
 }
 
+/// What a group lacks, and the commands that give it that.
+type Merge<C> = (Changes, Vec<C>);
+
 /// Such changes in the data folder of a node that does not run. The folder stays locked.
 pub struct Unmerged<S: Mergeable> {
     config: Config,
@@ -122,11 +125,7 @@ impl<S: Service + Mergeable> Unmerged<S> {
     ///
     /// # Errors
     /// [`Error`] if the backup cannot be read.
-    pub fn commands(
-        &self,
-        backup: &Backup,
-        state: S,
-    ) -> Result<Option<(Changes, Vec<S::Command>)>, Error> {
+    pub fn commands(&self, backup: &Backup, state: S) -> Result<Option<Merge<S::Command>>, Error> {
         let replica = backup::replica_of(&self.config, backup, state)?;
         let (group, own) = (replica.state().document(), &self.document);
         Ok(Changes::between(group, own).map(|it| (it, parts(group, own).map(S::merge).collect())))
