@@ -18,6 +18,8 @@ use quorate::time::{Instant, Now, Span};
 const REST: Span = Span::millis(100);
 const SELDOM: Span = Span::millis(500);
 const OFTEN: Span = Span::secs(5);
+/// For how long after a founder has connected the first election is awaited. Founders first wait for those that are silent.
+const FOUNDING: Span = Span::secs(10);
 
 /// What a driver knows about its node's quorum.
 #[derive(Debug)]
@@ -112,7 +114,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     /// Whether the group has no entry yet, and its founders are still arriving.
     fn is_being_founded(&self, now: Now) -> bool {
         self.core.replica().raft().log().last() == EntryId::ZERO
-            && self.alone.met_at.is_some_and(|at| now.mono.since(at) < self.alone.after)
+            && self.alone.met_at.is_some_and(|at| now.mono.since(at) < FOUNDING)
     }
 
     /// Lets the machine take a request, or else answers it if it accepts that and the node has no quorum. Returns every other request.
