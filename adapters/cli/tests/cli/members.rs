@@ -19,7 +19,7 @@ fn members(group: &Group) -> Vec<Value> {
 }
 
 /// Waits until exactly these nodes are voters.
-fn await_voters(group: &Group, nodes: &[u64]) {
+pub(crate) fn await_voters(group: &Group, nodes: &[u64]) {
     await_some(&format!("{nodes:?} to be the voters"), || {
         let rows = members(group);
         let votes = |row: &&Value| row["role"] == "voter" || row["role"] == "leader";

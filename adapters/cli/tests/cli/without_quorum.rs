@@ -1,6 +1,7 @@
 //! Nodes without a quorum: how soon and how honestly they answer, and what becomes of their changes.
 
 use crate::group::{Group, on_each_runtime};
+use crate::members::await_voters;
 use crate::program::{Ran, await_some, command, quorate};
 use serde_json::Value;
 use std::thread;
@@ -138,6 +139,26 @@ fn a_recovered_group_gets_the_changes_of_all_nodes_that_are_left() {
     assert!(group.ask(&merge).done().contains("already"));
     assert_eq!(group.ask("data show visits").done(), "count: 321\n");
     assert_eq!(group.ask("data show long").done().lines().count(), 13);
+}
+
+// Both nodes are the first founder of their group.
+#[test]
+fn changes_of_a_recovered_node_do_not_pass_for_those_of_the_former_group() {
+    let mut group = start("std", 600_000, false);
+    leave_alone(&mut group, 1);
+    anyway(&group, "data add visits 20");
+    group.kill(1);
+    quorate(&format!("recover --config {}", group.config(2).display())).done();
+    group.spawn(2);
+    let joined = group.join();
+    await_voters(&group, &[2, 4]);
+    group.kill(joined);
+    await_some("a node without a quorum", || group.status()[1].get("degraded").map(drop));
+    anyway(&group, "data add visits 300");
+    group.spawn(joined);
+    await_some("the merge", || (group.ask("data show visits").out == "count: 301\n").then_some(()));
+    group.ask(&format!("data merge --config {}", group.config(1).display())).done();
+    assert_eq!(group.ask("data show visits").done(), "count: 321\n");
 }
 
 #[test]

@@ -11,7 +11,7 @@ use quorate::codec::{Codec, decode_all};
 use quorate::crdt::Actor;
 use quorate::group::degraded::{Config, Happened, Input, Output, Present};
 use quorate::group::{Degraded, Mergeable};
-use quorate::id::{ClientId, EntryId, Slot};
+use quorate::id::{ClientId, EntryId, Index, Slot};
 use quorate::replica::{self, Replica};
 use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, Outbox, Refused};
@@ -59,7 +59,8 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
     pub fn new(inner: M, config: Config, (disk, document): Opened<S::Place, S::Data>) -> Self {
         let raft = inner.replica().raft().config();
         let last = inner.replica().raft().log().last().index;
-        let degraded = Degraded::new(config, Actor::new(raft.me, raft.since)).restarted(last);
+        let actor = actor_of(raft.me, raft.since, inner.replica().raft().log().start().index);
+        let degraded = Degraded::new(config, actor).restarted(last);
         let degraded = match document {
             Some(document) => degraded.restored(inner.replica().state(), document),
             None => degraded,
@@ -220,6 +221,18 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
             _ => None,
         }
     }
+}
+
+/// The actor of a member whose log begins at `start`. The founder of a recovered group must differ from that of the former group, or the
+/// former one's changes would pass for merged. The positions of such a log begin at the time of the recovery, in microseconds.
+fn actor_of(slot: Slot, since: Index, start: Index) -> Actor {
+    const RECOVERED: u64 = 1 << 40;
+    // Rounded to a second, so that a log that is shortened seldom makes another actor.
+    let begun = Index::new(start.number() >> 20 << 20);
+    Actor::new(
+        slot,
+        if since == Index::ZERO && start.number() >= RECOVERED { begun } else { since },
+    )
 }
 
 /// The number of the reply to a request that is answered without a quorum. The driver knows the age of the state, and puts it in.
