@@ -28,9 +28,11 @@ impl<K: Ord + Clone, T> Document<K, T> {
                 let _ = removed.insert(share, last); // The document has no more values.
             }
         }
-        let shares = self.at(place).filter_map(|(dot, it)| Some((dot.actor, it.share(dot)?)));
-        shares.fold(0, |all: i128, (actor, (since, sum))| {
-            let removed = removed.get(&(actor, since)).map_or(0, |it| it.1);
+        let shares = self.at(place).filter_map(|(dot, it)| Some((dot, it.share(dot)?)));
+        shares.fold(0, |all: i128, (dot, (since, sum))| {
+            // A recovered group may have lost the later state of which a reset is. That removes the whole share.
+            let reset = removed.get(&(dot.actor, since));
+            let removed = reset.map_or(0, |it| if it.0 > dot { sum } else { it.1 });
             all.saturating_add(sum.into()).saturating_sub(removed.into())
         })
     }
@@ -112,6 +114,7 @@ impl<K: Ord + Clone, T: Clone> Document<K, T> {
             return Err(Error::Overflow);
         }
         // If the actor's own sum has no room for the amount, it begins a second share.
+        let own = own.filter(|it| it.0.stamp > self.begun || dot.actor != Actor::LOG);
         let former = own.filter_map(|(dot, value)| Some((dot, value.share(dot)?))).last();
         let former =
             former.and_then(|(dot, (since, sum))| Some((dot, since, sum.checked_add(amount)?)));

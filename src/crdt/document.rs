@@ -29,6 +29,8 @@ pub struct Document<K, T> {
     pub(super) stage: Option<Stage<K, T>>,
     /// The timestamp of the newest change.
     pub(super) newest: Stamp,
+    /// The newest change of the former group, if this one was recovered or restored.
+    pub(super) begun: Stamp,
     /// The sum of the digests of all values.
     digest: u64,
     /// The length of their encodings, and the length from which on no change may add to it.
@@ -54,6 +56,7 @@ impl<K: Ord, T> Document<K, T> {
             received: None,
             stage: None,
             newest: Stamp::ZERO,
+            begun: Stamp::ZERO,
             digest: 0,
             bytes: 0,
             limit: DOCUMENT / 2,
@@ -81,6 +84,14 @@ impl<K: Ord, T> Document<K, T> {
                 // The records are part of the state from now on, and a replica that was restored has none.
                 self.history.forget(&self.seen);
             }
+        }
+    }
+
+    /// A state machine calls it when its [group begins anew](crate::StateMachine::group_begins). The log then begins new shares of its
+    /// counters, because a node of the former group may still hand in the deletion of a later state of the old ones.
+    pub const fn group_begins(&mut self) {
+        if self.is_new {
+            self.begun = self.newest;
         }
     }
 

@@ -21,7 +21,8 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Codec for Document<K, T> {
         })?;
         self.received.encode(sink)?;
         if self.is_new {
-            (self.newest, u32::try_from(self.limit()).map_err(|_| NoRoom)?).encode(sink)?;
+            (self.newest, self.begun, u32::try_from(self.limit()).map_err(|_| NoRoom)?)
+                .encode(sink)?;
             self.history.encode(sink)?;
             self.stage.encode(sink)?;
         }
@@ -50,7 +51,8 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Codec for Document<K, T> {
         let stamps = document.seen.iter().map(|it| it.1).filter(|it| *it <= Dot::LATEST);
         let highest = stamps.fold(document.newest, Stamp::max);
         let is_sound = if document.is_new {
-            let (newest, limit): (Stamp, u32) = Codec::decode(bytes)?;
+            let (newest, begun, limit): (Stamp, Stamp, u32) = Codec::decode(bytes)?;
+            document.begun = begun;
             (document.newest, document.history) = (newest, Codec::decode(bytes)?);
             document.stage = Codec::decode(bytes)?;
             (highest..=Dot::LATEST).contains(&newest)

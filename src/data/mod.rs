@@ -14,6 +14,7 @@ pub use text::{Text, TooLong};
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::crdt::{Delta, Document, Error};
 use crate::group::Mergeable;
+use crate::id::Index;
 use crate::lease::Name;
 use crate::rules::RulesNumber;
 use crate::state_machine::{Position, StateMachine};
@@ -154,6 +155,10 @@ impl StateMachine for Data {
 
     fn weight(command: &Command) -> u64 {
         crate::codec::Count::of(command) as u64
+    }
+
+    fn group_begins(&mut self, _: Index) {
+        self.document.group_begins();
     }
 
     fn rules_number(&self) -> Option<RulesNumber> {

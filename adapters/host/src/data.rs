@@ -133,6 +133,7 @@ impl<L: StateMachine> StateMachine for Beside<L> {
 
     fn group_begins(&mut self, at: Index) {
         self.first.group_begins(at);
+        self.data.group_begins(at);
     }
 
     fn leader_changed(&mut self, at: Position) {

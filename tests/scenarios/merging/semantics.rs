@@ -1,8 +1,10 @@
 //! What changes mean that two sides make at the same time.
 
 use super::world::{ALONE, World, add, delete, name, text, write};
+use quorate::StateMachine;
 use quorate::crdt::Error;
 use quorate::data::{Command, Response};
+use quorate::id::Index;
 use quorate::rules::RulesNumber;
 
 /// Both sides have added to the counter before.
@@ -43,6 +45,25 @@ fn a_deleted_counter_keeps_only_what_was_added_meanwhile() {
         );
         world.commit(&gone);
         assert_eq!((world.log.count(name("debt")), world.log.names(name("a")).count()), (0, 0));
+    }
+}
+
+/// The recovered group lacks the last addition that the member had seen.
+#[test]
+fn a_counter_that_was_deleted_before_a_recovery_does_not_become_negative() {
+    for added in [0, 1] {
+        let mut world = World::new();
+        world.commit(&add("debt", 100));
+        let mut recovered = world.log.clone();
+        world.commit(&add("debt", 5));
+        world.split();
+        world.write_alone(&delete("debt")).unwrap();
+        recovered.group_begins(Index::ZERO);
+        world.log = recovered;
+        world.restore_log();
+        (0..added).for_each(|_| assert_eq!(world.commit(&add("debt", 1)), Response::Count(101)));
+        world.merge();
+        assert_eq!(world.commit(&add("debt", 10)), Response::Count(added + 10));
     }
 }
 
