@@ -4,8 +4,8 @@ use crate::group::{Group, on_each_runtime};
 use crate::members::await_voters;
 use crate::program::{Ran, await_some, command, quorate};
 use serde_json::Value;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 on_each_runtime! {
     a_node_without_a_quorum_answers_at_once_and_says_how_old_that_is,
@@ -159,6 +159,28 @@ fn changes_of_a_recovered_node_do_not_pass_for_those_of_the_former_group() {
     await_some("the merge", || (group.ask("data show visits").out == "count: 301\n").then_some(()));
     group.ask(&format!("data merge --config {}", group.config(1).display())).done();
     assert_eq!(group.ask("data show visits").done(), "count: 321\n");
+}
+
+#[test]
+fn changes_of_an_emptied_founder_do_not_pass_for_its_earlier_ones() {
+    let mut group = start("std", 600_000, false);
+    leave_alone(&mut group, 1);
+    anyway(&group, "data add visits 20");
+    group.kill(1);
+    let (data, earlier) = (group.data(1), group.data(1).with_extension("earlier"));
+    fs::rename(&data, &earlier).expect("a folder");
+    let merge = format!("data merge --config {}", group.config(1).display());
+    assert_ne!(group.ask(&merge).code, Some(0), "there is no folder");
+    group.spawn(1);
+    await_some("a node without a quorum", || group.status()[0].get("degraded").map(drop));
+    anyway(&group, "data add visits 300");
+    group.kill(1);
+    group.spawn(2);
+    group.spawn(3);
+    group.ask_without(1, &merge).done();
+    fs::remove_dir_all(&data).and_then(|()| fs::rename(&earlier, &data)).expect("a folder");
+    group.ask_without(1, &merge).done();
+    assert_eq!(group.ask_without(1, "data show visits").done(), "count: 321\n");
 }
 
 #[test]

@@ -12,6 +12,7 @@ use quorate::crdt::Actor;
 use quorate::group::degraded::{Config, Happened, Input, Output, Present};
 use quorate::group::{Degraded, Mergeable};
 use quorate::id::{ClientId, EntryId, Index, Slot};
+use quorate::raft::Raft;
 use quorate::replica::{self, Replica};
 use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, Outbox, Refused};
@@ -45,7 +46,9 @@ pub struct DegradedCore<S: Service + Mergeable, M = Replica<S>> {
     /// The session with which this node submits what was changed without a quorum.
     client: ClientId,
     sequence: u64,
-    after: Span,
+    config: Config,
+    /// Whether the node has had no entry, and has taken no change, since its start.
+    is_blank: bool,
     /// What the log has said last.
     phase: Phase,
     /// The number of the last record that the disk was given.
@@ -57,10 +60,8 @@ pub struct DegradedCore<S: Service + Mergeable, M = Replica<S>> {
 impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
     /// The machine of a node that starts, with what was on its disk.
     pub fn new(inner: M, config: Config, (disk, document): Opened<S::Place, S::Data>) -> Self {
-        let raft = inner.replica().raft().config();
         let last = inner.replica().raft().log().last().index;
-        let actor = actor_of(raft.me, raft.since, inner.replica().raft().log().start().index);
-        let degraded = Degraded::new(config, actor).restarted(last);
+        let degraded = Degraded::new(config, actor_of(inner.replica().raft())).restarted(last);
         let degraded = match document {
             Some(document) => degraded.restored(inner.replica().state(), document),
             None => degraded,
@@ -74,7 +75,8 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
             // Sessions with higher numbers belong to critical commands.
             client: ClientId::new(random() >> 2),
             sequence: 0,
-            after: config.after,
+            config,
+            is_blank: last == Index::ZERO,
             phase: Phase::Normal,
             written: 0,
             repair_at: Instant::ORIGIN,
@@ -92,6 +94,12 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
     }
 
     fn feed(&mut self, now: Now, happened: Happened<'_, S>) -> Result<(), Refused> {
+        self.is_blank &= self.degraded.document().is_none();
+        let raft = self.inner.replica().raft();
+        if self.is_blank && raft.log().last() != EntryId::ZERO {
+            // The group has accepted this data folder, so it keeps one actor across its restarts.
+            (self.degraded, self.is_blank) = (Degraded::new(self.config, actor_of(raft)), false);
+        }
         let mut out = Vec::new();
         let present = Present::of(self.inner.replica());
         self.degraded.step(now, Input { present, happened }, &mut out)?;
@@ -223,16 +231,20 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
     }
 }
 
-/// The actor of a member whose log begins at `start`. The founder of a recovered group must differ from that of the former group, or the
-/// former one's changes would pass for merged. The positions of such a log begin at the time of the recovery, in microseconds.
-fn actor_of(slot: Slot, since: Index, start: Index) -> Actor {
+/// The actor of a member. Two data folders must not have the same, or the changes of one would pass for merged
+/// once the other has taken a later one. Only founders could: `since` is zero for all of them.
+fn actor_of(raft: &Raft) -> Actor {
+    // The positions of a recovered group begin at the time of the recovery, in microseconds.
     const RECOVERED: u64 = 1 << 40;
-    // Rounded to a second, so that a log that is shortened seldom makes another actor.
-    let begun = Index::new(start.number() >> 20 << 20);
-    Actor::new(
-        slot,
-        if since == Index::ZERO && start.number() >= RECOVERED { begun } else { since },
-    )
+    let (start, last) = (raft.log().start().index, raft.log().last().index);
+    let since = match raft.config().since {
+        // The folder may have been emptied.
+        Index::ZERO if last == Index::ZERO => Index::new(random() >> 24),
+        // Rounded to a second, so that a log that is shortened seldom makes another actor.
+        Index::ZERO if start.number() >= RECOVERED => Index::new(start.number() >> 20 << 20),
+        since => since,
+    };
+    Actor::new(raft.config().me, since)
 }
 
 /// The number of the reply to a request that is answered without a quorum. The driver knows the age of the state, and puts it in.
@@ -261,7 +273,7 @@ impl<S: Service + Mergeable, M: Core<S>> Core<S> for DegradedCore<S, M> {
     }
 
     fn degraded_after(&self) -> Option<Span> {
-        Some(self.after)
+        Some(self.config.after)
     }
 
     fn farewell(&self) -> Option<String> {

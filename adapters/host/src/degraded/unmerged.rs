@@ -93,7 +93,10 @@ impl<S: Service + Mergeable> Unmerged<S> {
     /// [`Error`] if the node runs, or its folder cannot be read.
     pub fn open(config: &Config) -> Result<Option<Self>, Error> {
         let data = &config.node.data;
-        if !data.join(disk::FOLDER).exists() {
+        if crate::folder::check_empty(data).is_ok() {
+            return Err(Error::Empty { folder: data.clone() });
+        }
+        if !data.join(disk::FOLDER).try_exists().unwrap_or(true) {
             return Ok(None);
         }
         let folder = Folder::open(data, Identity { group: config.group.id, node: config.node.id })?;
