@@ -207,7 +207,7 @@ impl fmt::Display for Refused {
                 "the group has no quorum, which this command needs; try again when more members run",
             ),
             Self::Diverged => f.write_str(
-                "the group has had no quorum for long, and takes no more changes until it has one",
+                "the time or the bytes for changes without a quorum are used up, so it takes no more changes until it has one",
             ),
         }
     }

@@ -8,7 +8,8 @@
 //!    it could take effect twice.
 //! 2. A change is not sent on a connection that has been silent for [`LATELY`]. If the network has split meanwhile, its outcome
 //!    would be unknown, while an attempt to connect fails for certain.
-//! 3. The request fails at once when each node has refused it without a quorum, or cannot be reached.
+//! 3. The request fails at once when each node has refused it without a quorum, or cannot be reached. After a refusal a silent
+//!    node gets one hasty attempt.
 
 use super::{ATTEMPT, Asking, Failure, Heard, Next, ReplyOf, Said, SaidOf, Work, WorkOf};
 use crate::degraded::request::{accepting, accepts, age_in};
@@ -96,10 +97,8 @@ impl<S: Service> Asking<S> {
     /// Until when the host may try to connect to a node for [`Next::Send`].
     #[must_use]
     pub fn connect_by(&self, node: u8) -> Instant {
-        if self.accepting.is_none() {
-            return self.deadline();
-        }
-        let is_slow = self.nodes.get(usize::from(node)).is_some_and(|it| it.is_slow);
+        let Some(Accepting { is_refused, .. }) = self.accepting else { return self.deadline() };
+        let is_slow = !is_refused && self.nodes.get(usize::from(node)).is_some_and(|it| it.is_slow);
         let share = Span::from(self.timeout).divided(self.nodes.len() as u64);
         let patience = if is_slow { Span::from(ATTEMPT) } else { HASTE.min(share) };
         self.sent.0.after(patience).min(self.deadline())
@@ -127,7 +126,8 @@ impl<S: Service> Asking<S> {
             let it = self.nodes.get_mut(usize::from(node));
             let was_hasty =
                 has_waited && it.is_some_and(|it| !std::mem::replace(&mut it.is_slow, true));
-            self.note_hope(node, was_hasty);
+            let is_refused = self.accepting.as_ref().is_some_and(|it| it.is_refused);
+            self.note_hope(node, was_hasty && !is_refused);
         }
         if let Some(detour) = self.accepting.as_mut().and_then(|it| it.detour.take()) {
             return self.hear_detour(now, detour, heard);

@@ -134,6 +134,12 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         }
         let body = match &request.ask {
             Ask::Query(query) => ReplyBody::Answer(self.core.replica().state().answer(query)),
+            Ask::Submit(replica::Request::Command { .. })
+                if self.core.degraded_after().is_some() =>
+            {
+                let why = "it has had no quorum since its start, and does not know whether its whole log is committed; ask another node";
+                ReplyBody::Busy(why.to_owned())
+            }
             Ask::Submit(replica::Request::Command { .. }) => {
                 ReplyBody::Busy(Refused::NeedsQuorum.to_string())
             }
