@@ -119,14 +119,22 @@ fn a_removed_node_hands_in_its_changes(runtime: &'static str) {
 #[test]
 fn a_recovered_group_gets_the_changes_of_all_nodes_that_are_left() {
     let mut group = start("std", 600_000, false);
-    leave_alone(&mut group, 2);
+    leave_alone(&mut group, 1);
+    anyway(&group, "data add visits 300");
+    group.kill(1);
+    group.spawn(2);
+    group.spawn(3);
+    group.ask_without(1, "lease acquire other --holder ann --for 1h").done();
+    await_some("a node that has applied everything", || {
+        let rows = group.status();
+        (rows[1]["applied"] == rows[2]["last"]).then_some(())
+    });
+    group.kill(3);
+    await_some("a node without a quorum", || group.status()[1].get("degraded").map(drop));
     anyway(&group, "data add visits 20");
     // More than one command holds.
     (0..12).for_each(|n| drop(anyway(&group, &format!("data insert long {n:a<1000}"))));
     group.kill(2);
-    group.spawn(1);
-    anyway(&group, "data add visits 300");
-    group.kill(1);
     let out = quorate(&format!("recover --config {}", group.config(1).display())).done();
     assert!(
         out.contains("(1 value written, 0 removed)") && out.contains("quorate data merge"),
