@@ -3,42 +3,9 @@
 //! The first four bytes of an input are a seed for the settings. Each further byte makes one choice of the simulator: the fate of
 //! a packet, the next fault, what a liar changes. The faults end with the bytes, and then the group must recover.
 
-use crate::choices::Choices;
-use crate::swarm::oracle::Violation;
-
 pub use crate::byzantine::hosted::steered::council;
 pub use crate::hybrid::steered::group;
 pub use crate::partition::reconcilers::reconcile;
 pub use crate::partition::steered::degraded;
+pub use crate::steering::{Input, Outcome};
 pub use crate::swarm::steered::replica;
-
-/// What to run.
-#[derive(Clone, Copy, Default, Debug)]
-pub struct Input<'a> {
-    /// The bytes of the fuzzer.
-    pub bytes: &'a [u8],
-    /// Whether two of the four members of [`council`] or [`group`] lie. Then the oracles must find violations.
-    pub has_two_liars: bool,
-    /// Whether to write the event log.
-    pub with_story: bool,
-}
-
-impl Input<'_> {
-    /// The seed of the settings, and the choices of the run.
-    pub(crate) fn split(&self) -> (u64, Choices) {
-        let (first, rest) = self.bytes.split_at(self.bytes.len().min(4));
-        let seed = first.iter().fold(0, |seed, byte| seed << 8 | u64::from(*byte));
-        (seed, Choices::steered(seed, rest))
-    }
-}
-
-/// The result of a run.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Outcome {
-    /// A hash of the outputs of all members.
-    pub hash: u64,
-    /// The first guarantee that was violated.
-    pub violation: Option<Violation>,
-    /// The event log, if it was requested.
-    pub story: Option<String>,
-}

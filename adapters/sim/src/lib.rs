@@ -60,6 +60,8 @@ pub mod script;
 #[cfg(feature = "swarm")]
 pub mod sensing;
 #[cfg(feature = "swarm")]
+mod steering;
+#[cfg(feature = "swarm")]
 pub mod swarm;
 #[cfg(feature = "swarm")]
 pub mod trace;

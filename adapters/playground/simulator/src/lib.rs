@@ -4,6 +4,10 @@
 //! `quorate-sim` itself needs all of `quorate-host`, which needs an operating system. So this crate builds the same
 //! files of the simulator with the part of the host that needs none.
 
+#![allow(dead_code, reason = "the shared files also serve fuzzers, which this crate has not")]
+
+#[path = "../../../sim/src/choices.rs"]
+mod choices;
 #[path = "../../../sim/src/cluster.rs"]
 pub mod cluster;
 #[path = "../../../sim/src/disk.rs"]
@@ -13,6 +17,8 @@ mod exports;
 pub mod history;
 #[path = "../../../sim/src/raft.rs"]
 pub mod raft;
+#[path = "../../../sim/src/steering.rs"]
+mod steering;
 #[path = "../../../sim/src/swarm/mod.rs"]
 pub mod swarm;
 #[path = "../../../sim/src/trace.rs"]

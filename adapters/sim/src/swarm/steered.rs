@@ -5,7 +5,7 @@ use super::oracle::Verdict;
 use super::run::lanes_of;
 use super::schedule::Schedule;
 use super::vault::Vault;
-use crate::fuzz::{Input, Outcome};
+use crate::steering::{Input, Outcome};
 use crate::trace::Trace;
 use quorate::replica::Replica;
 
