@@ -8,6 +8,8 @@ mod council;
 mod crdt;
 mod crdt_cases;
 mod crdt_laws;
+#[cfg(not(feature = "alloc"))]
+mod crdt_on_boards;
 mod crdt_states;
 mod detector;
 mod driver;

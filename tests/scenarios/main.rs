@@ -18,11 +18,6 @@ mod lease;
 mod lease_time;
 #[cfg(feature = "alloc")]
 mod merging;
-#[cfg(not(feature = "alloc"))]
-mod merging_on_boards;
-#[cfg(feature = "alloc")]
-#[cfg(feature = "alloc")]
-mod merging_review;
 mod node;
 mod overload;
 mod pbft;

@@ -5,5 +5,6 @@ mod limits;
 mod log;
 mod review;
 mod semantics;
+mod simulated;
 mod transfers;
 pub(crate) mod world;

@@ -1,6 +1,6 @@
-//! Faults of merging that the simulator has found, or an attempt to break the code.
+//! Faults of merging that the simulator has found.
 
-use crate::merging::world::{add, delete, encode, name, write};
+use super::world::{add, delete, encode, name, write};
 use quorate::codec::decode_all;
 use quorate::crdt::{Actor, Document, Part, Wanted};
 use quorate::data::{Command, Data, Response};
