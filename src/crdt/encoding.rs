@@ -57,7 +57,9 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Codec for Document<K, T> {
             document.stage = Codec::decode(bytes)?;
             (highest..=Dot::LATEST).contains(&newest)
                 && document.set_limit(limit as usize)
-                && document.history.is_sound(&document.seen)
+                && document
+                    .history
+                    .is_sound(&document.seen, |it| document.places.get(&it.key()).is_none())
                 && document.seen.includes(&document.history.forgotten)
                 && document.seen.retired().all(|it| document.history.forgotten.has_retired(it))
         } else {

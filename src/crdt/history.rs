@@ -58,10 +58,11 @@ impl History {
         self.forgotten.iter().all(|(actor, stamp)| stamp <= seen(actor))
     }
 
-    /// Whether each record is of a change that was seen, and names an earlier one.
-    pub(super) fn is_sound(&self, seen: &VersionVector) -> bool {
-        self.from(Dot::FIRST.key())
-            .all(|(by, removed)| removed < by && seen.has(by) && seen.has(removed))
+    /// Whether each record is of a change that was seen, and names an earlier one whose value is gone.
+    pub(super) fn is_sound(&self, seen: &VersionVector, is_gone: impl Fn(Dot) -> bool) -> bool {
+        self.from(Dot::FIRST.key()).all(|(by, removed)| {
+            removed < by && seen.has(by) && seen.has(removed) && is_gone(removed)
+        })
     }
 
     fn from(&self, key: Key) -> impl Iterator<Item = (Dot, Dot)> {

@@ -199,6 +199,8 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
         for (dot, place, value) in values().filter(|it| !before.has(it.0)) {
             self.put(dot, place.clone(), value.clone());
         }
+        // Only a forged part has a value together with its removal.
+        removals.iter().filter(|it| !before.has(it.1)).for_each(|it| self.drop_value(it.1));
         self.seen.retired().for_each(|actor| self.history.forgotten.raise(actor, RETIRED));
         for (actor, stamp) in owed.iter().filter(|it| it.1 != RETIRED) {
             let missing_upto = forgotten.of(actor).min(stamp);
