@@ -29,6 +29,7 @@ impl Site {
             member.full_until = self.now + RECOVERY_LIMIT + MERGE_LIMIT;
         }
         self.oracle.traffic = (0, 0);
+        let last_arrival = self.flights.keys().next_back().map_or(0, |it| it.0);
         // After a clock was ahead, a leader may be unable to append for that long. So it must have committed a new entry.
         let last = self.processes().map(|it| it.replica.raft().log().last().index).max();
         self.wait(RECOVERY_LIMIT, true, "the group does not recover", |it| {
@@ -41,6 +42,8 @@ impl Site {
         self.wait(MERGE_LIMIT, true, "the changes are not merged", Self::is_merged)?;
         self.delays = CALM;
         self.all.iter_mut().for_each(|it| it.full_until = 0);
+        // A packet that the faults have delayed is no sign that members go on sending.
+        self.run(last_arrival.saturating_sub(self.now))?;
         self.require_silence()?;
         self.oracle.marks.hit(Mark::Healed);
         match &self.all[0].process {
