@@ -14,7 +14,7 @@ pub enum Error {
     Full,
     /// The change would remove more values at once than one part can name. Remove fewer at a time.
     TooManyRemoved,
-    /// This dot is not above those of all earlier changes: take the [next](Document::next) one. Or its actor has retired, or no
+    /// This dot is not above those of all earlier changes: take the [next](super::Document::next) one. Or its actor has retired, or no
     /// clock can have given it.
     UsedDot,
     /// The counter would leave the range of 64 bits with a sign.

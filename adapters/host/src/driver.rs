@@ -400,7 +400,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         &mut self.observer
     }
 
-    /// Shows among the figures of the node how long writes take: [`Store::syncs`](store::Store::syncs).
+    /// Shows among the figures of the node how long writes take: [`Store::syncs`](crate::store::Store::syncs).
     #[must_use]
     pub fn with_syncs(mut self, syncs: Arc<Durations>) -> Self {
         self.show_syncs(syncs);
