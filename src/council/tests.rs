@@ -388,7 +388,7 @@ fn a_state_that_ignores_time_is_served_while_the_clocks_are_set_back() {
     assert_eq!(group.member(3).state().total, 18);
 }
 
-// The stamp of its proposal, which nobody has accepted, must not become the member's time.
+// The stamp of its proposal, which no other member has accepted, must not become the member's time.
 #[test]
 fn a_primary_whose_clock_was_ahead_takes_part_once_it_is_corrected() {
     let mut group = Group::<true>::start();

@@ -1,6 +1,6 @@
 //! Counters. Each actor has a share, which it replaces with each addition.
 //!
-//! With rules 3, whoever removes another actor's share leaves a [`Value::Reset`] with its sum. If that actor has replaced the share at the
+//! With rules 3, an actor that removes another's share leaves a [`Value::Reset`] with its sum. If the other actor has replaced the share at the
 //! same time, only the difference counts. A reset is *spent* once its share is gone. Only the share's actor knows that it will not
 //! return, so only that actor removes a spent reset.
 

@@ -165,7 +165,7 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
         if self.is_new { self.next_part(wanted, bytes) } else { self.missing(wanted, bytes) }
     }
 
-    /// A part as version 0.1.0 reads it: the oldest changes first, whoever made them.
+    /// A part as version 0.1.0 reads it: the changes of all actors, oldest first.
     fn part(&self, wanted: &Wanted, bytes: usize) -> Part<K, T> {
         let nothing = VersionVector::new();
         let mut actors = List::<_, ACTORS>::new();

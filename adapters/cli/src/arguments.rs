@@ -371,7 +371,7 @@ pub(crate) enum Lease {
         /// takes one round trip, and does not end the epoch.
         #[arg(long, requires = "council", conflicts_with = "nodes")]
         certified: bool,
-        /// Accept an old answer from a node that has no quorum. It says how old it is, and gives nobody the right to use a lease.
+        /// Accept an old answer from a node that has no quorum. It says how old it is, and gives no client the right to use a lease.
         #[arg(long, conflicts_with = "council")]
         without_quorum: bool,
         #[command(flatten)]

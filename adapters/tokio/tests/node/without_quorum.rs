@@ -125,7 +125,7 @@ async fn every_state_machine_is_read_at_once_while_other_requests_wait() {
     third.shutdown().await.unwrap();
     let lost = Instant::now();
     first.shutdown().await.unwrap();
-    // The leader has closed the connection, so nobody can have received this.
+    // The leader has closed the connection, so no node can have received this.
     let brief = group.within(Duration::from_millis(300));
     assert!(matches!(brief.propose(8).await, Err(Failure::NoAnswer { .. })));
 
