@@ -2,6 +2,7 @@
 
 use super::nodes::{BYZANTINE, Nodes};
 use crate::group::on_each_runtime;
+use crate::program::await_some;
 use quorate_host::lease::table;
 use quorate_host::settings::Settings;
 use quorate_host::{config, hybrid, settings};
@@ -75,9 +76,11 @@ fn other_kinds_of_nodes_name_the_keys_that_they_do_not_use() {
     nodes.start(11, "");
     nodes.await_line(11, "`key` have no effect");
     nodes.await_line(11, "listens on");
-    let status = nodes
-        .run(&format!("status --nodes {} --group 0 --timeout 40s", nodes.addresses[&11][0]))
-        .out;
+    let ask = format!("status --nodes {} --group 0 --timeout 40s", nodes.addresses[&11][0]);
+    // The port is open before the node has founded its groups.
+    let status = await_some("a node that takes part", || {
+        Some(nodes.run(&ask).out).filter(|out| !out.contains("does not take part"))
+    });
     assert!(status.contains("`key` have no effect"), "{status}");
 }
 
