@@ -14,7 +14,8 @@ use crate::state_machine::Position;
 /// ([`Config::since`](crate::raft::Config::since)).
 ///
 /// With rules 3, a document that knows more than half of [`ACTORS`] *retires* those whose slot has a later actor in the older half. It
-/// keeps their values, and takes no further changes of theirs.
+/// keeps their values, and takes no further changes of theirs. A member that still has such changes
+/// [keeps them apart](crate::group::degraded::Output::Keep).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Actor(pub(super) u64);
@@ -130,6 +131,25 @@ impl VersionVector {
 
     pub(super) fn has_retired(&self, actor: Actor) -> bool {
         self.of(actor) == RETIRED
+    }
+
+    /// The actors that have not retired here and have in `other`, each with its newest change.
+    pub(super) fn retired_in(&self, other: &Self) -> impl Iterator<Item = (Actor, Stamp)> {
+        self.iter().filter(|it| it.1 < RETIRED && other.has_retired(it.0))
+    }
+
+    /// Of the actors here that have not retired: what `safe` has seen, and what `log` has seen of those that it still counts. Also all
+    /// changes of those that have retired in `kept`.
+    pub(crate) fn safe_part(&self, safe: &Self, log: &Self, kept: &Self) -> Self {
+        let mut part = Self::new();
+        for (actor, newest) in self.iter().filter(|it| it.1 < RETIRED) {
+            let merged = if log.has_retired(actor) { Stamp::ZERO } else { log.of(actor) };
+            part.raise(
+                actor,
+                if kept.has_retired(actor) { newest } else { merged.max(safe.of(actor)) },
+            );
+        }
+        part
     }
 
     /// The next actor to retire, up to `oldest`: the last whose slot has a later actor, up to `successor`.

@@ -2,7 +2,7 @@
 
 use super::document::length;
 use super::dot::RETIRED;
-use super::{Actor, Delta, Document, Dot, Error, Part, Progress};
+use super::{Actor, Delta, Document, Dot, Error, Part, Progress, VersionVector};
 use crate::bounded::{List, Tree};
 use crate::codec::Codec;
 use crate::hlc::Stamp;
@@ -16,6 +16,11 @@ pub(super) const MOST_BYTES: usize = 2 * (LARGEST_DOCUMENT + LARGEST_DOCUMENT / 
 const LEAP: u64 = 1 << 32;
 
 impl<K, T> Delta<K, T> {
+    /// What a document has seen once it has joined the transfer that this part belongs to.
+    pub(crate) fn owed(&self) -> Option<&VersionVector> {
+        self.link.first().map(|it| &it.cursor.owed)
+    }
+
     /// Whether this part goes too far for a document whose newest change has this timestamp.
     pub(crate) fn leaps_from(&self, newest: Stamp) -> bool {
         let owed = self.link.iter().flat_map(|it| it.cursor.owed.iter());
@@ -205,6 +210,19 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
         let (dropped, freed) = lengths.iter().map(|it| *it.1).fold((0, 0), add);
         let freed = if self.is_new { freed } else { 0 };
         count.saturating_sub(dropped) <= most && bytes.saturating_sub(freed) <= most_bytes
+    }
+
+    /// How many values this document has from changes that a log can no longer take, because their actors have retired in what it
+    /// has `seen`. None if it has no such change, apart from those that are known to be `merged`.
+    #[must_use]
+    pub fn retired_in(&self, seen: &VersionVector, merged: &VersionVector) -> Option<usize> {
+        seen.retired().next()?;
+        let values = |actor| {
+            let dots = self.written_after((actor, merged.of(actor)));
+            dots.take_while(|it| it.0.actor == actor).count()
+        };
+        let actors = self.seen.retired_in(seen).filter(|it| it.1 > merged.of(it.0));
+        actors.map(|it| values(it.0)).reduce(usize::saturating_add)
     }
 
     /// Makes room for new actors. A member's copy leaves that to the log, which other members may still send changes.

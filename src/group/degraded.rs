@@ -16,180 +16,37 @@
 //! 4. The copy is dropped only when the replica has applied all of its changes, and no other member has said lately that it has
 //!    more.
 //! 5. A record on the disk contains everything that the records before it lack, also from the log: `Degraded::record`.
-//! 6. A restarted member is degraded only if its changes were on the disk, or once it has applied the log that it had.
+//! 6. A restarted member is degraded only if its changes were on the disk, or once it has applied those that it ever took.
 //! 7. A leader merges changes once it has applied an entry of its own term, because only then its state contains everything that
 //!    was committed before. It needs no copy and no disk for those of other members: `merger`.
 //! 8. A member with a quorum takes over another one's changes that have waited for [`Config::after`], and passes them on to the leader.
+//! 9. Before the copy learns that an actor has retired, the host keeps that actor's changes that the log may lack: `keep_retiring`.
 //!
 //! A client that repeats a request at the same member gets the same answer. If it repeats the request at another member, or after
 //! the member has restarted, the command can take effect twice.
 
+mod copy;
+mod interface;
 mod merger;
+
+pub use interface::{Config, Happened, Input, Output, Present};
 
 use super::Mergeable;
 use crate::bounded::{List, Map};
 use crate::codec::{Codec, decode_all};
-use crate::crdt::{Actor, Delta, Document, Part, VersionVector};
+use crate::crdt::{Actor, Document, Part};
 use crate::event::Event;
 use crate::hlc::Stamp;
-use crate::id::{ClientId, EntryId, Index, Members, Slot};
+use crate::id::{ClientId, Index, Slot};
 use crate::limits::{DOCUMENT, MOST, PART};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::reconcile::{self, Exchange, Message};
-use crate::replica::Replica;
-use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
+use copy::Copied;
 use merger::Merger;
 
 /// How long a member waits before it looks again for what deleted counters have left.
 const BETWEEN_SWEEPS: Span = Span::secs(10);
-
-/// When a member is degraded, and for how long it takes changes.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-#[non_exhaustive]
-pub struct Config {
-    /// How long the group has had no quorum before a member is degraded. Longer than an election.
-    pub after: Span,
-    /// For how long a degraded member takes changes.
-    pub longest: Span,
-    /// How many bytes these changes may have.
-    pub bytes: usize,
-    /// How members exchange their changes.
-    pub exchange: reconcile::Config,
-}
-
-impl Config {
-    /// Degraded after two seconds. Takes changes for 30 seconds, and at most 1 MiB of them.
-    #[must_use]
-    pub const fn new() -> Self {
-        Self {
-            after: Span::secs(2),
-            longest: Span::secs(30),
-            bytes: 1 << 20,
-            exchange: reconcile::Config::new(),
-        }
-    }
-}
-
-impl Default for Config {
-    fn default() -> Self {
-        Self::new()
-    }
-}
-
-/// What the replica knows at present.
-#[derive(Debug)]
-#[non_exhaustive]
-pub struct Present<'a, S> {
-    /// Its state.
-    pub state: &'a S,
-    /// The last entry that it has applied.
-    pub applied: Index,
-    /// This member.
-    pub me: Slot,
-    /// The other members.
-    pub others: Members,
-    /// The leader that it knows. A leader that no quorum answers counts for an election timeout.
-    pub leader: Option<Slot>,
-    /// Whether this member leads, and has applied an entry of its own term. Only then does its state contain everything that
-    /// was committed before.
-    pub leads: bool,
-}
-
-impl<S> Clone for Present<'_, S> {
-    fn clone(&self) -> Self {
-        *self
-    }
-}
-
-impl<S> Copy for Present<'_, S> {}
-
-impl<'a, S: StateMachine> Present<'a, S> {
-    /// What a replica knows.
-    #[must_use]
-    pub fn of(replica: &'a Replica<S>) -> Self {
-        let raft = replica.raft();
-        let (me, leader) = (raft.config().me, raft.leader());
-        let others = raft.configuration().members().without(me);
-        let EntryId { term, index: applied } = replica.applied().entry;
-        let leads = raft.leads() && term == raft.term();
-        Self { state: replica.state(), applied, me, others, leader, leads }
-    }
-}
-
-/// Something that happened.
-#[derive(Debug)]
-#[non_exhaustive]
-pub enum Happened<'a, S: Mergeable> {
-    /// Time has passed, or the replica has taken a step.
-    Nothing,
-    /// A client asks for a change and accepts an answer without a quorum.
-    Write {
-        /// The client.
-        client: ClientId,
-        /// The number of the request, higher than those of the client's earlier ones.
-        sequence: u64,
-        /// The command.
-        command: &'a S::Command,
-    },
-    /// A message from another member.
-    Message {
-        /// The member.
-        from: Slot,
-        /// The message.
-        message: &'a Message<S::Place, S::Data>,
-    },
-    /// The records up to this number are durable.
-    Stored(u64),
-}
-
-/// What a host gives the machine.
-#[derive(Debug)]
-pub struct Input<'a, S: Mergeable> {
-    /// What the replica knows at present.
-    pub present: Present<'a, S>,
-    /// What happened.
-    pub happened: Happened<'a, S>,
-}
-
-/// What a host must do.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-#[non_exhaustive]
-#[allow(clippy::large_enum_variant, reason = "without an allocator, a part must be inline")]
-pub enum Output<K: Ord, T> {
-    /// Replace all records on the disk by this document.
-    StoreAll {
-        /// The number of this record.
-        number: u64,
-        /// The document.
-        document: Document<K, T>,
-    },
-    /// Append this change to the records on the disk.
-    Store {
-        /// The number of this record.
-        number: u64,
-        /// The change.
-        delta: Delta<K, T>,
-    },
-    /// Remove the records from the disk: the log contains everything.
-    Forget,
-    /// Answer a client with [`Degraded::answer`].
-    Answer {
-        /// The client.
-        client: ClientId,
-        /// The number of its request.
-        sequence: u64,
-    },
-    /// Send this message. It may be lost.
-    Send {
-        /// The member.
-        to: Slot,
-        /// The message.
-        message: Message<K, T>,
-    },
-    /// Submit [`Mergeable::merge`] of this part to the log. This member leads.
-    Merge(Delta<K, T>),
-}
 
 /// The answer to a client's last change.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -199,21 +56,6 @@ struct Answer<R> {
     /// The record that must be durable first.
     record: u64,
     was_given: bool,
-}
-
-/// A copy of the state, with changes that the log lacks.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-struct Copied<S> {
-    state: S,
-    /// The last entry of the log in it.
-    applied: Index,
-    /// How many bytes the changes have.
-    bytes: usize,
-    /// Until when to keep it, because another member has said that it has more.
-    kept_until: Instant,
-    /// What the records on the disk contain, and whether the first has rules 3. Only such a one says that it is a copy.
-    recorded: VersionVector,
-    is_recorded_as_copy: bool,
 }
 
 /// The parts that other members have asked for, each with the record that must be durable first. They are encoded, so that
@@ -278,20 +120,18 @@ impl<S: Mergeable> Degraded<S> {
 
     /// Takes over the records on the disk after a restart: the document, with all changes joined that were stored after it.
     #[must_use]
-    pub fn restored(mut self, state: &S, mut document: Document<S::Place, S::Data>) -> Self {
-        let (recorded, is_recorded_as_copy) = (document.seen().clone(), document.has_third_rules());
-        document.copy_of(state.document());
-        let mut state = state.clone();
-        *state.document_mut() = document;
-        let (applied, kept_until) = (Index::ZERO, Instant::ORIGIN);
-        self.copy =
-            Some(Copied { state, applied, bytes: 0, kept_until, recorded, is_recorded_as_copy });
+    pub fn restored(mut self, state: &S, document: Document<S::Place, S::Data>) -> Self {
+        let mut copy = state.clone();
+        *copy.document_mut() = document;
+        self.copy = Some(Copied::new(copy, state.document()));
         self
     }
 
-    /// Tells the machine after a restart which entry was the last in the log. The replica does not know how many of its entries
-    /// are committed until it has heard a leader. Before that, its state is older than what this member has served and taken
-    /// before, so this member is not degraded. (It is if it has changes of its own on the disk, which come with a newer state.)
+    /// Tells the machine after a restart up to which entry the log may contain changes of this member: the last entry of the log,
+    /// or the one that was applied at the last [`Output::Forget`] if the host has stored that.
+    ///
+    /// The member is not degraded until the replica has applied this entry, because a new change must follow the member's earlier
+    /// ones. It is degraded if it has changes on the disk, which come with a newer state.
     #[must_use]
     pub const fn restarted(mut self, last: Index) -> Self {
         self.applies_from = last;
@@ -375,7 +215,7 @@ impl<S: Mergeable> Machine for Degraded<S> {
     }
 
     fn max_outputs(&self) -> usize {
-        Exchange::MOST.saturating_add(MOST.sessions).saturating_add(MOST.members).saturating_add(6)
+        Exchange::MOST.saturating_add(MOST.sessions).saturating_add(MOST.members).saturating_add(8)
     }
 }
 
@@ -447,49 +287,6 @@ impl<S: Mergeable> Degraded<S> {
         Ok(())
     }
 
-    /// Copies the state, if there is no copy yet. The first record is the document without the changes, so that a restarted
-    /// member knows what each of them has removed.
-    fn begin<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
-        &mut self,
-        present: &Present<'_, S>,
-        out: &mut X,
-    ) -> &mut Copied<S> {
-        let (written, applied) = (&mut self.written, present.applied);
-        self.copy.get_or_insert_with(|| {
-            let mut state = present.state.clone();
-            state.document_mut().copy_of(present.state.document());
-            let document = state.document().clone();
-            let is_recorded_as_copy = document.has_third_rules();
-            let (recorded, kept_until) = (document.seen().clone(), Instant::ORIGIN);
-            *written = written.saturating_add(1);
-            out.push(Output::StoreAll { number: *written, document });
-            Copied { state, applied, bytes: 0, kept_until, recorded, is_recorded_as_copy }
-        })
-    }
-
-    /// Outputs a record of the copy, with everything that the records before it lack.
-    fn record<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(&mut self, out: &mut X) {
-        let Some(copy) = &mut self.copy else { return };
-        let (document, seen) = (copy.state.document(), copy.state.document().seen().clone());
-        if copy.recorded == seen {
-            return;
-        }
-        self.written = self.written.saturating_add(1);
-        let number = self.written;
-        let recorded = core::mem::replace(&mut copy.recorded, seen);
-        let has_same_rules = copy.is_recorded_as_copy == document.has_third_rules();
-        copy.is_recorded_as_copy = document.has_third_rules();
-        // After a restart the records before this one must take it.
-        let newest = recorded.newest();
-        let leaps = |delta: &Delta<_, _>| document.has_third_rules() && delta.leaps_from(newest);
-        out.push(match document.missing(&document.wanted_by(recorded), usize::MAX) {
-            Some(Part { delta, is_last: true, .. }) if has_same_rules && !leaps(&delta) => {
-                Output::Store { number, delta }
-            }
-            _ => Output::StoreAll { number, document: document.clone() },
-        });
-    }
-
     /// Handles another member's message about changes that the log lacks.
     fn receive<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
         &mut self,
@@ -521,6 +318,9 @@ impl<S: Mergeable> Degraded<S> {
             }
         }
         let Some(copy) = &mut self.copy else { return };
+        if let Message::Part(part) = message {
+            part.delta.owed().into_iter().for_each(|owed| copy.keep_retiring(owed, out));
+        }
         self.exchange.set_peers(present.others);
         let mut split = Split { out, has_joined: false, part: None };
         self.exchange.receive(now, copy.state.document_mut(), from, message, &mut split);
@@ -581,9 +381,7 @@ impl<S: Mergeable> Degraded<S> {
         self.sweep(now, present, out);
         let log = present.state.document();
         if let Some(copy) = &mut self.copy {
-            copy.state.document_mut().copy_of(log);
-            // If the document is full, the copy lacks what came last.
-            let _ = copy.state.document_mut().catch_up(log);
+            copy.follow(log, out);
             if self.is_on && copy.applied != present.applied {
                 let mut state = present.state.clone();
                 core::mem::swap(state.document_mut(), copy.state.document_mut());

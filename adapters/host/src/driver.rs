@@ -179,6 +179,12 @@ pub trait Core<S: Service>: Send {
         None
     }
 
+    /// An entry of which the machine's own files say that it was applied before the restart.
+    #[doc(hidden)]
+    fn known_commit(&self) -> EntryId {
+        EntryId::ZERO
+    }
+
     /// As [`Replica::recall_commit`].
     #[doc(hidden)]
     fn recall_commit(&mut self, _: EntryId) {}

@@ -102,16 +102,52 @@ fn a_member_that_a_forged_merge_has_retired_goes_on() {
     world.split();
     world.write_alone(&add("visits", 1)).unwrap();
     world.merge();
+    replace_often(&mut world);
+    world.split();
+    assert_eq!(world.write_alone(&add("visits", 1)), Ok(Response::Count(2)));
+    world.merge();
+    assert_eq!(world.log.count(name("visits")), 2);
+}
+
+/// Merges one change of each of so many later members with slot 1 that the earlier ones retire.
+fn replace_often(world: &mut World) {
     let part = world.log.document().missing(&Wanted::default(), 100).unwrap();
     let (place, other) = (&part.delta.values().next().unwrap().1, Document::default());
     for since in 1..=ACTORS as u64 {
         let dot = other.next(Actor::new(Slot::new(1), Index::new(since)), Stamp::ZERO);
         world.commit(&Command::Merge(other.add(dot, place, 0).unwrap()));
     }
+}
+
+#[test]
+fn unmerged_changes_of_an_actor_that_retires_are_kept_apart_once() {
+    for restarts in [false, true] {
+        let mut world = World::new();
+        world.commit(&add("visits", 1));
+        world.split();
+        world.write_alone(&add("visits", 7)).unwrap();
+        replace_often(&mut world);
+        if restarts {
+            world.restart_from_records();
+        }
+        world.merge();
+        let kept: Vec<_> = world.kept.iter().map(|it| (it.0, it.1.count(name("visits")))).collect();
+        assert_eq!(kept, [(1, 8)]);
+    }
+}
+
+#[test]
+fn nothing_is_kept_of_an_actor_whose_changes_were_merged_before_it_retired() {
+    let mut world = World::new();
     world.split();
-    assert_eq!(world.write_alone(&add("visits", 1)), Ok(Response::Count(2)));
+    world.write_alone(&add("visits", 1)).unwrap();
     world.merge();
-    assert_eq!(world.log.count(name("visits")), 2);
+    world.split();
+    // A refused change leaves the member with a copy, and with nothing of its own in it.
+    assert_ne!(world.write_alone(&add("visits", i64::MAX)), Ok(Response::Count(i64::MAX)));
+    replace_often(&mut world);
+    world.merge();
+    assert!(world.kept.is_empty());
 }
 
 /// Each incarnation leaves a share of a counter and an element. One replica follows every change, and one comes at the end.

@@ -70,6 +70,8 @@ pub(super) struct World {
     /// Whether the member reaches the follower while it is cut off.
     pub(super) reaches_follower: bool,
     pub(super) has_full_disk: [bool; 3],
+    /// What members have kept apart: how many values, and the state with them.
+    pub(super) kept: Vec<(usize, Data)>,
 }
 
 impl World {
@@ -98,6 +100,7 @@ impl World {
             merges_until_split: None,
             reaches_follower: false,
             has_full_disk: [false; 3],
+            kept: Vec::new(),
         }
     }
 
@@ -205,6 +208,11 @@ impl World {
                 }
                 Output::Send { to, message } => {
                     self.flights.push((at, to.position(), encode(&message)))
+                }
+                Output::Keep { values, document } => {
+                    let mut state = Data::default();
+                    *state.document_mut() = document;
+                    self.kept.push((values, state));
                 }
                 Output::Merge(part) => self.submit(&Data::merge(part)),
                 _ => {}

@@ -10,6 +10,7 @@ use std::{fs, thread};
 on_each_runtime! {
     a_node_without_a_quorum_answers_at_once_and_says_how_old_that_is,
     a_restarted_node_answers_from_the_state_that_it_had,
+    a_node_that_was_killed_right_after_a_write_takes_changes_alone,
     a_node_says_when_it_takes_no_more_changes,
     a_removed_node_hands_in_its_changes,
 }
@@ -86,6 +87,25 @@ fn a_restarted_node_answers_from_the_state_that_it_had(runtime: &'static str) {
     assert_eq!(group.terminate(1), Some(0));
     let replay = Ran::of(command("sim replay --until 1000000000").arg(group.recording(1))).done();
     assert!(replay.contains("lease db of ann"), "{replay}");
+}
+
+/// In the second round the node's last changes are in the group's log, and no longer in its own records.
+fn a_node_that_was_killed_right_after_a_write_takes_changes_alone(runtime: &'static str) {
+    let mut group = start(runtime, 600_000, false);
+    await_some("rules 3", || group.log(1).contains("the group has rules 3").then_some(()));
+    for total in [12, 23] {
+        group.ask("data add visits 1").done();
+        (1..=3).for_each(|node| group.kill(node));
+        group.spawn(1);
+        anyway(&group, "data add visits 10");
+        group.spawn(2);
+        group.spawn(3);
+        let wanted = format!("count: {total}\n");
+        await_some("the merge", || (group.ask("data show visits").out == wanted).then_some(()));
+        await_some("a node without unmerged changes", || {
+            (group.status()[0]["figures"]["unmerged_bytes"] == 0).then_some(())
+        });
+    }
 }
 
 fn a_node_says_when_it_takes_no_more_changes(runtime: &'static str) {

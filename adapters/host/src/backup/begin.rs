@@ -55,6 +55,13 @@ pub enum Error {
     State,
     /// The clock of the machine is not set, or is behind the data.
     Clock,
+    /// The group can no longer merge changes that a node has taken without a quorum, because their actors have retired.
+    Retired {
+        /// How many values these actors have written in the node's document.
+        values: usize,
+        /// Where the changes stay.
+        folder: PathBuf,
+    },
 }
 
 impl fmt::Display for Error {
@@ -77,6 +84,9 @@ impl fmt::Display for Error {
             }
             Self::State => {
                 f.write_str("the state cannot be read, or is too large; use the program that wrote it")
+            }
+            Self::Retired { values, folder } => {
+                write!(f, "{}; they stay in {}", degraded::kept::words(*values), folder.display())
             }
             Self::Clock => {
                 f.write_str("the clock of this machine is not set, or is behind the data; correct it and try again")
@@ -199,8 +209,9 @@ impl<S: Service + Mergeable> Survivor<S> {
         drop(store);
         let merge = |state: &mut S| {
             let mut merged = state.document().clone();
-            if aside.is_some_and(|aside| merged.catch_up(&aside).is_ok()) {
-                (*state.document_mut(), unmerged) = (merged, None);
+            if let Some(aside) = aside.filter(|aside| merged.catch_up(aside).is_ok()) {
+                unmerged = Changes::retired(&merged, &aside);
+                *state.document_mut() = merged;
             }
             Ok(())
         };

@@ -61,7 +61,8 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
     /// The machine of a node that starts, with what was on its disk.
     pub fn new(inner: M, config: Config, (disk, document): Opened<S::Place, S::Data>) -> Self {
         let last = inner.replica().raft().log().last().index;
-        let degraded = Degraded::new(config, actor_of(inner.replica().raft())).restarted(last);
+        let merged_at = disk.merged_at().map_or(last, |it| it.index);
+        let degraded = Degraded::new(config, actor_of(inner.replica().raft())).restarted(merged_at);
         let degraded = match document {
             Some(document) => degraded.restored(inner.replica().state(), document),
             None => degraded,
@@ -113,7 +114,15 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
                     self.written = number;
                     self.disk.append(number, bytes_of(&delta));
                 }
-                Output::Forget => self.disk.replace(0, Vec::new()),
+                Output::Forget => {
+                    self.disk.replace(0, Vec::new());
+                    // A program that knows only earlier rules cannot read this record.
+                    let replica = self.inner.replica();
+                    if replica.state().rules_number().is_some_and(|it| it.number() >= 3) {
+                        self.disk.append(0, bytes_of(&replica.applied().entry));
+                    }
+                }
+                Output::Keep { values, document } => self.disk.keep(values, bytes_of(&document)),
                 Output::Answer { client, sequence: _ } => {
                     let response = self.degraded.answer(client).cloned();
                     if let Some(((connection, number), response)) =
@@ -284,6 +293,10 @@ impl<S: Service + Mergeable, M: Core<S>> Core<S> for DegradedCore<S, M> {
              keep that folder until they are merged",
             self.disk.folder().display()
         ))
+    }
+
+    fn known_commit(&self) -> EntryId {
+        self.disk.merged_at().unwrap_or(EntryId::ZERO)
     }
 
     fn recall_commit(&mut self, entry: EntryId) {

@@ -2,13 +2,18 @@
 //!
 //! After a failed write the log is closed, and further changes are dropped: a failed sync is never tried again. The next whole
 //! document opens the log as a restart does, and goes into a new file. It contains the dropped changes.
+//!
+//! An empty document says that the group has all changes. With rules 3 a record follows it that says since which entry.
 
+use super::kept;
 use crate::console::tell;
 use crate::disk::{self, RealDisk};
 use crate::log::{self, Log, Options, Record};
 use crate::store::random;
 use quorate::codec::{Codec, decode_all};
 use quorate::crdt::{Delta, Document};
+use quorate::id::EntryId;
+use std::collections::VecDeque;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -61,6 +66,8 @@ enum Task {
     Replace(u64, Vec<u8>),
     /// Append a change.
     Append(u64, Vec<u8>),
+    /// Store a document apart, with this many values that the group cannot merge.
+    Keep(usize, Vec<u8>),
 }
 
 /// The thread that writes the changes.
@@ -68,6 +75,14 @@ pub struct Aside {
     tasks: Sender<Task>,
     progress: Arc<Progress>,
     folder: PathBuf,
+    merged_at: Option<EntryId>,
+}
+
+/// What the records say.
+struct Found<K, T> {
+    document: Option<Document<K, T>>,
+    /// The entry up to which the group's log contains all changes that the node has taken.
+    merged_at: Option<EntryId>,
 }
 
 /// What the thread reports.
@@ -102,17 +117,20 @@ impl Aside {
         T: Codec + Clone,
     {
         let folder = data.join(FOLDER);
-        let mut document = None;
         let exists = folder.try_exists().map_err(|error| {
             log::Error::from(disk::Error::new("find", folder.display().to_string(), error))
         })?;
-        let log = exists.then(|| open(&folder, &mut document)).transpose()?;
+        let (log, Found { document, merged_at }) = if exists {
+            open(&folder).map(|(log, found)| (Some(log), found))?
+        } else {
+            (None, Found { document: None, merged_at: Some(EntryId::ZERO) })
+        };
         let (tasks, waiting) = channel();
         let progress = Arc::new(Progress::default());
         let (reported, path) = (Arc::clone(&progress), folder.clone());
         let write = move || run(log, &path, &waiting, &reported, wake);
         thread::Builder::new().name("aside".to_owned()).spawn(write).map_err(OpenError::Thread)?;
-        Ok((Self { tasks, progress, folder }, document))
+        Ok((Self { tasks, progress, folder, merged_at }, document))
     }
 
     /// The number of the last durable record. None from when the disk has failed until it works again.
@@ -124,6 +142,11 @@ impl Aside {
 
     pub(super) fn folder(&self) -> &Path {
         &self.folder
+    }
+
+    /// The entry up to which the group's log contained all changes of the node at its start, if the records say so.
+    pub(super) const fn merged_at(&self) -> Option<EntryId> {
+        self.merged_at
     }
 
     /// Whether the whole document must be written anew. True once for each failure.
@@ -139,6 +162,10 @@ impl Aside {
     pub(super) fn append(&self, number: u64, change: Vec<u8>) {
         let _ = self.tasks.send(Task::Append(number, change));
     }
+
+    pub(super) fn keep(&self, values: usize, document: Vec<u8>) {
+        let _ = self.tasks.send(Task::Keep(values, document));
+    }
 }
 
 /// The changes in the data folder of a node that does not run. None if there are none.
@@ -147,30 +174,28 @@ where
     K: Codec + Ord + Clone,
     T: Codec + Clone,
 {
-    let (folder, mut document) = (data.join(FOLDER), None);
-    if folder.exists() {
-        drop(open(&folder, &mut document)?);
-    }
-    Ok(document)
+    let folder = data.join(FOLDER);
+    if folder.exists() { Ok(open(&folder)?.1.document) } else { Ok(None) }
 }
 
-/// Opens the log in the folder, and puts the document that it contains into `document`.
-fn open<K, T>(
-    folder: &Path,
-    document: &mut Option<Document<K, T>>,
-) -> Result<Log<RealDisk>, OpenError>
+/// Opens the log in the folder.
+fn open<K, T>(folder: &Path) -> Result<(Log<RealDisk>, Found<K, T>), OpenError>
 where
     K: Codec + Ord + Clone,
     T: Codec + Clone,
 {
     let options = Options { segment_bytes: SEGMENT, salt: random() };
-    let mut is_sound = true;
+    let (mut document, mut merged_at, mut is_sound) = (None, None, true);
     let disk = RealDisk::open(folder).map_err(log::Error::from)?;
     let (log, _) = Log::open(disk, options, |record| match record {
-        Record::Base([]) => *document = None,
+        Record::Base([]) => (document, merged_at) = (None, None),
         Record::Base(bytes) => {
-            *document = decode_all::<Document<K, T>>(bytes).ok();
+            (document, merged_at) = (decode_all::<Document<K, T>>(bytes).ok(), None);
             is_sound &= document.is_some();
+        }
+        Record::Batch(bytes) if document.is_none() => {
+            merged_at = decode_all(bytes).ok();
+            is_sound &= merged_at.is_some();
         }
         Record::Batch(bytes) => {
             let change = decode_all::<Delta<K, T>>(bytes).ok();
@@ -178,7 +203,7 @@ where
             is_sound &= joined.is_some_and(|it| it.is_ok());
         }
     })?;
-    if is_sound { Ok(log) } else { Err(OpenError::Record) }
+    if is_sound { Ok((log, Found { document, merged_at })) } else { Err(OpenError::Record) }
 }
 
 /// Writes until no more tasks can come.
@@ -189,11 +214,20 @@ fn run(
     progress: &Progress,
     wake: impl Fn(),
 ) {
+    let mut to_keep = VecDeque::new();
     while let Ok(first) = waiting.recv() {
         let had_failed = progress.has_failed.load(Ordering::Acquire);
-        let tasks = std::iter::once(first).chain(waiting.try_iter());
-        let tasks = tasks.skip_while(|task| had_failed && matches!(task, Task::Append(..)));
-        match write(&mut log, folder, tasks) {
+        let mut records = Vec::new();
+        for task in std::iter::once(first).chain(waiting.try_iter()) {
+            match task {
+                Task::Keep(values, document) => to_keep.push_back((values, document)),
+                Task::Append(..) if had_failed && records.is_empty() => {}
+                record => records.push(record),
+            }
+        }
+        // A later record no longer has what is to be kept.
+        let kept = kept::store(folder, &mut to_keep).map_err(log::Error::from);
+        match kept.and_then(|()| write(&mut log, folder, records)) {
             Ok(None) => continue,
             Ok(Some(number)) => {
                 progress.durable.fetch_max(number, Ordering::AcqRel);
@@ -222,7 +256,7 @@ fn run(
 fn write(
     log: &mut Option<Log<RealDisk>>,
     folder: &Path,
-    tasks: impl Iterator<Item = Task>,
+    tasks: Vec<Task>,
 ) -> Result<Option<u64>, log::Error> {
     let mut newest = None;
     for task in tasks {
@@ -236,6 +270,7 @@ fn write(
         let number = match task {
             Task::Replace(number, document) => log.rebase(&document).map(|_| number),
             Task::Append(number, change) => log.append(&change).map(|_| number),
+            Task::Keep(..) => continue,
         };
         newest = newest.max(Some(number?));
     }

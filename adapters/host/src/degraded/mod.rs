@@ -7,6 +7,7 @@
 pub mod client;
 mod core;
 pub(crate) mod disk;
+pub(crate) mod kept;
 pub mod request;
 mod unmerged;
 

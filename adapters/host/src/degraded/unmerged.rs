@@ -9,7 +9,7 @@ use crate::folder::{Folder, Identity};
 use crate::protocol::Service;
 use crate::store::OpenError;
 use quorate::codec::Codec;
-use quorate::crdt::{Actor, Delta, Document};
+use quorate::crdt::{Actor, Delta, Document, VersionVector};
 use quorate::group::Mergeable;
 use quorate::reconcile;
 use std::fmt;
@@ -34,6 +34,16 @@ impl fmt::Display for Changes {
 }
 
 impl Changes {
+    /// The changes in `own` of which the group's document no longer says whether it has them. `None` if there are none.
+    pub(crate) fn retired<K, T>(group: &Document<K, T>, own: &Document<K, T>) -> Option<Self>
+    where
+        K: Codec + Ord + Clone,
+        T: Codec + Clone,
+    {
+        let written = own.retired_in(group.seen(), &VersionVector::new())?;
+        Some(Self { written, removed: 0 })
+    }
+
     /// The changes of members that `own` has and the group's document lacks. `None` if there are none.
     pub(crate) fn between<K, T>(group: &Document<K, T>, own: &Document<K, T>) -> Option<Self>
     where
@@ -127,10 +137,14 @@ impl<S: Service + Mergeable> Unmerged<S> {
     /// harm. `None` if the group lacks nothing. `state` is the empty state of a new group.
     ///
     /// # Errors
-    /// [`Error`] if the backup cannot be read.
+    /// [`Error`] if the backup cannot be read, or if the only changes that are left are of [actors](Actor) that have retired.
     pub fn commands(&self, backup: &Backup, state: S) -> Result<Option<Merge<S::Command>>, Error> {
         let replica = backup::replica_of(&self.config, backup, state)?;
         let (group, own) = (replica.state().document(), &self.document);
-        Ok(Changes::between(group, own).map(|it| (it, parts(group, own).map(S::merge).collect())))
+        let Some(changes) = Changes::between(group, own) else {
+            let retired = |it: Changes| Error::Retired { values: it.written, folder: self.path() };
+            return Changes::retired(group, own).map(retired).map_or(Ok(None), Err);
+        };
+        Ok(Some((changes, parts(group, own).map(S::merge).collect())))
     }
 }

@@ -76,7 +76,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         if !self.is_alone(now) {
             return;
         }
-        let (saved, raft) = (self.alone.saved.0, self.core.replica().raft());
+        let saved =
+            std::cmp::max_by_key(self.alone.saved.0, self.core.known_commit(), |it| it.index);
+        let raft = self.core.replica().raft();
         if saved.index > raft.commit() && raft.log().contains(saved) {
             self.observer.recall_commit(saved);
             self.core.recall_commit(saved);
@@ -137,7 +139,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             Ask::Submit(replica::Request::Command { .. })
                 if self.core.degraded_after().is_some() =>
             {
-                let why = "it has had no quorum since its start, and does not know whether its whole log is committed; ask another node";
+                let why = "it has had no quorum since its start, and its state may lack changes that it has taken before; ask another node";
                 ReplyBody::Busy(why.to_owned())
             }
             Ask::Submit(replica::Request::Command { .. }) => {

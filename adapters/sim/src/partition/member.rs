@@ -23,6 +23,8 @@ pub(super) struct Disk {
     /// The records of [`Degraded`]: the document, and changes that follow it.
     pub(super) document: Option<Vec<u8>>,
     pub(super) changes: Vec<Vec<u8>>,
+    /// The entry that was applied when they were last removed.
+    merged_at: Index,
 }
 
 impl Disk {
@@ -39,7 +41,12 @@ impl Disk {
                 }
             }
             Task::Snapshot(snapshot, bytes) => self.snapshots.push((snapshot, bytes)),
-            Task::Document { bytes, .. } => (self.document, self.changes) = (bytes, Vec::new()),
+            Task::Document { bytes, .. } => {
+                (self.document, self.changes) = (Some(bytes), Vec::new())
+            }
+            Task::Forget(applied) => {
+                (self.document, self.changes, self.merged_at) = (None, Vec::new(), applied);
+            }
             Task::Change { bytes, .. } => self.changes.push(bytes),
         }
     }
@@ -97,8 +104,8 @@ impl Process {
         for (write, entries) in &disk.log {
             replica.replay(write, entries).expect("the log is whole");
         }
-        let last = replica.raft().log().last().index;
-        let mut degraded = Degraded::new(settings.config(), member.actor()).restarted(last);
+        let mut degraded =
+            Degraded::new(settings.config(), member.actor()).restarted(disk.merged_at);
         if let Some(document) = disk.document(settings) {
             degraded = degraded.restored(replica.state(), document);
         }

@@ -13,7 +13,7 @@ use quorate::data::{Command, Data, Place, Response, Text};
 use quorate::group::Mergeable;
 use quorate::group::degraded::{Happened, Input, Output, Present};
 use quorate::hlc::Stamp;
-use quorate::id::ClientId;
+use quorate::id::{ClientId, Index};
 use quorate::raft::{Receipt, Snapshot, Write};
 use quorate::reconcile::Message;
 use quorate::replica::{self, Entry, Outcome};
@@ -40,8 +40,10 @@ pub(super) enum Task {
     /// Replaces the records of [`quorate::group::Degraded`].
     Document {
         number: u64,
-        bytes: Option<Vec<u8>>,
+        bytes: Vec<u8>,
     },
+    /// Removes them, when this entry was applied.
+    Forget(Index),
     Change {
         number: u64,
         bytes: Vec<u8>,
@@ -87,6 +89,7 @@ impl Site {
             Task::Snapshot(snapshot, _) => {
                 self.step_replica(at, replica::Input::Stored(snapshot), None).map(drop)
             }
+            Task::Forget(_) => Ok(()),
             Task::Document { number, .. } | Task::Change { number, .. } => {
                 self.step_degraded(at, Happened::Stored(number)).map(drop)
             }
@@ -282,13 +285,12 @@ impl Site {
             let degraded = &process.degraded;
             effects.push(match output {
                 Output::StoreAll { number, document } => {
-                    let bytes = Some(bytes_of(&document));
-                    Effect::Disk(Task::Document { number, bytes })
+                    Effect::Disk(Task::Document { number, bytes: bytes_of(&document) })
                 }
                 Output::Store { number, delta } => {
                     Effect::Disk(Task::Change { number, bytes: bytes_of(&delta) })
                 }
-                Output::Forget => Effect::Disk(Task::Document { number: 0, bytes: None }),
+                Output::Forget => Effect::Disk(Task::Forget(process.replica.applied().entry.index)),
                 Output::Answer { client, sequence } => {
                     let response = degraded.answer(client).copied();
                     let response = response.expect("the answer is there");
@@ -317,7 +319,8 @@ impl Site {
     pub(super) fn perform_one(&mut self, at: usize, effect: Effect) -> Verdict {
         match effect {
             Effect::Disk(task) => {
-                let kind = matches!(task, Task::Document { .. } | Task::Change { .. });
+                let kind =
+                    matches!(task, Task::Document { .. } | Task::Change { .. } | Task::Forget(_));
                 if kind && self.now < self.all[at].full_until {
                     self.oracle.marks.reach(Limit::DiskFull);
                 }
