@@ -119,6 +119,8 @@ pub mod lease;
 pub mod lifecycle;
 pub mod log;
 #[cfg(feature = "node")]
+pub mod names;
+#[cfg(feature = "node")]
 pub mod observer;
 pub mod passing;
 #[cfg(feature = "node")]
