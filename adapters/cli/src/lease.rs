@@ -1,5 +1,7 @@
 //! `quorate lease`: acquire, renew, release, list and watch leases.
 
+mod watch;
+
 use crate::age::{show_aged, tell_age};
 use crate::arguments::{Lease as LeaseCommand, LeaseGroup};
 use crate::council::unsigned::Unsigned;
@@ -9,7 +11,7 @@ use crate::output::{Waiting, plain, readable, show, show_json, table, tell};
 use crate::verdict::{Failure, Verdict};
 use quorate::hlc::Stamp;
 use quorate::id::{GroupId, Index};
-use quorate::lease::{Change, Command, Event, Name, Response, Table, Token, custody, holder};
+use quorate::lease::{Command, Name, Response, Table, Token, custody, holder};
 use quorate::time::Span;
 use quorate_host::council::config::Config;
 use quorate_host::council::{Answered, Asked};
@@ -19,13 +21,8 @@ use quorate_std::ask::Asker;
 use quorate_std::client::Client;
 use quorate_std::council;
 use serde::Serialize;
-use std::thread;
 use std::time::{Duration, Instant, SystemTime};
-
-/// How often a watch polls the group for new events.
-const POLL: Duration = Duration::from_millis(100);
-/// The same with signed answers: each poll ends an epoch.
-const SIGNED_POLL: Duration = Duration::from_secs(1);
+use watch::watch;
 
 pub(crate) fn run(command: LeaseCommand) -> Verdict {
     match command {
@@ -282,41 +279,6 @@ fn list(
     })
 }
 
-/// Polls the group for new events. So a watch goes on when the leader changes.
-fn watch(client: &mut LeaseClient, after: Index, for_events: Option<u64>, json: bool) -> Verdict {
-    let (mut last, mut left) = (after, for_events);
-    while left != Some(0) {
-        match client.query(Query::Watch { after: last })? {
-            Answer::Events(events) => {
-                for event in events {
-                    if left == Some(0) {
-                        break;
-                    }
-                    show_event(&event, json)?;
-                    last = event.index;
-                    left = left.map(|left| left.saturating_sub(1));
-                }
-            }
-            Answer::Forgotten(compacted) => {
-                last = compacted.floor;
-                if json {
-                    show_json(&GapObject { event: "forgotten", up_to: last })?;
-                }
-                tell(&format!("{compacted}; the watch continues from there"));
-            }
-            Answer::Leases(_) | Answer::Lease(_) => return Err(unexpected_answer()),
-        }
-        if left != Some(0) {
-            thread::sleep(if matches!(client, LeaseClient::Hybrid(..)) {
-                SIGNED_POLL
-            } else {
-                POLL
-            });
-        }
-    }
-    Ok(())
-}
-
 /// Prints the result of a migration.
 fn migrated(
     (scope, token): (Name, Option<Token>),
@@ -428,24 +390,6 @@ struct ReleasedObject {
     released: bool,
 }
 
-/// An event, as `--json` prints it.
-#[derive(Serialize)]
-struct EventObject {
-    index: Index,
-    event: &'static str,
-    scope: Name,
-    holder: Name,
-    token: Token,
-}
-
-/// A gap in a watch, as `--json` prints it: the group has dropped the events up to `up_to`. A reader that
-/// mirrors the table must list it again.
-#[derive(Serialize)]
-struct GapObject {
-    event: &'static str,
-    up_to: Index,
-}
-
 fn show_held(scope: Name, holder: Name, token: Token, left: Duration, json: bool) -> Verdict {
     if json {
         return show_json(&LeaseObject { scope, holder, token, expires_in_ms: ms(left) });
@@ -457,19 +401,4 @@ fn show_held(scope: Name, holder: Name, token: Token, left: Duration, json: bool
 fn row(lease: &Lease) -> Vec<String> {
     let (scope, holder) = (plain(lease.scope.as_str()), plain(lease.holder.as_str()));
     vec![scope, holder, lease.token.to_string(), readable(time_until(lease.expires_at))]
-}
-
-fn show_event(event: &Event, json: bool) -> Verdict {
-    let what = match event.change {
-        Change::Granted => "granted",
-        Change::Renewed => "renewed",
-        Change::Released => "released",
-        Change::Expired => "expired",
-    };
-    let Event { index, scope, token, holder, .. } = *event;
-    if json {
-        return show_json(&EventObject { index, event: what, scope, holder, token });
-    }
-    let (scope, holder) = (plain(scope.as_str()), plain(holder.as_str()));
-    show(&format!("{index}  {what}  {scope}  {holder}  token {token}"))
 }

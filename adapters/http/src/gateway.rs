@@ -2,7 +2,7 @@
 
 use crate::answer::Refusal;
 use crate::call::Turns;
-use crate::{data, leases, metrics, node};
+use crate::{data, events, leases, metrics, node};
 use axum::Router;
 use axum::body::to_bytes;
 use axum::extract::Request;
@@ -187,7 +187,7 @@ impl Gateway {
                 put(leases::acquire).get(leases::one).delete(leases::release),
             )
             .route("/v1/leases/{scope}/renew", post(leases::renew))
-            .route("/v1/events", get(leases::watch))
+            .route("/v1/events", get(events::watch))
             .route("/v1/data", get(data::list))
             .route("/v1/data/{name}", get(data::one).delete(data::delete))
             .route("/v1/data/{name}/count", post(data::add))

@@ -20,6 +20,7 @@ mod answer;
 mod call;
 mod council;
 mod data;
+mod events;
 mod gateway;
 mod leases;
 mod metrics;
