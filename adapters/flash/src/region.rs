@@ -2,11 +2,13 @@
 
 use crate::Error;
 use crate::record::{HEADER, Header, Kind, Measure, Start};
-use embedded_storage::nor_flash::NorFlash;
+use embedded_storage::nor_flash::{NorFlash, NorFlashError, NorFlashErrorKind};
 use quorate::codec::{NoRoom, Sink};
 
 /// How many bytes are read or written at a time. Each is on the stack.
 const CHUNK: usize = 32;
+/// How often a word must fail to read before it counts as torn.
+const ATTEMPTS: usize = 3;
 
 /// The region of the device. Its areas have the numbers 0 and 1.
 #[derive(Debug)]
@@ -79,11 +81,35 @@ impl<D: NorFlash> Region<D> {
         self.device.read(self.address(area, offset), into).map_err(Error::Device)
     }
 
-    /// Reads the front of a slot. None if the whole slot is erased.
+    /// Reads what a power cut may have torn. Returns false if a word cannot be read, as on chips with error correction.
+    ///
+    /// A failure that passes, or one of the whole device, must not pass for a torn word: a confirmed record would be dropped. So the
+    /// read must fail again after another one has worked. A power cut leaves the start of at least one area readable.
+    fn read_if_whole(
+        &mut self,
+        area: u32,
+        offset: u32,
+        into: &mut [u8],
+    ) -> Result<bool, Error<D::Error>> {
+        for _ in 0..ATTEMPTS {
+            match self.device.read(self.address(area, offset), into) {
+                Ok(()) => return Ok(true),
+                Err(error) if error.kind() == NorFlashErrorKind::Other => {}
+                Err(error) => return Err(Error::Device(error)),
+            }
+            let other = into.get_mut(..Self::SLOT as usize).unwrap_or_default();
+            self.read(0, 0, other).or_else(|_| self.read(1, 0, other))?;
+        }
+        Ok(false)
+    }
+
+    /// Reads the front of a slot. A torn one has zeros. None if the whole slot is erased.
     fn slot(&mut self, area: u32, offset: u32) -> Result<Option<[u8; HEADER]>, Error<D::Error>> {
         let mut bytes = [0xff; CHUNK];
         let slot = bytes.get_mut(..Self::SLOT as usize).unwrap_or_default();
-        self.read(area, offset, slot)?;
+        if !self.read_if_whole(area, offset, slot)? {
+            slot.fill(0);
+        }
         let is_erased = slot.iter().all(|byte| *byte == 0xff);
         Ok(bytes.first_chunk().copied().filter(|_| !is_erased))
     }
@@ -209,23 +235,36 @@ impl<D: NorFlash> Region<D> {
         record: &Record,
         take: &mut dyn FnMut(&[u8]),
     ) -> Result<(), Error<D::Error>> {
+        let address = self.address(record.area, record.offset);
+        self.read_payload(record, take)?.then_some(()).ok_or(Error::Damaged { address })
+    }
+
+    /// The same up to the first word that is torn. Returns whether there is none.
+    fn read_payload(
+        &mut self,
+        record: &Record,
+        take: &mut dyn FnMut(&[u8]),
+    ) -> Result<bool, Error<D::Error>> {
         let mut buffer = [0; CHUNK];
         let mut offset = record.offset.saturating_add(Self::SLOT);
         let mut left = record.header.length as usize;
         while left > 0 {
             let part = buffer.get_mut(..padded::<D>(left)).unwrap_or_default();
-            self.read(record.area, offset, part)?;
+            if !self.read_if_whole(record.area, offset, part)? {
+                return Ok(false);
+            }
             take(part.get(..left).unwrap_or(part));
             offset = offset.saturating_add(CHUNK as u32);
             left = left.saturating_sub(CHUNK);
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Whether the payload is the one that was written.
     fn is_whole(&mut self, record: &Record) -> Result<bool, Error<D::Error>> {
         let mut measure = Measure::new();
-        self.payload(record, &mut |bytes| measure.add(bytes))?;
+        // What cannot be read is missing in the length.
+        self.read_payload(record, &mut |bytes| measure.add(bytes))?;
         Ok(measure.finish() == (record.header.length, record.header.checksum))
     }
 

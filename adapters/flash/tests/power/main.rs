@@ -8,6 +8,7 @@ mod wear;
 
 use group::Group;
 use quorate::rng::Rng;
+use quorate_flash::{Error, Flash};
 
 /// Lets a member without peers execute commands.
 fn run<const WORD: usize, const SECTOR: usize>(group: &mut Group<WORD, SECTOR>, commands: u32) {
@@ -44,6 +45,31 @@ fn everything_confirmed_is_there_after_a_power_cut_at_any_step() {
         assert!(group.has_leader());
     }
     println!("{whole} power cuts");
+}
+
+/// The last record counts the starts, so the boot number falls if that record is dropped.
+#[test]
+fn reads_that_fail_for_a_while_do_not_pass_for_a_torn_word() {
+    let mut group = Group::<16, 1_024>::new(1, 8, 1);
+    group.start(0, None);
+    run(&mut group, 3);
+    group.start(0, None);
+    let device = group.boards[0].device.copy();
+    let open = |failing| {
+        device.fail_reads(failing);
+        Flash::open(device.clone(), ..).map(|flash| flash.boot())
+    };
+    assert_eq!(open(0..0), Ok(3));
+    for first in 1..=device.reads() {
+        for count in [1, 2, 3, 6, u64::from(u32::MAX)] {
+            let opened = open(first..first + count);
+            assert!(
+                matches!(opened, Ok(3) | Err(Error::Device(_))),
+                "{first}, {count}: {opened:?}"
+            );
+        }
+        assert_eq!(open(first..first + 1), Ok(3));
+    }
 }
 
 #[test]

@@ -6,6 +6,7 @@ use embedded_storage::nor_flash::{
 };
 use quorate::rng::Rng;
 use std::cell::RefCell;
+use std::ops::Range;
 use std::rc::Rc;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -48,6 +49,11 @@ pub(crate) struct Nor<const WORD: usize, const SECTOR: usize> {
     is_off: bool,
     /// A byte that is worn out: it stays as an erase has left it.
     worn: Option<usize>,
+    /// Whether a torn word fails to read. Every other device is such a one.
+    corrects_errors: bool,
+    /// How many reads there were, and which ones fail although their words are whole.
+    reads: u64,
+    failing_reads: Range<u64>,
     rng: Rng,
 }
 
@@ -62,6 +68,9 @@ impl<const WORD: usize, const SECTOR: usize> Nor<WORD, SECTOR> {
             fails_at: None,
             is_off: false,
             worn: None,
+            corrects_errors: Rng::new(!seed).below(2) == 0,
+            reads: 0,
+            failing_reads: 0..0,
             rng: Rng::new(seed),
         }
     }
@@ -104,6 +113,11 @@ impl<const WORD: usize, const SECTOR: usize> ReadNorFlash for Nor<WORD, SECTOR> 
         check_read(self, offset, bytes.len()).map_err(Fault::Misused)?;
         self.when_on()?;
         let offset = offset as usize;
+        self.reads += 1;
+        let is_torn = self.words[offset / WORD..][..bytes.len() / WORD].contains(&Word::Torn);
+        if is_torn && self.corrects_errors || self.failing_reads.contains(&self.reads) {
+            return Err(Fault::Torn);
+        }
         bytes.copy_from_slice(&self.bytes[offset..offset + bytes.len()]);
         Ok(())
     }
@@ -189,6 +203,16 @@ impl<const WORD: usize, const SECTOR: usize> Device<WORD, SECTOR> {
     /// A byte cannot be written any more.
     pub(crate) fn wear_out(&self, offset: usize) {
         self.0.borrow_mut().worn = Some(offset);
+    }
+
+    /// These of the next reads fail. The first one has the number 1.
+    pub(crate) fn fail_reads(&self, reads: Range<u64>) {
+        let mut nor = self.0.borrow_mut();
+        (nor.reads, nor.failing_reads) = (0, reads);
+    }
+
+    pub(crate) fn reads(&self) -> u64 {
+        self.0.borrow().reads
     }
 
     /// Writes bytes as another program did.
