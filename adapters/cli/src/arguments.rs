@@ -1,13 +1,15 @@
 //! The command line: its commands and options, with the help that `--help` prints.
 
 mod data;
+mod environment;
 mod lease;
 
 pub(crate) use data::{Data, DataOptions};
 pub(crate) use lease::Lease;
 
-use crate::verdict::Failure;
-use clap::{Args, Parser, Subcommand, ValueEnum, value_parser};
+use crate::trial;
+use crate::verdict::{self, Failure};
+use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum, value_parser};
 use quorate::data::Text;
 use quorate::lease::Name;
 use quorate_host::config::LEASE_DRIFTS;
@@ -22,10 +24,13 @@ use std::time::Duration;
 ///
 /// Results go to standard output, progress and errors to standard error. The exit code is 0 on success,
 /// 1 if a check failed or the request was refused, 2 if the command line or the configuration is wrong,
-/// 3 if there was no answer within --timeout, and 4 if `quorate status` finds no leader.
+/// 3 if there was no answer within --timeout, and 4 if `quorate status` finds no leader. With --json, an error is a JSON
+/// object too.
+///
+/// The environment variables QUORATE_NODES and QUORATE_IDENTITY stand for --nodes and --identity.
 #[derive(Parser, Debug)]
 #[command(name = "quorate", version)]
-#[command(disable_help_subcommand = true, arg_required_else_help = false)]
+#[command(arg_required_else_help = false)]
 pub(crate) struct CommandLine {
     #[command(subcommand)]
     pub(crate) command: Command,
@@ -76,9 +81,10 @@ impl RulesOption {
 pub(crate) enum Command {
     /// Run a node until it gets SIGTERM or SIGINT, or has left its group.
     Serve {
-        /// The node's configuration file, in TOML.
+        /// The node's configuration file, in TOML [default: a group of one for trying things, on 127.0.0.1:7001 with HTTP on
+        /// 127.0.0.1:8001, whose files are in ./quorate-trial].
         #[arg(long, value_name = "FILE")]
-        config: PathBuf,
+        config: Option<PathBuf>,
         /// Record the node's inputs in this file, up to 1 GiB, for `quorate sim replay` [default: no
         /// recording].
         #[arg(long, value_name = "FILE")]
@@ -87,7 +93,7 @@ pub(crate) enum Command {
         runtime: RuntimeOption,
         /// Join an existing group through any of these nodes, as HOST:PORT, separated by commas; needed
         /// only for the node's first start.
-        #[arg(long, value_name = "A,B,C", value_delimiter = ',', value_parser = address)]
+        #[arg(long, value_name = "A,B,C", value_delimiter = ',', value_parser = address, requires = "config")]
         join: Vec<String>,
         /// With --join: how long to wait until the group admits the node, such as 500ms, 10s or 2m.
         #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration, requires = "join")]
@@ -337,8 +343,8 @@ impl Runtime {
 /// The options of commands that ask a group.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Group {
-    /// The group's nodes, as HOST:PORT, separated by commas.
-    #[arg(long, value_name = "A,B,C", required = true, value_delimiter = ',', value_parser = address)]
+    /// The group's nodes, as HOST:PORT, separated by commas; or set QUORATE_NODES.
+    #[arg(long, value_name = "A,B,C", default_value = trial::NODE, value_delimiter = ',', value_parser = address)]
     pub(crate) nodes: Vec<String>,
     /// The group's id, as in its nodes' configuration files.
     #[arg(long = "group", value_name = "N", default_value = "1", value_parser = number)]
@@ -363,9 +369,8 @@ impl Group {
 /// configuration file and a key.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct LeaseGroup {
-    /// The group's nodes, as HOST:PORT, separated by commas; required unless --council is given.
-    #[arg(long, value_name = "A,B,C", value_delimiter = ',', value_parser = address)]
-    #[arg(required_unless_present = "council")]
+    /// The group's nodes, as HOST:PORT, separated by commas; or set QUORATE_NODES.
+    #[arg(long, value_name = "A,B,C", default_value = trial::NODE, value_delimiter = ',', value_parser = address)]
     pub(crate) nodes: Vec<String>,
     /// The group's id, as in its nodes' configuration files.
     #[arg(long = "group", value_name = "N", default_value = "1", value_parser = number)]
@@ -462,8 +467,11 @@ pub(crate) fn read(
 ) -> Result<Option<CommandLine>, Failure> {
     let arguments = crate::addresses::tidy(arguments);
     let dash = crate::addresses::long_dash(&arguments);
-    match CommandLine::try_parse_from(arguments) {
-        Ok(line) => Ok(Some(line)),
+    if arguments.iter().take_while(|it| *it != "--").any(|it| it == "--json") {
+        verdict::write_errors_as_json();
+    }
+    match CommandLine::command().try_get_matches_from(&arguments) {
+        Ok(matches) => environment::complete(arguments, &matches).map(Some),
         Err(error) if error.use_stderr() && dash.is_some() => {
             Err(Failure::Usage(dash.unwrap_or_default()))
         }

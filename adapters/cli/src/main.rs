@@ -22,6 +22,7 @@ mod serve;
 mod sim;
 mod status;
 mod threads;
+mod trial;
 mod verdict;
 
 use arguments::Command;
@@ -49,6 +50,11 @@ fn main() -> ExitCode {
             lie_after,
         } => {
             log::start(json_log);
+            let http = http.or_else(|| config.is_none().then(|| trial::HTTP.to_owned()));
+            let config = match config.map_or_else(trial::file, Ok) {
+                Ok(config) => config,
+                Err(failure) => return conclude(Err(failure)),
+            };
             let (record, http) = (record.as_deref(), http.as_deref());
             let join = (&join[..], timeout);
             conclude(serve::run(

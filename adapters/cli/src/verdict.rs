@@ -3,7 +3,22 @@
 use crate::output::plain;
 use quorate_std::client;
 use std::fmt;
+use std::io::Write as _;
 use std::process::ExitCode;
+use std::sync::OnceLock;
+
+/// Set if the command line has `--json`.
+static IS_JSON: OnceLock<()> = OnceLock::new();
+/// What to add to the error message if no node answers.
+static ADVICE: OnceLock<&str> = OnceLock::new();
+
+pub(crate) fn write_errors_as_json() {
+    let _ = IS_JSON.set(());
+}
+
+pub(crate) fn advise_if_unanswered(advice: &'static str) {
+    let _ = ADVICE.set(advice);
+}
 
 /// Why a command failed. The text is one line that says what is wrong and what to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,6 +50,23 @@ impl Failure {
             Self::NoLeader => 4,
         }
     }
+
+    /// Writes the error message to standard error, if there is one.
+    fn tell(&self) {
+        let (error, message) = match (self, ADVICE.get()) {
+            (Self::Refused(line), _) => ("refused", line.clone()),
+            (Self::Usage(line), _) => ("usage", line.clone()),
+            (Self::NoAnswer(line), None) => ("no_answer", line.clone()),
+            (Self::NoAnswer(line), Some(advice)) => ("no_answer", format!("{line}; {advice}")),
+            (Self::NoLeader | Self::OutputClosed | Self::Logged, _) => return,
+        };
+        if IS_JSON.get().is_none() {
+            return crate::output::tell(&message);
+        }
+        let object =
+            serde_json::json!({ "error": error, "message": message, "exit_code": self.code() });
+        let _ = writeln!(std::io::stderr(), "{object}");
+    }
 }
 
 impl fmt::Display for Failure {
@@ -63,9 +95,7 @@ pub(crate) fn conclude(verdict: Verdict) -> ExitCode {
     match verdict {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            if !matches!(failure, Failure::NoLeader | Failure::OutputClosed | Failure::Logged) {
-                crate::output::tell(&failure.to_string());
-            }
+            failure.tell();
             ExitCode::from(failure.code())
         }
     }

@@ -32,7 +32,11 @@ into a text.
 
 The exit code is 0 if the history is linearizable. It is 1 if not; then the smallest failing prefix of
 the events of one key is printed, which is a history itself. It is 2 if the file is not a history, and
-3 if the search ended at --budget without a result.";
+3 if the search ended at --budget without a result.
+The file may have 1 GiB.";
+
+/// The longest file that is read.
+const MOST_BYTES: u64 = 1 << 30;
 
 #[derive(Args, Debug)]
 #[command(after_help = FORMAT)]
@@ -95,13 +99,23 @@ impl CheckHistory {
 
     fn text(&self) -> Result<Vec<u8>, Failure> {
         let mut text = Vec::new();
-        let read = if self.is_standard_input() {
-            io::stdin().lock().read_to_end(&mut text)
+        let mut read = |from: &mut dyn io::Read| from.take(MOST_BYTES + 1).read_to_end(&mut text);
+        let is_too_long = if self.is_standard_input() {
+            read(&mut io::stdin().lock()).map(|length| length as u64 > MOST_BYTES)
         } else {
-            std::fs::File::open(&self.file).and_then(|mut file| file.read_to_end(&mut text))
+            std::fs::File::open(&self.file).and_then(|mut file| {
+                Ok(file.metadata()?.len() > MOST_BYTES || read(&mut file)? as u64 > MOST_BYTES)
+            })
         };
-        let unread = |error| Failure::Usage(format!("{}: cannot be read: {error}", self.name()));
-        read.map(|_| lines::one_a_line(&plain_text(&text)).into_owned()).map_err(unread)
+        let what = match is_too_long {
+            Ok(false) => return Ok(lines::one_a_line(&plain_text(&text)).into_owned()),
+            Ok(true) => {
+                "has more than 1 GiB; check the operations of each key in a file of their own"
+                    .to_owned()
+            }
+            Err(error) => format!("cannot be read: {error}"),
+        };
+        Err(Failure::Usage(format!("{}: {what}", self.name())))
     }
 
     fn is_standard_input(&self) -> bool {

@@ -3,6 +3,7 @@
 
 mod council;
 mod describe;
+mod environment;
 mod explore;
 mod files;
 mod floods;

@@ -22,6 +22,7 @@ pub(crate) struct Ran {
 pub(crate) fn command(arguments: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
     command.args(arguments.split(' ')).stdin(Stdio::null());
+    command.env_remove("QUORATE_NODES").env_remove("QUORATE_IDENTITY");
     command
 }
 

@@ -47,12 +47,10 @@ fn a_file_that_cannot_be_read_is_refused() {
 #[test]
 fn a_missing_argument_is_named() {
     for (arguments, missing) in [
-        ("serve", "--config"),
-        ("status", "--nodes"),
+        ("serve --join h:1", "--config"),
         ("lease acquire db --holder a --nodes h:1", "--for"),
         ("lease acquire --holder a --for 1s --nodes h:1", "<SCOPE>"),
         ("lease renew db --nodes h:1", "--token"),
-        ("lease list", "--nodes"),
         ("lease", "subcommand"),
     ] {
         let line = quorate(arguments).failed(2);
@@ -90,7 +88,7 @@ fn requests_to_unreachable_nodes_end_after_the_timeout() {
         "lease acquire db --holder a --for 10s",
         "lease renew db --token 1",
         "lease release db --token 1",
-        "lease list --json",
+        "lease list",
         "lease watch",
     ] {
         let began = Instant::now();
@@ -101,7 +99,7 @@ fn requests_to_unreachable_nodes_end_after_the_timeout() {
     let ran = quorate(&format!("status --json {nodes}"));
     assert_eq!((ran.code, ran.out.lines().count()), (Some(3), 2), "{ran:?}");
     assert!(ran.out.contains("\"error\":"), "{ran:?}");
-    assert!(ran.err.starts_with("quorate: 0 of 2 nodes answer within 300ms; "), "{ran:?}");
+    assert!(ran.err.contains("\"message\":\"0 of 2 nodes answer within 300ms; "), "{ran:?}");
 }
 
 #[test]
