@@ -4,6 +4,8 @@
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
+#[doc = include_str!("../README.md")]
+pub mod readme {}
 #[doc = include_str!("state-machine.md")]
 pub mod state_machine {}
 #[doc = include_str!("simulator.md")]

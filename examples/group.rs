@@ -1,8 +1,7 @@
 //! Three replicas in memory: `cargo run --example group`.
 //!
-//! The README shows the lines between the marks, and `tests/million.rs` runs them for a million entries.
+//! `tests/million.rs` runs the loop for a million entries.
 
-// README: begin
 use quorate::replica::{Config, *};
 use quorate::{Machine, id::*, lease::*, limits::SERVER, raft, time::*};
 use std::collections::VecDeque;
@@ -65,4 +64,3 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("group: ok");
     Ok(())
 }
-// README: end

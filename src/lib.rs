@@ -1,6 +1,17 @@
-// The README's example needs `Vec`, and so the feature `alloc`.
-#![cfg_attr(feature = "alloc", doc = include_str!("../README.md"))]
-#![cfg_attr(not(feature = "alloc"), doc = "Consensus groups as pure state machines.")]
+//! Consensus groups as pure state machines.
+//!
+//! Each protocol is a [`Machine`]: `step(now, input, outbox)` changes its state and says what your program must write, send and
+//! answer. The library has no IO, clock or thread, needs no allocator, and has no third-party dependency. The crates `quorate-tokio`
+//! and `quorate-std` are ready-made hosts with sockets and disks.
+//!
+//! Begin with [`replica::Replica`], which replicates a [`StateMachine`] with Raft. [`council`] does the same with PBFT, and
+//! [`group`] has both and goes on without a quorum. [`lease`] and [`data`] are state machines that are ready to use.
+//!
+// The example needs `Vec`.
+#![cfg_attr(
+    feature = "alloc",
+    doc = concat!("# Example\n\n```\n", include_str!("../examples/group.rs"), "```")
+)]
 #![no_std]
 #![warn(clippy::pedantic)]
 #![allow(

@@ -9,7 +9,7 @@
 #   more      The commands under "More to try", also with that program.
 #   git       The README's `cargo install --git` with a local URL, and the same without the name of the package.
 #   crates    `cargo install` of what `cargo package` packs.
-#   library   The README's dependencies and its example in a new crate.
+#   library   The README's dependencies and its example in a new crate, with the file that the program of `program` writes.
 #
 # The last three parts build without optimisation, in one folder, so that they share the third-party crates. No part installs into
 # the user's own folder of programs. The README's `cargo test --workspace` is a step of `.ci/run`.
@@ -46,7 +46,7 @@ install_into() { # install_into FOLDER: cargo installs there, and the shell find
 }
 
 installed() { # Fails unless the program is in that folder, and is of this version.
-    [ -x "$CARGO_INSTALL_ROOT/bin/quorate" ] || fail "$CARGO_INSTALL_ROOT has no program; the part \`program\` precedes \`demo\` and \`more\`"
+    [ -x "$CARGO_INSTALL_ROOT/bin/quorate" ] || fail "$CARGO_INSTALL_ROOT has no program; the part \`program\` precedes \`demo\`, \`more\` and \`library\`"
     [ "$(quorate --version)" = "quorate $(sed -n 's/^version = "\(.*\)"$/\1/p' "$root/Cargo.toml")" ] ||
         fail "the installed program is of another version"
 }
@@ -145,11 +145,17 @@ part_library() {
     cd service
     sed -i.new '/^\[dependencies\]$/d' Cargo.toml
     block "Install, run, test" toml >>Cargo.toml
-    { block Example rust && echo "use quorate_tokio as _;"; } >src/main.rs
+    { block Example rust,no_run && echo "use quorate as _;"; } >src/main.rs
+    install_into "$target/installed"
+    installed
+    # Another port, because the pages of the manual may run meanwhile.
+    run "$(grep -o 'quorate init --nodes 1[^`]*' "$root/README.md") --port 7491"
     cp "$root/Cargo.lock" . # With these versions, the third-party crates are those that the other parts build.
     unoptimised
-    run "cargo run --release"
-    [ "$(tail -n 1 "$home/printed")" = "group: ok" ] || fail "the README's example does not end with \`group: ok\`"
+    for count in 1 2; do
+        run "cargo run --release"
+        [ "$(tail -n 1 "$home/printed")" = "count: $count" ] || fail "the README's example does not print \`count: $count\`"
+    done
 }
 
 [ $# -gt 0 ] || set -- program demo more git crates library
