@@ -397,6 +397,7 @@ impl<S: Mergeable> Degraded<S> {
             {
                 // All changes are in the log, and so durable.
                 (self.copy, self.stored) = (None, self.written);
+                self.applies_from = present.applied;
                 out.push(Output::Forget);
             }
         }

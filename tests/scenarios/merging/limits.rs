@@ -1,10 +1,11 @@
 //! A document at its limits: bytes, actors and timestamps.
 
-use super::world::{World, add, delete, encode, name, write};
+use super::world::{ALONE, World, add, delete, encode, name, write};
 use quorate::codec::decode_all;
 use quorate::crdt::{Actor, Document, Error, Wanted};
 use quorate::data::{Command, Response};
-use quorate::group::Mergeable;
+use quorate::group::degraded::Config;
+use quorate::group::{Degraded, Mergeable};
 use quorate::hlc::Stamp;
 use quorate::id::{Index, Slot};
 use quorate::limits::{ACTORS, LARGEST_DOCUMENT};
@@ -148,6 +149,22 @@ fn nothing_is_kept_of_an_actor_whose_changes_were_merged_before_it_retired() {
     replace_often(&mut world);
     world.merge();
     assert!(world.kept.is_empty());
+}
+
+/// It has crashed before it removed its records, and its log ends with entries that may not be committed.
+#[test]
+fn a_restarted_member_whose_records_were_merged_takes_changes() {
+    let mut world = World::new();
+    world.split();
+    world.write_alone(&add("visits", 1)).unwrap();
+    let records = world.degraded[ALONE].document().unwrap().clone();
+    world.merge();
+    let fresh = Degraded::new(Config::new(), Actor::new(Slot::new(1), Index::ZERO));
+    world.degraded[ALONE] = fresh.restarted(Index::new(100)).restored(&world.log, records);
+    world.split();
+    assert_eq!(world.write_alone(&add("visits", 1)), Ok(Response::Count(2)));
+    world.merge();
+    assert_eq!(world.log.count(name("visits")), 2);
 }
 
 /// Each incarnation leaves a share of a counter and an element. One replica follows every change, and one comes at the end.

@@ -18,6 +18,7 @@ mod program;
 mod recordings;
 mod recovery;
 mod refusals;
+mod retired;
 mod rules;
 mod scripts;
 mod simulations;

@@ -19,7 +19,7 @@ on_each_runtime! {
 const AT_ONCE: Duration = Duration::from_secs(15);
 
 /// A group of three in which all nodes have applied a lease and an addition of 1.
-fn start(runtime: &'static str, longest_ms: u32, is_recorded: bool) -> Group {
+pub(crate) fn start(runtime: &'static str, longest_ms: u32, is_recorded: bool) -> Group {
     let settings = format!("max_divergence_duration_ms = {longest_ms}");
     let group = Group::start_with(3, &settings, runtime, is_recorded);
     group.ask("lease acquire db --holder ann --for 1h").done();
@@ -33,13 +33,13 @@ fn start(runtime: &'static str, longest_ms: u32, is_recorded: bool) -> Group {
 }
 
 /// Kills the other nodes, and waits until this one knows that it has no quorum.
-fn leave_alone(group: &mut Group, node: usize) {
+pub(crate) fn leave_alone(group: &mut Group, node: usize) {
     (1..=3).filter(|other| *other != node).for_each(|other| group.kill(other));
     await_some("a node without a quorum", || group.status()[node - 1].get("degraded").map(drop));
 }
 
 /// Runs a command that accepts an answer without a quorum, and returns the object that it prints.
-fn anyway(group: &Group, arguments: &str) -> Value {
+pub(crate) fn anyway(group: &Group, arguments: &str) -> Value {
     let began = Instant::now();
     let ran = group.ask(&format!("{arguments} --without-quorum --json"));
     assert!(began.elapsed() < AT_ONCE, "{arguments} took {:?}", began.elapsed());
@@ -106,6 +106,24 @@ fn a_node_that_was_killed_right_after_a_write_takes_changes_alone(runtime: &'sta
             (group.status()[0]["figures"]["unmerged_bytes"] == 0).then_some(())
         });
     }
+}
+
+/// An older program leaves records that do not say since when the log has the node's changes. So does a crash before the first one.
+#[test]
+fn a_node_completes_records_that_do_not_say_when_its_changes_were_merged() {
+    let mut group = start("std", 600_000, false);
+    group.kill(1);
+    let aside = group.data(1).join("aside");
+    fs::create_dir(&aside).expect("a folder");
+    group.spawn(1);
+    await_some("the record", || {
+        let mut files = fs::read_dir(&aside).ok()?.filter_map(|it| fs::read(it.ok()?.path()).ok());
+        files.any(|it| String::from_utf8_lossy(&it).contains("merged at")).then_some(())
+    });
+    group.ask("data add visits 1").done();
+    (1..=3).for_each(|node| group.kill(node));
+    group.spawn(1);
+    anyway(&group, "data add other 1");
 }
 
 fn a_node_says_when_it_takes_no_more_changes(runtime: &'static str) {

@@ -53,6 +53,8 @@ pub struct DegradedCore<S: Service + Mergeable, M = Replica<S>> {
     phase: Phase,
     /// The number of the last record that the disk was given.
     written: u64,
+    /// Up to which entry the log may contain changes of this node, while the records have neither a document nor that entry.
+    unrecorded: Option<Index>,
     /// From when on a disk that has failed may be tried again.
     repair_at: Instant,
 }
@@ -62,6 +64,7 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
     pub fn new(inner: M, config: Config, (disk, document): Opened<S::Place, S::Data>) -> Self {
         let last = inner.replica().raft().log().last().index;
         let merged_at = disk.merged_at().map_or(last, |it| it.index);
+        let unrecorded = (document.is_none() && disk.merged_at().is_none()).then_some(last);
         let degraded = Degraded::new(config, actor_of(inner.replica().raft())).restarted(merged_at);
         let degraded = match document {
             Some(document) => degraded.restored(inner.replica().state(), document),
@@ -80,6 +83,7 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
             is_blank: last == Index::ZERO,
             phase: Phase::Normal,
             written: 0,
+            unrecorded,
             repair_at: Instant::ORIGIN,
         }
     }
@@ -107,21 +111,14 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
         for output in out {
             match output {
                 Output::StoreAll { number, document } => {
-                    self.written = number;
+                    (self.written, self.unrecorded) = (number, None);
                     self.disk.replace(number, bytes_of(&document));
                 }
                 Output::Store { number, delta } => {
                     self.written = number;
                     self.disk.append(number, bytes_of(&delta));
                 }
-                Output::Forget => {
-                    self.disk.replace(0, Vec::new());
-                    // A program that knows only earlier rules cannot read this record.
-                    let replica = self.inner.replica();
-                    if replica.state().rules_number().is_some_and(|it| it.number() >= 3) {
-                        self.disk.append(0, bytes_of(&replica.applied().entry));
-                    }
-                }
+                Output::Forget => self.forget(0),
                 Output::Keep { values, document } => self.disk.keep(values, bytes_of(&document)),
                 Output::Answer { client, sequence: _ } => {
                     let response = self.degraded.answer(client).cloned();
@@ -150,6 +147,24 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
         Ok(())
     }
 
+    /// The last applied entry, if the records may name it. A program that knows only rules before 3 cannot read that.
+    fn recordable(&self) -> Option<EntryId> {
+        let replica = self.inner.replica();
+        let may = replica.state().rules_number().is_some_and(|it| it.number() >= 3);
+        may.then(|| replica.applied().entry)
+    }
+
+    /// Removes the records, because the replica has applied all changes of this node.
+    fn forget(&mut self, number: u64) {
+        if let Some(entry) = self.recordable() {
+            self.unrecorded = None;
+            self.disk.merged(number, entry);
+        } else {
+            self.unrecorded = Some(self.inner.replica().applied().entry.index);
+            self.disk.replace(number, Vec::new());
+        }
+    }
+
     /// Tells clients that their changes may be merged or not.
     fn give_up(&mut self, requests: impl IntoIterator<Item = (u64, u64)>) {
         let reply =
@@ -163,8 +178,10 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
         self.give_up(waiting.into_values());
         if now >= self.repair_at && self.disk.needs_document() {
             self.repair_at = now.after(REPAIR);
-            let document = self.degraded.document().map(bytes_of);
-            self.disk.replace(self.written, document.unwrap_or_default());
+            match self.degraded.document() {
+                Some(document) => self.disk.replace(self.written, bytes_of(document)),
+                None => self.forget(self.written),
+            }
         }
     }
 
@@ -371,6 +388,9 @@ impl<S: Service + Mergeable, M: Core<S>> Core<S> for DegradedCore<S, M> {
     fn errands(&mut self, now: Now) -> Vec<Errand<S>> {
         let durable = self.disk.durable();
         let _ = self.feed(now, Happened::Stored(durable.unwrap_or(0)));
+        if self.unrecorded.zip(self.recordable()).is_some_and(|(upto, at)| at.index >= upto) {
+            self.forget(0);
+        }
         if durable.is_none() {
             self.repair(now.mono);
         }

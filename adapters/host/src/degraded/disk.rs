@@ -3,7 +3,7 @@
 //! After a failed write the log is closed, and further changes are dropped: a failed sync is never tried again. The next whole
 //! document opens the log as a restart does, and goes into a new file. It contains the dropped changes.
 //!
-//! An empty document says that the group has all changes. With rules 3 a record follows it that says since which entry.
+//! An empty document says that the group has all changes. With rules 3 a record stands in its place that says since which entry.
 
 use super::kept;
 use crate::console::tell;
@@ -25,6 +25,8 @@ use std::thread;
 pub(super) const FOLDER: &str = "aside";
 /// The length of a file. Most nodes never write to it.
 const SEGMENT: u64 = 1 << 20;
+/// Begins the record that says since which entry the group has all changes. No document that begins so is that short.
+const MERGED_AT: &[u8] = b"merged at ";
 
 /// Why the changes on the disk cannot be read. The node must not start: it would lose answered changes.
 #[derive(Debug)]
@@ -159,6 +161,14 @@ impl Aside {
         let _ = self.tasks.send(Task::Replace(number, document));
     }
 
+    /// Replaces everything by the entry up to which the group's log contains all changes. One record, so that no crash divides it.
+    pub(super) fn merged(&self, number: u64, at: EntryId) {
+        let mut record = MERGED_AT.to_vec();
+        // A vector takes any number of bytes.
+        let _ = at.encode(&mut record);
+        self.replace(number, record);
+    }
+
     pub(super) fn append(&self, number: u64, change: Vec<u8>) {
         let _ = self.tasks.send(Task::Append(number, change));
     }
@@ -190,12 +200,9 @@ where
     let (log, _) = Log::open(disk, options, |record| match record {
         Record::Base([]) => (document, merged_at) = (None, None),
         Record::Base(bytes) => {
-            (document, merged_at) = (decode_all::<Document<K, T>>(bytes).ok(), None);
-            is_sound &= document.is_some();
-        }
-        Record::Batch(bytes) if document.is_none() => {
-            merged_at = decode_all(bytes).ok();
-            is_sound &= merged_at.is_some();
+            merged_at = bytes.strip_prefix(MERGED_AT).and_then(|it| decode_all(it).ok());
+            document = decode_all::<Document<K, T>>(bytes).ok();
+            is_sound &= document.is_some() || merged_at.is_some();
         }
         Record::Batch(bytes) => {
             let change = decode_all::<Delta<K, T>>(bytes).ok();

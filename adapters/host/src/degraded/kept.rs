@@ -2,6 +2,7 @@
 
 use crate::console::tell;
 use crate::disk;
+use quorate::codec::{Codec, decode_all};
 use std::collections::VecDeque;
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -19,15 +20,31 @@ pub(crate) fn words(values: usize) -> String {
     )
 }
 
+/// The files that there may be beside the folder `aside`.
+fn files(aside: &Path) -> impl Iterator<Item = PathBuf> {
+    (1..=MOST).map(|number| aside.with_file_name(format!("kept-{number}")))
+}
+
+/// The documents beside the folder `aside`, each with its file.
+pub(super) fn read<D: Codec>(aside: &Path) -> Result<Vec<(PathBuf, D)>, disk::Error> {
+    let read = |path: PathBuf| {
+        let decode = |it: Vec<u8>| decode_all(&it).map_err(|_| io::ErrorKind::InvalidData.into());
+        match fs::read(&path).and_then(decode) {
+            Ok(document) => Ok((path, document)),
+            Err(error) => Err(disk::Error::new("read", path.display().to_string(), error)),
+        }
+    };
+    files(aside).filter(|it| it.exists()).map(read).collect()
+}
+
 /// Stores the documents beside the folder `aside`, and logs where. Those that cannot be stored stay in the queue.
 pub(super) fn store(
     aside: &Path,
     queue: &mut VecDeque<(usize, Vec<u8>)>,
 ) -> Result<(), disk::Error> {
     while let Some((values, document)) = queue.front() {
-        let file = |number| aside.with_file_name(format!("kept-{number}"));
-        let (words, first) = (words(*values), file(1));
-        if let Some(path) = (1..=MOST).map(file).find(|it: &PathBuf| !it.exists()) {
+        let (words, first) = (words(*values), aside.with_file_name("kept-1"));
+        if let Some(path) = files(aside).find(|it| !it.exists()) {
             if let Err(error) = write(&path, document) {
                 queue.truncate(MOST);
                 return Err(disk::Error::new("write", path.display().to_string(), error));

@@ -1,7 +1,7 @@
 //! Changes that a node has taken without a quorum, and that no leader will ask it for: it has left its group, or the group has begun
 //! anew.
 
-use super::disk;
+use super::{disk, kept};
 use crate::backup::{self, Backup, Error};
 use crate::book::Page;
 use crate::config::Config;
@@ -83,10 +83,14 @@ where
 /// What a group lacks, and the commands that give it that.
 type Merge<C> = (Changes, Vec<C>);
 
+/// A document, and the folder or file that has it.
+type Stored<K, T> = (PathBuf, Document<K, T>);
+
 /// Such changes in the data folder of a node that does not run. The folder stays locked.
 pub struct Unmerged<S: Mergeable> {
     config: Config,
-    document: Document<S::Place, S::Data>,
+    /// The node's copy, and those that it has kept apart.
+    documents: Vec<Stored<S::Place, S::Data>>,
     folder: Folder,
 }
 
@@ -106,12 +110,15 @@ impl<S: Service + Mergeable> Unmerged<S> {
         if crate::folder::check_empty(data).is_ok() {
             return Err(Error::Empty { folder: data.clone() });
         }
-        if !data.join(disk::FOLDER).try_exists().unwrap_or(true) {
+        let aside = data.join(disk::FOLDER);
+        if !aside.try_exists().unwrap_or(true) {
             return Ok(None);
         }
         let folder = Folder::open(data, Identity { group: config.group.id, node: config.node.id })?;
         let document = disk::read(data).map_err(OpenError::Aside)?;
-        Ok(document.map(|document| Self { config: config.clone(), document, folder }))
+        let mut documents = kept::read(&aside)?;
+        documents.splice(..0, document.map(|it| (aside, it)));
+        Ok((!documents.is_empty()).then(|| Self { config: config.clone(), documents, folder }))
     }
 
     /// Where the changes are.
@@ -140,11 +147,17 @@ impl<S: Service + Mergeable> Unmerged<S> {
     /// [`Error`] if the backup cannot be read, or if the only changes that are left are of [actors](Actor) that have retired.
     pub fn commands(&self, backup: &Backup, state: S) -> Result<Option<Merge<S::Command>>, Error> {
         let replica = backup::replica_of(&self.config, backup, state)?;
-        let (group, own) = (replica.state().document(), &self.document);
-        let Some(changes) = Changes::between(group, own) else {
-            let retired = |it: Changes| Error::Retired { values: it.written, folder: self.path() };
-            return Changes::retired(group, own).map(retired).map_or(Ok(None), Err);
-        };
-        Ok(Some((changes, parts(group, own).map(S::merge).collect())))
+        let group = replica.state().document();
+        for (_, own) in &self.documents {
+            if let Some(changes) = Changes::between(group, own) {
+                return Ok(Some((changes, parts(group, own).map(S::merge).collect())));
+            }
+        }
+        for (path, own) in &self.documents {
+            if let Some(changes) = Changes::retired(group, own) {
+                return Err(Error::Retired { values: changes.written, folder: path.clone() });
+            }
+        }
+        Ok(None)
     }
 }

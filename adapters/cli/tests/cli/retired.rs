@@ -1,0 +1,102 @@
+//! Changes of a node whose actor retires before they are merged.
+
+use crate::group::Group;
+use crate::program::{PATIENCE, await_some, quorate};
+use crate::without_quorum::{anyway, leave_alone, start};
+use quorate::codec::decode_all;
+use quorate::crdt::{Actor, Document, Wanted};
+use quorate::data::{Command, Data};
+use quorate::group::Mergeable;
+use quorate::hlc::Stamp;
+use quorate::id::{EntryId, GroupId, Index, Slot, Term};
+use quorate::lease::{Name, Table};
+use quorate::limits::ACTORS;
+use quorate::{Position, StateMachine};
+use quorate_host::data::Beside;
+use quorate_host::extended::Extended;
+use quorate_std::client::Client;
+use std::fs;
+
+fn visits() -> Name {
+    Name::new("visits").expect("a name")
+}
+
+/// The group has counted 1. Node 1 has added 7 alone, and does not run. Meanwhile so many later actors with its slot have made
+/// changes that its own has retired.
+fn retire() -> Group {
+    let mut group = start("std", 600_000, false);
+    await_some("rules 3", || group.log(1).contains("the group has rules 3").then_some(()));
+    leave_alone(&mut group, 1);
+    anyway(&group, "data add visits 7");
+    group.kill(1);
+    group.spawn(2);
+    group.spawn(3);
+    let at = Position { entry: EntryId::new(Term::new(1), Index::new(1)), stamp: Stamp::ZERO };
+    let mut data = Data::default();
+    data.apply(at, &Command::Add { name: visits(), amount: 1 });
+    let part = data.document().missing(&Wanted::default(), 100).expect("a change");
+    let (place, empty) = (&part.delta.values().next().expect("a value").1, Document::default());
+    let nodes = [group.address(2), group.address(3)];
+    let mut client =
+        Client::<Beside<Table>>::new(&nodes, GroupId::new(1), PATIENCE).expect("addresses");
+    for since in 1..=ACTORS as u64 / 2 {
+        let dot = empty.next(Actor::new(Slot::new(0), Index::new(since)), Stamp::ZERO);
+        let merge = Command::Merge(empty.add(dot, place, 0).expect("room"));
+        client.command(Extended::Second(merge)).expect("an answer");
+    }
+    group
+}
+
+/// `data merge` for node 1 must fail, and name the number and the place of its change.
+fn assert_merge_fails(group: &Group, place: &str) {
+    let merge = format!("data merge --config {}", group.config(1).display());
+    let (line, place) = (group.ask_without(1, &merge).failed(1), group.data(1).join(place));
+    assert!(line.contains("(1 value written)"), "{line}");
+    assert!(line.contains(&format!("they stay in {}", place.display())), "{line}");
+}
+
+#[test]
+fn changes_of_a_retired_actor_are_kept_as_soon_as_the_disk_takes_them() {
+    let mut group = retire();
+    assert_merge_fails(&group, "aside");
+    let (draft, kept) = (group.data(1).join("kept.new"), group.data(1).join("kept-1"));
+    let await_line = |group: &Group, words: &str| {
+        await_some(words, || group.log(1).contains(words).then_some(()));
+    };
+    // No file can be written in the place of a folder.
+    fs::create_dir(&draft).expect("a folder");
+    group.spawn(1);
+    await_line(&group, "which the node keeps trying");
+    group.kill(1);
+    assert_merge_fails(&group, "aside");
+
+    group.spawn(1);
+    await_some("a second failure", || {
+        (group.log(1).matches("which the node keeps trying").count() == 2).then_some(())
+    });
+    fs::remove_dir(&draft).expect("a folder");
+    await_line(&group, "can be stored again");
+    await_line(&group, "(1 value written), and no longer");
+    await_line(&group, &format!("stays in {}", kept.display()));
+    let mut data = Data::default();
+    *data.document_mut() = decode_all(&fs::read(&kept).expect("a file")).expect("a document");
+    assert_eq!(data.count(visits()), 8);
+    assert_eq!(group.ask("data show visits").done(), "count: 1\n");
+
+    // An operator runs this before emptying the folder.
+    group.kill(1);
+    assert_merge_fails(&group, "kept-1");
+    fs::remove_file(&kept).expect("a file");
+    group.ask_without(1, &format!("data merge --config {}", group.config(1).display())).done();
+}
+
+#[test]
+fn recover_says_where_the_changes_of_a_retired_actor_stay() {
+    let mut group = retire();
+    (2..=3).for_each(|node| group.kill(node));
+    // As if the node had taken over these changes, and had crashed before it applied the entries that retire their actor.
+    fs::rename(group.data(1).join("aside"), group.data(2).join("aside")).expect("a folder");
+    let out = quorate(&format!("recover --config {}", group.config(2).display())).done();
+    let line = out.lines().find(|it| it.starts_with("not merged")).expect(&out);
+    assert!(line.contains("(1 value written") && line.contains("before-"), "{out}");
+}
