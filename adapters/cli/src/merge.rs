@@ -76,11 +76,11 @@ fn words(merged: Option<Changes>) -> String {
 /// Returns what the group lacked. It has all of it then.
 fn merge(unmerged: &Unmerged<State>, group: &Group) -> Result<Option<Changes>, Failure> {
     let number = GroupId::new(group.number);
-    let lacked = || {
-        let backup = group.asker().backup(&group.nodes, number, group.timeout)?;
-        Ok::<_, Failure>(unmerged.commands(&backup, Beside::new(lease::table()))?)
+    let backup = || group.asker().backup(&group.nodes, number, group.timeout);
+    let (before, empty) = (backup()?, Beside::new(lease::table()));
+    let Some((changes, commands)) = unmerged.commands(&before, empty.clone())? else {
+        return Ok(None);
     };
-    let Some((changes, commands)) = lacked()? else { return Ok(None) };
     let refused = |why: &dyn std::fmt::Display| {
         let path = unmerged.path();
         Failure::Refused(format!(
@@ -95,8 +95,9 @@ fn merge(unmerged: &Unmerged<State>, group: &Group) -> Result<Option<Changes>, F
             return Err(refused(&error));
         }
     }
-    match lacked()? {
-        Some(_) => Err(refused(&"it was merging those of another node; try again")),
-        None => Ok(Some(changes)),
+    if unmerged.is_merged(&before, &backup()?, empty)? {
+        Ok(Some(changes))
+    } else {
+        Err(refused(&"it was merging those of another node; try again"))
     }
 }

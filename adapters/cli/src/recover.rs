@@ -182,7 +182,14 @@ fn explain(since: &str, file: &Path, config: &Config, begun: &Begun) -> Verdict 
         "node {node} is the only member of the new group {group} (identity {:016x}), which refuses all former members",
         begun.identity
     ))?;
-    if let Some((changes, former)) = begun.unmerged.zip(begun.former.as_ref()) {
+    let unmerged = begun.unmerged.zip(begun.former.as_ref());
+    if let Some((changes, former)) = unmerged.filter(|it| it.0.have_retired()) {
+        show(&format!(
+            "not merged: the state may lack changes of nodes that were replaced long ago ({changes}), which stay in {}; check the \
+             data that they wrote, and make missing changes again",
+            former.display()
+        ))?;
+    } else if let Some((changes, former)) = unmerged {
         show(&format!(
             "not merged: the state has no room for the node's changes without a quorum ({changes}), so they stay in {}; make room, and give \
              `quorate data merge` a configuration file with that folder as `data`",

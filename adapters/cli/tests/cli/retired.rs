@@ -24,6 +24,10 @@ fn visits() -> Name {
 /// The group has counted 1. Node 1 has added 7 alone, and does not run. Meanwhile so many later actors with its slot have made
 /// changes that its own has retired.
 fn retire() -> Group {
+    replace(ACTORS as u64 / 2)
+}
+
+fn replace(times: u64) -> Group {
     let mut group = start("std", 600_000, false);
     await_some("rules 3", || group.log(1).contains("the group has rules 3").then_some(()));
     leave_alone(&mut group, 1);
@@ -39,7 +43,7 @@ fn retire() -> Group {
     let nodes = [group.address(2), group.address(3)];
     let mut client =
         Client::<Beside<Table>>::new(&nodes, GroupId::new(1), PATIENCE).expect("addresses");
-    for since in 1..=ACTORS as u64 / 2 {
+    for since in 1..=times {
         let dot = empty.next(Actor::new(Slot::new(0), Index::new(since)), Stamp::ZERO);
         let merge = Command::Merge(empty.add(dot, place, 0).expect("room"));
         client.command(Extended::Second(merge)).expect("an answer");
@@ -98,5 +102,14 @@ fn recover_says_where_the_changes_of_a_retired_actor_stay() {
     fs::rename(group.data(1).join("aside"), group.data(2).join("aside")).expect("a folder");
     let out = quorate(&format!("recover --config {}", group.config(2).display())).done();
     let line = out.lines().find(|it| it.starts_with("not merged")).expect(&out);
+    assert!(!line.contains("no room"), "{line}");
     assert!(line.contains("(1 value written") && line.contains("before-"), "{out}");
+}
+
+#[test]
+fn a_merge_that_retires_its_own_actor_has_succeeded() {
+    let group = replace(ACTORS as u64 / 2 - 1);
+    let ran = group.ask_without(1, &format!("data merge --config {}", group.config(1).display()));
+    assert_eq!(group.ask_without(1, "data show visits").done(), "count: 8\n");
+    ran.done();
 }

@@ -20,11 +20,12 @@ use std::path::PathBuf;
 pub struct Changes {
     written: usize,
     removed: usize,
+    has_retired: bool,
 }
 
 impl fmt::Display for Changes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { written, removed } = *self;
+        let Self { written, removed, .. } = *self;
         write!(
             f,
             "{written} value{} written, {removed} removed",
@@ -34,6 +35,12 @@ impl fmt::Display for Changes {
 }
 
 impl Changes {
+    /// Whether their [actors](Actor) have retired, so that the group can no longer merge them.
+    #[must_use]
+    pub const fn have_retired(&self) -> bool {
+        self.has_retired
+    }
+
     /// The changes in `own` of which the group's document no longer says whether it has them. `None` if there are none.
     pub(crate) fn retired<K, T>(group: &Document<K, T>, own: &Document<K, T>) -> Option<Self>
     where
@@ -41,7 +48,7 @@ impl Changes {
         T: Codec + Clone,
     {
         let written = own.retired_in(group.seen(), &VersionVector::new())?;
-        Some(Self { written, removed: 0 })
+        Some(Self { written, removed: 0, has_retired: true })
     }
 
     /// The changes of members that `own` has and the group's document lacks. `None` if there are none.
@@ -54,11 +61,12 @@ impl Changes {
             let is_new = |dot| !group.seen().has(dot);
             let written =
                 part.values().filter(|it| it.0.actor != Actor::LOG && is_new(it.0)).count();
-            Self { written, removed: part.removed() }
+            Self { written, removed: part.removed(), has_retired: false }
         };
         parts(group, own).map(count).reduce(|sum, it| Self {
             written: sum.written.saturating_add(it.written),
             removed: sum.removed.saturating_add(it.removed),
+            ..sum
         })
     }
 }
@@ -153,11 +161,33 @@ impl<S: Service + Mergeable> Unmerged<S> {
                 return Ok(Some((changes, parts(group, own).map(S::merge).collect())));
             }
         }
+        self.check_actors(group).map(|()| None)
+    }
+
+    /// Whether the group has all changes, according to a backup from `after` it has taken the [`commands`](Self::commands) for the
+    /// one from `before`. These commands can make their own actors retire, so `commands` cannot tell.
+    ///
+    /// # Errors
+    /// As `commands`, for actors that had retired before.
+    pub fn is_merged(&self, before: &Backup, after: &Backup, state: S) -> Result<bool, Error> {
+        let after = backup::replica_of(&self.config, after, state.clone())?;
+        if self
+            .documents
+            .iter()
+            .any(|it| Changes::between(after.state().document(), &it.1).is_some())
+        {
+            return Ok(false);
+        }
+        let before = backup::replica_of(&self.config, before, state)?;
+        self.check_actors(before.state().document()).map(|()| true)
+    }
+
+    fn check_actors(&self, group: &Document<S::Place, S::Data>) -> Result<(), Error> {
         for (path, own) in &self.documents {
             if let Some(changes) = Changes::retired(group, own) {
                 return Err(Error::Retired { values: changes.written, folder: path.clone() });
             }
         }
-        Ok(None)
+        Ok(())
     }
 }
