@@ -192,9 +192,12 @@ pub(crate) enum Command {
         #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = duration)]
         every: Duration,
     },
+    /// Write the configuration files, keys and certificates of a new group, and print the commands that start it.
+    Init(crate::init::Options),
     /// Make the certificates with which the members and clients of a group find and trust each other over TLS.
     Keys {
-        /// The folder for the files. If it has an authority, that one signs the new certificates; otherwise it gets one.
+        /// The folder for the files. If it has authority.pem and authority.key, also of your own making, that authority signs the
+        /// new certificates; otherwise it gets one. Each of the two has at most 1 MiB.
         folder: PathBuf,
         /// Make a certificate for each of these nodes, by their ids.
         #[arg(long, value_name = "1,2,3", value_delimiter = ',', value_parser = number)]
@@ -202,7 +205,7 @@ pub(crate) enum Command {
         /// Further host names or IP addresses of these nodes, for HTTPS. They always have `localhost`.
         #[arg(long, value_name = "A,B", value_delimiter = ',', requires = "nodes")]
         hosts: Vec<String>,
-        /// Make a certificate for a client of this name.
+        /// Make a certificate for a client of this name: NAME.pem, and NAME.p12 with the password `quorate` for browsers.
         #[arg(long, value_name = "NAME", value_parser = file_name)]
         client: Option<String>,
         /// What the client may do: read; also change leases and data; or also change members and take backups.
@@ -211,15 +214,18 @@ pub(crate) enum Command {
         /// The group's id, as in its nodes' configuration files.
         #[arg(long = "group", value_name = "N", default_value = "1", value_parser = number)]
         number: u64,
-        /// How long the certificates are valid.
+        /// How long the certificates are valid, unless their authority ends before.
         #[arg(long, value_name = "N", default_value = "3650", value_parser = value_parser!(u32).range(1..=36_500))]
         days: u32,
     },
-    /// Check a node's configuration file without starting the node.
+    /// Check a node's configuration file, its certificate and its key without starting the node.
     Check {
-        /// The file, in TOML.
+        /// The file of any kind of node, in TOML.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
+        /// For a member that `quorate council serve` runs: its certificate, which its file does not name.
+        #[arg(long, value_name = "FILE", value_parser = identity)]
+        identity: Option<Identity>,
     },
     /// Print a script that completes `quorate` commands in a shell.
     Completions {

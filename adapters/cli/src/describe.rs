@@ -5,12 +5,22 @@ use crate::output::{show, write};
 use crate::verdict::{Failure, Verdict};
 use clap::CommandFactory as _;
 use clap_complete::Shell;
-use quorate_host::{groups, hybrid, settings};
+use quorate::id::{GroupId, NodeId};
+use quorate_host::config::is_of_council;
+use quorate_host::signing::{Keys, KeysError};
+use quorate_host::tls::Identity;
+use quorate_host::{council, groups, hybrid, settings};
+use std::fmt::Display;
 use std::path::Path;
 
-/// Reads a node's configuration file as `quorate serve` does, and says what it found.
-pub(crate) fn check(file: &Path) -> Verdict {
-    let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
+/// Reads a node's configuration file as the node does, and says what it found.
+pub(crate) fn check(file: &Path, identity: Option<Identity>) -> Verdict {
+    if is_of_council(file) {
+        return check_council(file, identity.as_ref());
+    }
+    if identity.is_some() {
+        return Err(usage(&"this kind of node has its certificate in [tls]; leave out --identity"));
+    }
     let (config, settings) = settings::load(file).map_err(|error| usage(&error))?;
     let tolerates = hybrid::Config::load(file).map_err(|error| usage(&error))?;
     let many = groups::config::Config::load(file).map_err(|error| usage(&error))?;
@@ -23,19 +33,73 @@ pub(crate) fn check(file: &Path) -> Verdict {
         return show(&format!("its data are in {}", config.node.data.display()));
     }
     let (node, group) = (&config.node, config.group.id);
+    let (id, identity) = (Some(NodeId::new(node.id)), settings.identity.as_ref());
+    let certificate = check_certificate(identity, GroupId::new(group), id)?;
+    let key = tolerates.as_ref().map(|it| check_key(&it.council)).transpose()?.flatten();
     show(&format!("node {} of group {group} listens on {}", node.id, node.listen))?;
     show(&match config.members.len() {
         0 => "it joins an existing group (serve --join HOST:PORT)".to_owned(),
         founders => format!("it founds the group, with {founders} members in all"),
     })?;
-    if settings.identity.is_some() {
-        show("members and clients show certificates")?;
-    }
+    certificate.iter().try_for_each(|line| show(line))?;
     if tolerates.is_some() {
         show("the group tolerates members that lie")?;
     }
+    key.iter().try_for_each(|line| show(line))?;
     tolerates.map_or(settings.unused, |it| it.unused).iter().try_for_each(|line| show(line))?;
     show(&format!("its data are in {}", node.data.display()))
+}
+
+fn check_council(file: &Path, identity: Option<&Identity>) -> Verdict {
+    let config = council::config::Config::load(file).map_err(|error| usage(&error))?;
+    let certificate = check_certificate(identity, config.group, None)?;
+    let key = check_key(&config)?;
+    let council::config::Config { me, group, listen, members, clients, data, .. } = &config;
+    show(&format!("member {me} of Byzantine group {group} listens on {listen} (council serve)"))?;
+    show(&format!("the file lists members: {}, and clients: {}", members.len(), clients.len()))?;
+    certificate.iter().chain(&key).try_for_each(|line| show(line))?;
+    show(&format!("its data are in {}", data.display()))
+}
+
+/// Checks a node's certificate, and returns the lines about it.
+fn check_certificate(
+    identity: Option<&Identity>,
+    group: GroupId,
+    node: Option<NodeId>,
+) -> Result<Vec<String>, Failure> {
+    let Some(identity) = identity else { return Ok(Vec::new()) };
+    identity.check_as_node(group, node).map_err(|error| usage(&error))?;
+    let expiry = identity.expiry().map(|it| it.to_string());
+    Ok(["members and clients show certificates".to_owned()].into_iter().chain(expiry).collect())
+}
+
+/// Checks the key with which a member signs. Returns a line if it cannot be read: the file may be checked on another machine, or
+/// by another user.
+fn check_key(config: &council::config::Config) -> Result<Option<String>, Failure> {
+    let file = config.data.join("key");
+    let name = file.display();
+    let unchecked =
+        |why: &dyn Display| Ok(Some(format!("its key in {name} is not checked: {why}")));
+    // Opening would create it.
+    if !file.is_file() {
+        return unchecked(&"there is no such file");
+    }
+    let public = match Keys::open(&file) {
+        Ok(keys) => keys.public(),
+        Err(KeysError::Io(error)) => return unchecked(&error),
+        Err(error) => return Err(usage(&format_args!("{name}: {error}"))),
+    };
+    let mut own = config.members.iter().filter(|it| it.slot == config.me.number());
+    if own.any(|it| it.key.parse().ok() == Some(public)) {
+        return Ok(None);
+    }
+    Err(usage(&format_args!(
+        "{name}: its public key is {public}, but this node's [[member]] has another; correct `key` there, or put the right file back"
+    )))
+}
+
+fn usage(error: &dyn Display) -> Failure {
+    Failure::Usage(error.to_string())
 }
 
 /// Prints a script that completes commands in this shell.

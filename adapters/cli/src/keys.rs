@@ -1,22 +1,17 @@
 //! `quorate keys`: certificates for the members and clients of a group, signed by an authority in the same folder.
 
+mod authority;
+mod forms;
+
 use crate::output::show;
 use crate::verdict::{Failure, Verdict};
-use quorate::id::GroupId;
+use authority::Authority;
+use quorate::id::{GroupId, NodeId};
 use quorate_host::tls::{Role, name_in};
-use rcgen::{
-    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose,
-};
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::Path;
-use std::time::{Duration, SystemTime};
-
-const DAY: Duration = Duration::from_secs(24 * 3_600);
-/// The names of the authority's files.
-const AUTHORITY: [&str; 2] = ["authority.pem", "authority.key"];
+use std::path::{Path, PathBuf};
 
 /// Which certificates to make.
 pub(crate) struct Order {
@@ -27,6 +22,20 @@ pub(crate) struct Order {
     pub(crate) role: Role,
     pub(crate) group: u64,
     pub(crate) days: u32,
+}
+
+/// A file that is not written yet.
+pub(crate) struct Draft {
+    pub(crate) file: PathBuf,
+    pub(crate) content: Vec<u8>,
+    /// What the user is told about it.
+    pub(crate) what: String,
+}
+
+impl Draft {
+    pub(crate) fn show(&self) -> Verdict {
+        show(&format!("{}: {}", self.file.display(), self.what))
+    }
 }
 
 /// Makes the certificates, and an authority if the folder has none.
@@ -40,117 +49,104 @@ pub(crate) fn make(folder: &Path, order: &Order) -> Verdict {
         let line = format!("a client cannot be called {name}; choose another name");
         return Err(Failure::Usage(line));
     }
-    let failed = |what: &dyn std::fmt::Display| {
-        Failure::Refused(format!("cannot write to {}: {what}", folder.display()))
+    let drafts = draft(folder, order)?;
+    fs::create_dir_all(folder).map_err(|error| not_written(folder, &error))?;
+    for Draft { file, content, .. } in &drafts {
+        save(file, content).map_err(|error| not_written(file, &error))?;
+    }
+    drafts.iter().try_for_each(Draft::show)
+}
+
+/// The files of an order. Each certificate has passed the checks of a node that has the folder's `authority.pem`.
+pub(crate) fn draft(folder: &Path, order: &Order) -> Result<Vec<Draft>, Failure> {
+    let found = authority::find(folder)?;
+    let is_new = found.is_none();
+    let texts = found.map_or_else(authority::generate, Ok)?;
+    let authority = Authority::new(folder, &texts)?;
+    let mut drafts = Vec::new();
+    if is_new {
+        let what = [
+            "the authority; everybody needs this file",
+            "its key; keep it safe, the nodes do not need it",
+        ];
+        let files = authority::files(folder).into_iter().zip(texts).zip(what);
+        drafts.extend(files.map(|((file, content), what)| Draft {
+            file,
+            content,
+            what: what.into(),
+        }));
+    }
+    let (group, days) = (GroupId::new(order.group), order.days);
+    let sign = |name: &str, names, node: Option<u64>| {
+        let signed = authority.sign(name, names, days).map_err(|error| {
+            Failure::Usage(format!(
+                "cannot make a certificate for {name}: {error}; check the names"
+            ))
+        })?;
+        let chain = authority.chain(&signed);
+        let checked = match node {
+            Some(node) => chain.check_as_node(group, Some(NodeId::new(node))),
+            None => chain.check_as_client(),
+        };
+        checked.map(|()| signed).map_err(|what| {
+            Failure::Refused(format!(
+                "the authority in {} cannot sign for {name}: the certificate {what}; use an authority without that restriction",
+                folder.display()
+            ))
+        })
     };
-    fs::create_dir_all(folder).map_err(|error| failed(&error))?;
-    let authority = Issuer::new(params_of_authority(), authority(folder)?);
-    let group = GroupId::new(order.group);
+    let shortened = match authority.ends_within(days) {
+        true => format!("; it ends with the authority, in less than {days} days"),
+        false => String::new(),
+    };
     for node in &order.nodes {
         let mut names = vec![name_in(group, &format!("node-{node}")), name_in(group, "node")];
-        names.extend(["localhost", "127.0.0.1", "::1"].map(str::to_owned));
-        names.extend(order.hosts.iter().cloned());
+        for host in ["localhost", "127.0.0.1", "::1"].map(str::to_owned).iter().chain(&order.hosts)
+        {
+            if !names.contains(host) {
+                names.push(host.clone());
+            }
+        }
         // One node can be a member of several groups.
         let name = match order.group {
             1 => format!("node-{node}"),
             group => format!("node-{node}.group-{group}"),
         };
-        let file = sign(folder, &authority, &name, names, order.days)?;
-        show(&format!("{file}: node {node} of group {group}"))?;
+        let content = forms::pem(&sign(&name, names, Some(*node))?);
+        let what = format!("node {node} of group {group}{shortened}");
+        drafts.push(Draft { file: folder.join(format!("{name}.pem")), content, what });
     }
     if let Some(client) = &order.client {
         let role = order.role.word();
-        let file = sign(folder, &authority, client, vec![name_in(group, role)], order.days)?;
-        show(&format!("{file}: client {client} of group {group}, with the role `{role}`"))?;
-    }
-    Ok(())
-}
-
-/// The key of the authority in the folder, which is made if there is none.
-fn authority(folder: &Path) -> Result<KeyPair, Failure> {
-    let [certificate, key] = AUTHORITY.map(|name| folder.join(name));
-    if certificate.exists() {
-        let text = fs::read_to_string(&key).map_err(|error| {
-            Failure::Refused(format!(
-                "{} is there, but its key cannot be read from {}: {error}; use the folder in which the authority was made",
-                certificate.display(),
-                key.display()
-            ))
+        let signed = sign(client, vec![name_in(group, role)], None)?;
+        let what = format!("client {client} of group {group}, with the role `{role}`{shortened}");
+        let content = forms::pem(&signed);
+        drafts.push(Draft { file: folder.join(format!("{client}.pem")), content, what });
+        let content = forms::pkcs12(client, &signed).map_err(|error| {
+            Failure::Refused(format!("cannot make {client}.p12: {error}; choose another name"))
         })?;
-        return KeyPair::from_pem(&text)
-            .map_err(|error| Failure::Refused(format!("{}: {error}", key.display())));
+        let what = format!("the same for a browser; its password is `{}`", forms::PASSWORD);
+        drafts.push(Draft { file: folder.join(format!("{client}.p12")), content, what });
     }
-    let made = KeyPair::generate().and_then(|pair| {
-        let certificate = params_of_authority().self_signed(&pair)?;
-        Ok((certificate.pem(), pair))
-    });
-    let (text, pair) = made.map_err(|error| Failure::Refused(error.to_string()))?;
-    save(&key, &pair.serialize_pem())?;
-    save(&certificate, &text)?;
-    show(&format!("{}: the authority; everybody needs this file", certificate.display()))?;
-    show(&format!("{}: its key; keep it safe, the nodes do not need it", key.display()))?;
-    Ok(pair)
+    Ok(drafts)
 }
 
 fn is_reserved(name: &str) -> bool {
     name == "authority" || name.starts_with("node-")
 }
 
-/// An authority is valid for a hundred years: the certificates that it signs expire before.
-fn params_of_authority() -> CertificateParams {
-    let mut params = CertificateParams::default();
-    params.distinguished_name.push(DnType::CommonName, "Quorate authority");
-    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    valid(params, 36_500)
-}
-
-/// From yesterday, because clocks differ.
-fn valid(mut params: CertificateParams, days: u32) -> CertificateParams {
-    let now = SystemTime::now();
-    params.not_before = (now - DAY).into();
-    params.not_after = (now + DAY * days).into();
-    params
-}
-
-/// Makes a certificate, and returns the path of its file.
-fn sign(
-    folder: &Path,
-    authority: &Issuer<'_, KeyPair>,
-    name: &str,
-    names: Vec<String>,
-    days: u32,
-) -> Result<String, Failure> {
-    let made = KeyPair::generate().and_then(|pair| {
-        let mut params = CertificateParams::new(names)?;
-        params.distinguished_name.push(DnType::CommonName, name);
-        params.use_authority_key_identifier_extension = true;
-        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        params.extended_key_usages =
-            vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        let certificate = valid(params, days).signed_by(&pair, authority)?;
-        Ok(certificate.pem() + &pair.serialize_pem())
-    });
-    let text = made.map_err(|error| {
-        Failure::Usage(format!("cannot make a certificate for {name}: {error}; check the names"))
-    })?;
-    let file = folder.join(format!("{name}.pem"));
-    save(&file, &text)?;
-    Ok(file.display().to_string())
+pub(crate) fn not_written(path: &Path, error: &dyn std::fmt::Display) -> Failure {
+    Failure::Refused(format!("cannot write {}: {error}", path.display()))
 }
 
 /// Writes a file that only its owner can read. A process that reads it meanwhile sees the whole old or the whole new one.
-fn save(file: &Path, text: &str) -> Verdict {
+fn save(file: &Path, content: &[u8]) -> io::Result<()> {
     let temporary = file.with_extension("new");
-    let written = || -> io::Result<()> {
+    let _ = fs::remove_file(&temporary);
+    let mut options = OpenOptions::new();
+    let mut new = options.write(true).create_new(true).mode(0o600).open(&temporary)?;
+    let saved = new.write_all(content).and_then(|()| new.sync_all());
+    saved.and_then(|()| fs::rename(&temporary, file)).inspect_err(|_| {
         let _ = fs::remove_file(&temporary);
-        let mut open = OpenOptions::new();
-        open.write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&temporary)?
-            .write_all(text.as_bytes())?;
-        fs::rename(&temporary, file)
-    };
-    written().map_err(|error| Failure::Refused(format!("cannot write {}: {error}", file.display())))
+    })
 }

@@ -10,6 +10,7 @@ mod demo;
 mod describe;
 mod groups;
 mod http;
+mod init;
 mod join;
 mod keys;
 mod lease;
@@ -78,7 +79,8 @@ fn main() -> ExitCode {
                 keys::Order { nodes, hosts, client, role: role.into(), group: number, days };
             conclude(keys::make(&folder, &order))
         }
-        Command::Check { config } => conclude(describe::check(&config)),
+        Command::Init(options) => conclude(init::run(&options)),
+        Command::Check { config, identity } => conclude(describe::check(&config, identity)),
         Command::Completions { shell } => conclude(describe::completions(shell)),
         Command::Man { command } => conclude(describe::manual(&command)),
         Command::Lease(command) => conclude(lease::run(command)),

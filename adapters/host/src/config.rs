@@ -49,12 +49,14 @@
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod address;
+mod kind;
 mod source;
 mod tolerance;
 pub(crate) mod unused;
 pub(crate) mod values;
 
 pub use address::{address, check_address};
+pub use kind::is_of_council;
 pub(crate) use source::Source;
 pub(crate) use tolerance::Tolerance;
 
@@ -369,7 +371,10 @@ struct LeaseTable {
 }
 
 pub(crate) fn parse_file(text: &str) -> Result<File, Wrong> {
-    toml::from_str(text).map_err(|error| refused(text, &error))
+    toml::from_str(text).map_err(|error| match refused(text, &error) {
+        wrong if kind::names_a_slot(text) => Wrong { what: kind::OF_COUNCIL.to_owned(), ..wrong },
+        wrong => wrong,
+    })
 }
 
 fn read(text: &str, folder: &Path) -> Result<Config, Wrong> {

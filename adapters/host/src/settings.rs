@@ -5,6 +5,7 @@ use crate::folder::StateLimits;
 use crate::rules::Policy;
 use crate::tls::Identity;
 use quorate::group::degraded;
+use quorate::id::{GroupId, NodeId};
 use quorate::time::Span;
 use std::path::Path;
 
@@ -65,7 +66,7 @@ impl Settings {
     /// # Errors
     /// [`Error`] if the certificate cannot be read.
     pub fn complete(mut self, config: &Config) -> Result<Self, Error> {
-        let Some(source) = Source::of(config) else { return Ok(self) };
+        let Some(source) = Source::of(config) else { return Ok(self.watched(config)) };
         if let Some(file) = source.tables() {
             if self.unused.is_empty() {
                 self.unused = unused::in_plain_group(&file, &config.node.data);
@@ -75,7 +76,15 @@ impl Settings {
                 self.unused.extend(unused::without_limits(&file));
             }
         }
-        source.complete(self)
+        source.complete(self).map(|it| it.watched(config))
+    }
+
+    /// Lets the node that starts with these settings [watch](Identity::watch) its certificate.
+    pub(crate) fn watched(self, config: &Config) -> Self {
+        if let Some(identity) = &self.identity {
+            identity.watch(GroupId::new(config.group.id), Some(NodeId::new(config.node.id)));
+        }
+        self
     }
 
     /// The same settings for a node that takes no changes without a quorum. They name the keys of its file that have no effect then.

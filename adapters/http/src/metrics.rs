@@ -64,6 +64,10 @@ impl Collector for Node {
             gauge.encode(of)
         };
         gauge("up", "Whether the node answers", u64::from(self.is_up))?;
+        if let Some(expiry) = quorate_host::tls::earliest_expiry() {
+            let help = "When the certificate of the node ends, or its authority";
+            gauge("certificate_expiry_timestamp_seconds", help, expiry.timestamp())?;
+        }
         if let Some(status) = &self.status {
             gauge("term", "The newest term that the node knows", status.term)?;
             gauge(

@@ -19,6 +19,7 @@ pub mod council;
 pub mod groups;
 mod link;
 mod listening;
+mod mismatch;
 pub mod node;
 mod outlet;
 mod stream;
@@ -27,6 +28,7 @@ mod turns;
 pub use council::hybrid;
 
 pub use client::Client;
+pub use mismatch::tls_mismatch;
 pub use node::Node;
 pub use quorate;
 pub use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};

@@ -3,7 +3,7 @@
 use quorate_host::frame;
 use quorate_host::tls::rustls::pki_types::ServerName;
 use quorate_host::tls::rustls::{self, ClientConnection, ServerConnection};
-use quorate_host::tls::{Guest, Identity, explain};
+use quorate_host::tls::{Guest, Identity, explain, explain_handshake};
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::iter;
@@ -44,7 +44,7 @@ impl Stream {
     ) -> io::Result<Self> {
         let Some(identity) = identity else { return Ok(Self::plain(tcp)) };
         let session = ClientConnection::new(identity.client(), name).map_err(io::Error::other)?;
-        Self::shake(Arc::new(tcp), session.into())
+        Self::shake(Arc::new(tcp), session.into()).map_err(explain_handshake)
     }
 
     /// Opens TLS on a connection that this node has accepted, if it has an identity. Waits no longer than `patience` for each
@@ -60,7 +60,7 @@ impl Stream {
             return plain(tcp);
         }
         let session = ServerConnection::new(identity.server()).map_err(io::Error::other)?;
-        let it = Self::shake(tcp, session.into())?;
+        let it = Self::shake(tcp, session.into()).map_err(explain)?;
         let guest = it
             .tls
             .as_ref()
@@ -69,8 +69,7 @@ impl Stream {
     }
 
     fn shake(tcp: Arc<TcpStream>, mut session: rustls::Connection) -> io::Result<Self> {
-        let shaken = session.complete_io(&mut &*tcp);
-        shaken.map_err(explain)?;
+        session.complete_io(&mut &*tcp)?;
         if session.is_handshaking() {
             return Err(ErrorKind::TimedOut.into());
         }

@@ -2,7 +2,7 @@
 
 use quorate_host::frame;
 use quorate_host::tls::rustls::pki_types::ServerName;
-use quorate_host::tls::{Guest, Identity, explain};
+use quorate_host::tls::{Guest, Identity, explain, explain_handshake};
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -31,7 +31,7 @@ impl Stream {
     ) -> io::Result<Self> {
         let Some(identity) = identity else { return Ok(Self::Plain(tcp)) };
         let shaken = TlsConnector::from(identity.client()).connect(name, tcp).await;
-        Ok(Self::Tls(Box::new(shaken.map_err(explain)?.into())))
+        Ok(Self::Tls(Box::new(shaken.map_err(explain_handshake)?.into())))
     }
 
     /// Opens TLS on a connection that this node has accepted, if it has an identity.

@@ -1,8 +1,9 @@
 //! Requests to a Byzantine group.
 
+use crate::output::plain;
 use crate::verdict::Failure;
 use quorate::group::{self, Decree};
-use quorate::id::ClientId;
+use quorate::id::{ClientId, GroupId};
 use quorate::lease::custody::{Command, Response};
 use quorate::lease::{Custody, Table};
 use quorate_host::council::config::Config;
@@ -11,7 +12,9 @@ use quorate_host::hybrid::{Certified, Decided, Rules};
 use quorate_host::lease::{Answer, Query};
 use quorate_host::signing::{Keys, PublicKey};
 use quorate_host::tls::Identity;
+use quorate_std::ask::Asker;
 use quorate_std::council::client::{self, Client};
+use quorate_std::tls_mismatch;
 use std::fmt::Display;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
@@ -62,7 +65,7 @@ pub(crate) fn decide(client: &mut Client, command: Command) -> Result<Response, 
             other => format!("the group refused the command: {other:?}"),
         })),
         Ok(Answered::Read(_)) => Err(Failure::Refused("the answer is of another kind".to_owned())),
-        Err(failure) => Err(failed(&failure)),
+        Err(failure) => Err(failed(client, &failure)),
     }
 }
 
@@ -75,16 +78,34 @@ pub(crate) fn read(
     let read =
         if is_newest { Client::read_newest::<Custody> } else { Client::read_certified::<Custody> };
     read(client, query).map_err(|failure| match failure {
-        client::Failure::Unknown => Failure::NoAnswer(
-            "not enough members gave the same answer in time; `quorate status` shows which nodes run".to_owned(),
+        client::Failure::Unknown => no_answer(
+            "not enough members gave the same answer in time; `quorate status` shows which nodes run",
+            client.tls_mismatch(),
         ),
-        client::Failure::Meaningless => failed(&failure),
+        client::Failure::Meaningless => failed(client, &failure),
     })
 }
 
-pub(super) fn failed(failure: &client::Failure) -> Failure {
+/// The failure of a request without an answer, with its cause if that is a mismatch of TLS.
+pub(super) fn no_answer(line: &str, mismatch: Option<String>) -> Failure {
+    let cause = mismatch.map(|it| format!(". Also, {}", plain(&it)));
+    Failure::NoAnswer(format!("{line}{}", cause.unwrap_or_default()))
+}
+
+/// The same for a request to these nodes.
+pub(super) fn no_answer_from<'a>(
+    addresses: impl Iterator<Item = &'a String>,
+    group: GroupId,
+    asker: &Asker,
+    line: &str,
+) -> Failure {
+    let addresses: Vec<_> = addresses.cloned().collect();
+    no_answer(line, tls_mismatch(&addresses, group, asker.identity()))
+}
+
+pub(super) fn failed(client: &Client, failure: &client::Failure) -> Failure {
     match failure {
-        client::Failure::Unknown => Failure::NoAnswer(failure.to_string()),
+        client::Failure::Unknown => no_answer(&failure.to_string(), client.tls_mismatch()),
         client::Failure::Meaningless => Failure::Refused(failure.to_string()),
     }
 }
@@ -97,5 +118,5 @@ pub(crate) fn ask(
     if matches!(asked, Asked::Command(_)) {
         client.may_command().map_err(Failure::Refused)?;
     }
-    client.ask::<Table>(asked).map(|it| it.1).map_err(|failure| failed(&failure))
+    client.ask::<Table>(asked).map(|it| it.1).map_err(|failure| failed(client, &failure))
 }

@@ -66,7 +66,7 @@ pub(crate) fn run(change: Change) -> Verdict {
         Custody::list_client(client, holder),
     );
     let answer = operator.ask::<Rules<Custody>>(&Asked::Command(Decree::List(listing)));
-    let refusal = match answer.map(|it| it.1).map_err(|it| failed(&it)) {
+    let refusal = match answer.map(|it| it.1).map_err(|it| failed(&operator, &it)) {
         Ok(Answered::Done(Decided::Said(Answer::Noted))) => {
             return show(&match holder {
                 _ if remove => format!("client {id} is locked out"),

@@ -1,6 +1,6 @@
 //! The members of a group that tolerates lying members: who takes part, and how that changes.
 
-use super::asking::{connect, failed};
+use super::asking::{connect, failed, no_answer_from};
 use crate::log;
 use crate::output::{Waiting, show};
 use crate::threads::at_once;
@@ -36,6 +36,10 @@ pub(crate) fn council(
     loop {
         match ask_all(config, asker) {
             Err(Failure::NoAnswer(_)) if began.elapsed() < within => thread::sleep(PAUSE),
+            Err(Failure::NoAnswer(line)) => {
+                let addresses = config.node.members.iter().map(|it| &it.address);
+                return Err(no_answer_from(addresses, config.council.group, asker, &line));
+            }
             result => return result,
         }
     }
@@ -122,7 +126,7 @@ pub(crate) fn change(
             return Err(Failure::Refused(line.to_owned()));
         }
         Ok(_) => return Err(Failure::Refused("the answer is of another kind".to_owned())),
-        Err(failure) => return Err(failed(&failure)),
+        Err(failure) => return Err(failed(&client, &failure)),
     }
     while ask_all(&config, asker).map_or(true, |it| members_of(&it) != members) {
         if began.elapsed() >= timeout {
@@ -156,7 +160,7 @@ pub(crate) fn join(config: &Config, asker: &Asker, nodes: &[String], timeout: Du
         if began.elapsed() >= timeout {
             let line = "this node is no member yet; add it with `quorate council members`, and start it again or with a \
                         longer --timeout";
-            return Err(Failure::NoAnswer(line.to_owned()));
+            return Err(no_answer_from(nodes.iter(), group, asker, line));
         }
         if !search.is_fetching() {
             thread::sleep(PAUSE);

@@ -1,6 +1,6 @@
 //! `quorate council status`: what each member of a Byzantine group says about itself.
 
-use super::asking::client_of;
+use super::asking::{client_of, no_answer_from};
 use super::members;
 use crate::output::{Waiting, plain, show, show_json, table};
 use crate::status::rules::{self, Rules};
@@ -78,10 +78,15 @@ pub(super) fn run(
     match view {
         Some(_) => Ok(()),
         None if rows.iter().any(|row| row.status.is_ok()) => Err(Failure::NoLeader),
-        None => Err(Failure::NoAnswer(format!(
-            "0 of {} members answer within {timeout:?}; check that they run, and that their files list this key",
-            rows.len(),
-        ))),
+        None => Err(no_answer_from(
+            rows.iter().map(|it| &it.address),
+            config.group,
+            asker,
+            &format!(
+                "0 of {} members answer within {timeout:?}; check that they run, and that their files list this key",
+                rows.len(),
+            ),
+        )),
     }
 }
 

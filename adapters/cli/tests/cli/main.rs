@@ -1,15 +1,18 @@
 //! Tests of the `quorate` program as users and scripts run it: its exit codes, its error messages of one
 //! line, and groups of real nodes, each in its own process.
 
+mod certificates;
 mod council;
 mod describe;
 mod environment;
 mod explore;
 mod files;
 mod floods;
+mod folder;
 mod group;
 mod histories;
 mod hybrid;
+mod init;
 mod leases;
 mod members;
 mod node_log;

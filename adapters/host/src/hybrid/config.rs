@@ -85,7 +85,10 @@ impl Config {
     /// # Errors
     /// [`StartError::Settings`] if the certificate cannot be read.
     pub fn complete(&self, settings: Settings) -> Result<Settings, StartError> {
-        self.source.complete(settings).map_err(StartError::Settings)
+        self.source
+            .complete(settings)
+            .map(|it| it.watched(&self.node))
+            .map_err(StartError::Settings)
     }
 
     /// The same configuration for a node that takes no changes without a quorum. It names the keys that have no effect then.

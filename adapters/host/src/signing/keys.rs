@@ -2,6 +2,7 @@
 
 use super::wire::Signature;
 use crate::passing::repeat;
+use crate::tls::file::{mode, warn_if_shared};
 use ed25519_zebra::SigningKey;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -30,21 +31,24 @@ impl Keys {
         Self(Zeroizing::new(SigningKey::from_bytes(seed)))
     }
 
-    /// Reads the seed of a key from a file: 32 bytes that only the owner may read. If there is no such file,
-    /// creates one from the operating system's randomness. Never changes an existing file.
+    /// Reads the seed of a key from a file: 32 bytes. If there is no such file, creates one from the operating
+    /// system's randomness. Never changes an existing file.
+    ///
+    /// A file to which all users have access is refused. If only its group has, as when Kubernetes mounts a secret, a
+    /// warning is logged.
     ///
     /// # Errors
     /// [`KeysError`]. No incomplete seed is left under this name.
     pub fn open(path: &Path) -> Result<Self, KeysError> {
         match repeat(|| File::open(path)) {
-            Ok(file) => Self::read(&file),
+            Ok(file) => Self::read(&file).inspect(|_| warn_if_shared(path)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Self::make(path),
             Err(error) => Err(error.into()),
         }
     }
 
     fn read(file: &File) -> Result<Self, KeysError> {
-        if is_exposed(&file.metadata()?) {
+        if mode(&file.metadata()?) & 0o007 != 0 {
             return Err(KeysError::Exposed);
         }
         // One byte more than a seed has, to detect a longer file.
@@ -96,17 +100,6 @@ impl Keys {
     pub(super) fn sign(&self, bytes: &[u8]) -> Signature {
         Signature::from_bytes(&self.0.sign(bytes).to_bytes())
     }
-}
-
-#[cfg(unix)]
-fn is_exposed(metadata: &fs::Metadata) -> bool {
-    use std::os::unix::fs::PermissionsExt as _;
-    metadata.permissions().mode() & 0o077 != 0
-}
-
-#[cfg(not(unix))]
-fn is_exposed(_: &fs::Metadata) -> bool {
-    false
 }
 
 fn for_the_owner() -> OpenOptions {
@@ -162,7 +155,7 @@ impl FromStr for PublicKey {
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum KeysError {
-    /// Other users may read the seed.
+    /// All users have access to the seed.
     Exposed,
     /// The file is shorter or longer than a seed.
     Damaged,
@@ -184,7 +177,7 @@ impl fmt::Display for KeysError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Exposed => {
-                "other users may read the key's seed; restrict the file to its owner (chmod 600)"
+                "other users may read the key's seed; restrict the file to its owner (chmod 600), or to its group too (chmod 640)"
             }
             Self::Damaged => "the key's seed has not 32 bytes; restore the file from a backup",
             Self::NoRandomness => "the operating system has no randomness to create a key from",
@@ -216,7 +209,11 @@ mod tests {
             use std::os::unix::fs::PermissionsExt as _;
             let mode = |of| fs::set_permissions(&path, fs::Permissions::from_mode(of)).unwrap();
             assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
-            for exposed in [0o640, 0o604, 0o660] {
+            for shared in [0o440, 0o640, 0o660] {
+                mode(shared);
+                assert_eq!(Keys::open(&path).unwrap().public(), made, "{shared:o}");
+            }
+            for exposed in [0o644, 0o604, 0o602] {
                 mode(exposed);
                 assert!(matches!(Keys::open(&path), Err(KeysError::Exposed)), "{exposed:o}");
             }

@@ -87,7 +87,7 @@ impl Guest {
         own.map_or(Self::Unknown, |certificate| Self::Holder(certificate.clone().into_owned()))
     }
 
-    fn is_called(&self, name: &ServerName<'_>) -> bool {
+    pub(super) fn is_called(&self, name: &ServerName<'_>) -> bool {
         match self {
             Self::Anybody => true,
             Self::Unknown => false,

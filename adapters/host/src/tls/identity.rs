@@ -1,27 +1,34 @@
-//! The files of an identity, and the TLS settings that follow from them. Replaced files are noticed.
+//! The files of an identity. Replaced files are noticed, and the end of a node's certificate is announced.
 
-use super::Guest;
-use crate::console::tell;
-use rustls::client::WebPkiServerVerifier;
-use rustls::crypto::{CryptoProvider, ring};
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::server::WebPkiClientVerifier;
-use rustls::{ClientConfig, RootCertStore, ServerConfig, version::TLS13};
+use super::file::warn_if_shared;
+use super::loaded::{Loaded, Texts};
+use super::{Expiry, Guest};
+use crate::console::{Level, Line, tell};
+use quorate::id::{GroupId, NodeId};
+use rustls::{ClientConfig, ServerConfig};
 use std::fmt;
-use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant, SystemTime};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::thread;
+use std::time::{Duration, Instant};
 
-/// How often the files are looked at, at most.
+/// How often the files are read, at most.
 const LOOK: Duration = Duration::from_secs(1);
-/// The largest file that is read, in bytes.
-const LARGEST: u64 = 1 << 20;
+/// How often the log repeats a warning whose cause lasts.
+const REPEAT: Duration = Duration::from_secs(24 * 3_600);
+
+/// The identities of the nodes of this process: one for each node.
+static WATCHED: Mutex<Vec<Weak<Files>>> = Mutex::new(Vec::new());
 
 /// Why an identity cannot be used, in one line: the file, what is wrong, and what to do.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Error(String);
+
+impl Error {
+    pub(super) fn of(file: &Path, what: impl fmt::Display) -> Self {
+        Self(format!("{}: {what}", file.display()))
+    }
+}
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -33,35 +40,45 @@ impl std::error::Error for Error {}
 
 /// A certificate with its private key, and the authority whose certificates are accepted. Clones are the same identity.
 ///
-/// If the files are replaced, new connections use the new ones. So certificates can be renewed while everything runs.
+/// If the files are replaced, new connections use the new ones. So certificates can be renewed while everything runs. Files
+/// that others would refuse never replace those that they accept.
 #[derive(Clone)]
 pub struct Identity {
     files: Arc<Files>,
     allows_plain: bool,
 }
 
+/// The node that a certificate must name. A member of a council has no number.
+type Node = (GroupId, Option<NodeId>);
+
 struct Files {
     identity: PathBuf,
     authority: PathBuf,
-    loaded: Mutex<Loaded>,
+    /// Empty for a client.
+    node: OnceLock<Node>,
+    loaded: Mutex<Arc<Loaded>>,
+    /// Held while the files are read. Other connections go on with what is loaded.
+    looking: Mutex<Looking>,
 }
 
-struct Loaded {
-    settings: Settings,
-    looked: Instant,
-    stamps: [Stamp; 2],
+struct Looking {
+    at: Instant,
+    refusal: Warning,
 }
 
-/// By what a replaced file is noticed.
-type Stamp = Option<(SystemTime, u64)>;
+/// A warning that is logged when it changes, and again each day.
+#[derive(Default)]
+struct Warning(Option<(String, Instant)>);
 
-#[derive(Clone)]
-struct Settings {
-    server: Arc<ServerConfig>,
-    /// Also accepts clients without a certificate.
-    open_server: Arc<ServerConfig>,
-    client: Arc<ClientConfig>,
-    shown: Arc<Guest>,
+impl Warning {
+    fn set(&mut self, line: Option<String>) {
+        let is_told =
+            |(told, at): &(String, Instant)| Some(told) == line.as_ref() && at.elapsed() < REPEAT;
+        if !self.0.as_ref().is_some_and(is_told) {
+            self.0 = line.map(|line| (line, Instant::now()));
+            self.0.iter().for_each(|(line, _)| tell(format_args!("{line}")));
+        }
+    }
 }
 
 impl fmt::Debug for Identity {
@@ -81,18 +98,19 @@ impl Eq for Identity {}
 
 impl Identity {
     /// Reads an identity from a PEM file with a certificate and its private key, in any order. The certificate of the authority
-    /// is in another file; by default in `authority.pem` beside the first one.
+    /// is in another file; by default in `authority.pem` beside the first one. Each file has at most 1 MiB. Logs a warning if
+    /// others than the owner may read the key.
     ///
     /// # Errors
     /// [`Error`].
     pub fn load(identity: &Path, authority: Option<&Path>) -> Result<Self, Error> {
         let beside = || identity.with_file_name("authority.pem");
         let authority = authority.map_or_else(beside, Path::to_owned);
-        let stamps = [stamp(identity), stamp(&authority)];
-        let settings = read(identity, &authority)?;
-        let loaded = Mutex::new(Loaded { settings, looked: Instant::now(), stamps });
-        let identity = identity.to_owned();
-        let files = Arc::new(Files { identity, authority, loaded });
+        let loaded = Mutex::new(Arc::new(Texts::read(identity, &authority)?.load()?));
+        warn_if_shared(identity);
+        let looking = Mutex::new(Looking { at: Instant::now(), refusal: Warning::default() });
+        let (identity, node) = (identity.to_owned(), OnceLock::new());
+        let files = Arc::new(Files { identity, authority, node, loaded, looking });
         Ok(Self { files, allows_plain: false })
     }
 
@@ -109,27 +127,74 @@ impl Identity {
         self.allows_plain
     }
 
+    /// Checks that members and clients would accept this as the identity of a node: its dates, its authority, its key usages
+    /// and its names. A member of a council has no `node`.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub fn check_as_node(&self, group: GroupId, node: Option<NodeId>) -> Result<(), Error> {
+        self.files.check(&self.settings(), Some((group, node)))
+    }
+
+    /// When the certificate in use ends.
+    #[must_use]
+    pub fn expiry(&self) -> Option<Expiry> {
+        self.settings().expiry.clone()
+    }
+
+    /// Makes this the identity of a node that starts. Until the identity is dropped, a thread reads its files each second, also
+    /// if no connection is opened. The log says when the certificate ends, and warns while that is near or
+    /// [`check_as_node`](Self::check_as_node) fails. Only the first call counts.
+    pub fn watch(&self, group: GroupId, node: Option<NodeId>) {
+        if self.files.node.set((group, node)).is_err() {
+            return;
+        }
+        let files = Arc::downgrade(&self.files);
+        let mut watched = lock(&WATCHED);
+        watched.retain(|it| it.strong_count() > 0);
+        watched.push(Weak::clone(&files));
+        drop(watched);
+        let mut warning = Warning::default();
+        warning.set(self.files.warning());
+        if let (None, Some(expiry)) = (&warning.0, self.expiry()) {
+            Line::new(Level::Info, expiry.to_string()).log();
+        }
+        let watching = thread::Builder::new().name("certificate".to_owned()).spawn(move || {
+            loop {
+                thread::sleep(LOOK);
+                let Some(files) = files.upgrade() else { return };
+                files.look();
+                warning.set(files.warning());
+            }
+        });
+        if let Err(error) = watching {
+            tell(format_args!(
+                "the log will not warn of the certificate's end: no thread ({error})"
+            ));
+        }
+    }
+
     /// The settings for connections that this side accepts, for members and clients. Each must show a certificate.
     #[must_use]
     pub fn server(&self) -> Arc<ServerConfig> {
-        self.settings().server
+        Arc::clone(&self.settings().server)
     }
 
     /// The settings for connections that also clients without a certificate may open.
     #[must_use]
     pub fn open_server(&self) -> Arc<ServerConfig> {
-        self.settings().open_server
+        Arc::clone(&self.settings().open_server)
     }
 
     /// The settings for connections that this side opens.
     #[must_use]
     pub fn client(&self) -> Arc<ClientConfig> {
-        self.settings().client
+        Arc::clone(&self.settings().client)
     }
 
     /// Who this side is for the other end of a connection.
     pub(crate) fn as_guest(&self) -> Arc<Guest> {
-        self.settings().shown
+        Arc::clone(&self.settings().shown)
     }
 
     /// Whether a connection begins with TLS, by its first three bytes. The first frame of a member or a client differs in the
@@ -139,132 +204,79 @@ impl Identity {
         first[0] == 0x16 && first[1] == 3 && first[2] != 0
     }
 
-    /// The settings, read again if a file was replaced. If the new files are wrong, the former settings stay.
-    fn settings(&self) -> Settings {
-        let files = &self.files;
-        let mut loaded = files.loaded.lock().unwrap_or_else(PoisonError::into_inner);
-        if loaded.looked.elapsed() >= LOOK {
-            loaded.looked = Instant::now();
-            let stamps = [stamp(&files.identity), stamp(&files.authority)];
-            if stamps != loaded.stamps {
-                loaded.stamps = stamps;
-                match read(&files.identity, &files.authority) {
-                    Ok(settings) => {
-                        loaded.settings = settings;
-                        tell(format_args!(
-                            "the certificate was replaced by the new one in {}",
-                            files.identity.display()
-                        ));
-                    }
-                    Err(error) => {
-                        tell(format_args!("the former certificate stays in use: {error}"))
-                    }
-                }
-            }
+    fn settings(&self) -> Arc<Loaded> {
+        self.files.look();
+        self.files.loaded()
+    }
+}
+
+/// When the first certificate of a node of this process ends. `None` if no node has one.
+#[must_use]
+pub fn earliest_expiry() -> Option<Expiry> {
+    let watched = lock(&WATCHED);
+    let ends = watched.iter().filter_map(|files| files.upgrade()?.loaded().expiry.clone());
+    ends.min_by_key(Expiry::timestamp)
+}
+
+impl Files {
+    fn loaded(&self) -> Arc<Loaded> {
+        Arc::clone(&lock(&self.loaded))
+    }
+
+    /// Reads the files again. What was refused is tried again too: a mode or a clock may have been corrected since.
+    fn look(&self) {
+        let Ok(mut looking) = self.looking.try_lock() else { return };
+        if looking.at.elapsed() >= LOOK {
+            looking.at = Instant::now();
+            let refused = self.replace().err();
+            let line = |error| format!("the former certificate stays in use: {error}");
+            looking.refusal.set(refused.map(line));
         }
-        loaded.settings.clone()
+    }
+
+    fn replace(&self) -> Result<(), Error> {
+        let (former, texts) = (self.loaded(), Texts::read(&self.identity, &self.authority)?);
+        if texts.digests() == former.digests {
+            return Ok(());
+        }
+        let (new, node) = (texts.load()?, self.node.get().copied());
+        // A certificate that others accept gives way only to another such one.
+        if self.check(&former, node).is_ok() {
+            self.check(&new, node)?;
+        }
+        let until = new.expiry.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
+        *lock(&self.loaded) = Arc::new(new);
+        let file = self.identity.display();
+        let line = format!("the certificate was replaced by the new one in {file}{until}");
+        Line::new(Level::Info, line).log();
+        warn_if_shared(&self.identity);
+        Ok(())
+    }
+
+    fn check(&self, loaded: &Loaded, node: Option<Node>) -> Result<(), Error> {
+        let checked = match node {
+            Some((group, node)) => loaded.chain.check_as_node(group, node),
+            None => loaded.chain.check_as_client(),
+        };
+        checked.map_err(|what| {
+            let authority = self.authority.display();
+            let advice = format_args!(
+                "replace it by one that the authority in {authority} has signed (`quorate keys`)"
+            );
+            Error::of(&self.identity, format_args!("the certificate {what}; {advice}"))
+        })
+    }
+
+    /// What the operator should know about the certificate in use.
+    fn warning(&self) -> Option<String> {
+        let loaded = self.loaded();
+        match self.check(&loaded, self.node.get().copied()) {
+            Err(error) => Some(format!("members and clients will refuse this node: {error}")),
+            Ok(()) => loaded.expiry.as_ref().filter(|it| it.is_near()).map(Expiry::to_string),
+        }
     }
 }
 
-fn stamp(file: &Path) -> Stamp {
-    let meta = fs::metadata(file).ok()?;
-    Some((meta.modified().ok()?, meta.len()))
-}
-
-/// Reads a file that should be short.
-fn text(file: &Path) -> Result<Vec<u8>, Error> {
-    let wrong = |what: String| Error(format!("{}: {what}", file.display()));
-    let length = fs::metadata(file).map(|meta| meta.len());
-    let length = length.map_err(|error| {
-        wrong(format!("cannot be read ({error}); `quorate keys` makes such files"))
-    })?;
-    if length > LARGEST {
-        return Err(wrong("is too long for certificates; give a PEM file".to_owned()));
-    }
-    let bytes = fs::read(file).map_err(|error| wrong(format!("cannot be read ({error})")))?;
-    // As any other text that people save.
-    Ok(crate::text::plain(&bytes).into_owned())
-}
-
-fn certificates(file: &Path, text: &[u8]) -> Result<Vec<CertificateDer<'static>>, Error> {
-    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
-    match all {
-        Ok(all) if !all.is_empty() => Ok(all),
-        _ => Err(Error(format!(
-            "{}: has no certificate; give a PEM file with `BEGIN CERTIFICATE`",
-            file.display()
-        ))),
-    }
-}
-
-fn read(identity: &Path, authority: &Path) -> Result<Settings, Error> {
-    let wrong = |file: &Path, what: &dyn fmt::Display| {
-        Error(format!("{}: {what}; make a new one with `quorate keys`", file.display()))
-    };
-    let text_of_identity = text(identity)?;
-    let chain = certificates(identity, &text_of_identity)?;
-    let key = PrivateKeyDer::from_pem_slice(&text_of_identity).map_err(|_| {
-        Error(format!(
-            "{}: has no private key that can be read; it belongs into the same file as the certificate, without a passphrase",
-            identity.display()
-        ))
-    })?;
-    let mut roots = RootCertStore::empty();
-    for certificate in certificates(authority, &text(authority)?)? {
-        roots.add(certificate).map_err(|error| wrong(authority, &error))?;
-    }
-    let (roots, provider) = (Arc::new(roots), Arc::new(provider()));
-    let client =
-        client(&provider, &roots, &chain, &key).map_err(|error| wrong(identity, &error))?;
-    let server = |is_open| server(&provider, &roots, &chain, &key, is_open);
-    Ok(Settings {
-        server: server(false).map_err(|error| wrong(identity, &error))?,
-        open_server: server(true).map_err(|error| wrong(identity, &error))?,
-        client,
-        shown: Arc::new(Guest::with(Some(&chain))),
-    })
-}
-
-/// The cryptography. The other provider of `rustls`, which also resists quantum computers, takes longer to build than all of
-/// Quorate.
-#[expect(deprecated, reason = "the deprecation only recommends the other provider")]
-fn provider() -> CryptoProvider {
-    ring::default_provider()
-}
-
-fn client(
-    provider: &Arc<CryptoProvider>,
-    roots: &Arc<RootCertStore>,
-    chain: &[CertificateDer<'static>],
-    key: &PrivateKeyDer<'static>,
-) -> Result<Arc<ClientConfig>, rustls::Error> {
-    let verifier =
-        WebPkiServerVerifier::builder_with_provider(Arc::clone(roots), Arc::clone(provider))
-            .build();
-    let verifier = verifier.map_err(|error| rustls::Error::General(error.to_string()))?;
-    let config = ClientConfig::builder_with_provider(Arc::clone(provider))
-        .with_protocol_versions(&[&TLS13])?
-        .with_webpki_verifier(verifier)
-        .with_client_auth_cert(chain.to_vec(), key.clone_key())?;
-    Ok(Arc::new(config))
-}
-
-fn server(
-    provider: &Arc<CryptoProvider>,
-    roots: &Arc<RootCertStore>,
-    chain: &[CertificateDer<'static>],
-    key: &PrivateKeyDer<'static>,
-    is_open: bool,
-) -> Result<Arc<ServerConfig>, rustls::Error> {
-    let verifier =
-        WebPkiClientVerifier::builder_with_provider(Arc::clone(roots), Arc::clone(provider));
-    let verifier = if is_open { verifier.allow_unauthenticated() } else { verifier };
-    let verifier = verifier.build().map_err(|error| rustls::Error::General(error.to_string()))?;
-    let mut config = ServerConfig::builder_with_provider(Arc::clone(provider))
-        .with_protocol_versions(&[&TLS13])?
-        .with_client_cert_verifier(verifier)
-        .with_single_cert(chain.to_vec(), key.clone_key())?;
-    // A member sends nothing on a connection that another one has opened, so that its end is noticed at once.
-    config.send_tls13_tickets = 0;
-    Ok(Arc::new(config))
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

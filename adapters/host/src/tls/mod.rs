@@ -25,13 +25,20 @@
 //! Without this section a node neither encrypts nor authenticates. A host adds the sockets: it wraps each connection with
 //! [`Identity::server`] or [`Identity::client`], and asks [`Guest`] about the other end.
 
+mod chain;
+mod expiry;
+pub(crate) mod file;
 mod guest;
 mod identity;
+mod loaded;
 mod reason;
 
+pub use chain::Chain;
+pub use expiry::Expiry;
+pub use file::read_file;
 pub use guest::{Guest, Role};
-pub use identity::{Error, Identity};
-pub use reason::{MARK, explain, is_of_tls};
+pub use identity::{Error, Identity, earliest_expiry};
+pub use reason::{MARK, explain, explain_handshake, is_mismatch, is_of_tls};
 pub use rustls;
 
 use crate::hybrid::is_generation_of;

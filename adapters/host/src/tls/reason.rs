@@ -1,7 +1,7 @@
 //! Errors of TLS in words for an operator.
 
 use rustls::{AlertDescription as Alert, CertificateError as Wrong, Error};
-use std::io;
+use std::{fmt, io};
 
 /// Errors of TLS begin with this.
 pub const MARK: &str = "TLS: ";
@@ -36,6 +36,34 @@ pub fn explain(error: io::Error) -> io::Error {
         other => other.to_string(),
     };
     io::Error::new(error.kind(), format!("{MARK}{why}"))
+}
+
+/// As [`explain`], for the handshake of a connection that this side has opened. A node without TLS hangs up during it.
+#[must_use]
+pub fn explain_handshake(error: io::Error) -> io::Error {
+    use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
+    match error.kind() {
+        UnexpectedEof | ConnectionReset | BrokenPipe => io::Error::new(ConnectionAborted, HungUp),
+        _ => explain(error),
+    }
+}
+
+/// A node that ends or is full hangs up too, so this is not [`is_of_tls`].
+#[derive(Debug)]
+struct HungUp;
+
+impl fmt::Display for HungUp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("it hung up during the TLS handshake, as a node does that is full or has no [tls]: then leave out --identity")
+    }
+}
+
+impl std::error::Error for HungUp {}
+
+/// Whether an error shows or suggests that the two ends of a connection disagree about TLS.
+#[must_use]
+pub fn is_mismatch(error: &io::Error) -> bool {
+    is_of_tls(error) || error.get_ref().is_some_and(|inner| inner.is::<HungUp>())
 }
 
 /// Whether a connection has failed because of TLS. Then the other end is there, and trying again helps little.

@@ -68,6 +68,8 @@ pub struct Client {
     links: Links,
     clock: Clock,
     may_command: Result<(), String>,
+    /// The addresses of the members, and how the client connects.
+    peers: (Vec<String>, GroupId, Option<Identity>),
 }
 
 impl fmt::Debug for Client {
@@ -124,7 +126,19 @@ impl Client {
             links: Links::start(config, identity, members, Frame::Request, &greet, &opened, None)?,
             clock: Clock::default(),
             may_command: Permit::check_commands(identity, group, client),
+            peers: (
+                config.members.iter().map(|it| it.address.clone()).collect(),
+                group,
+                identity.cloned(),
+            ),
         })
+    }
+
+    /// After a request without an answer: the [`tls_mismatch`](crate::tls_mismatch) between this client and a member.
+    #[must_use]
+    pub fn tls_mismatch(&self) -> Option<String> {
+        let (addresses, group, identity) = &self.peers;
+        crate::tls_mismatch(addresses, *group, identity.as_ref())
     }
 
     /// Checks that the role in the client's certificate allows commands. The members do not answer them otherwise.

@@ -144,6 +144,7 @@ impl Node {
         let (member, store) = open(config, state).map_err(StartError::Open)?;
         let (member, identity) =
             (member.with_rules_policy(settings.rules), settings.identity.as_ref());
+        identity.inspect(|it| it.watch(config.group, None));
         let (events, inbox) = channel();
         let server = Server::start(config, identity.cloned(), member.verifier(), &events)?;
         // Declared after the server, so that an early return drops the inbox first. The server waits for its

@@ -1,0 +1,184 @@
+//! `quorate init`: the configuration files, keys and certificates of a new group.
+
+mod created;
+mod places;
+
+use crate::keys::{self, Draft, Order};
+use crate::output::{plain, show};
+use crate::verdict::{Failure, Verdict};
+use clap::{Args, ValueEnum, value_parser};
+use created::{Created, vacant};
+use places::{Address, Place};
+use quorate_host::tls::Role;
+use std::path::{Path, PathBuf};
+
+/// The client that is made, and the holder of leases for which it speaks.
+const CLIENT: &str = "admin";
+/// How long the certificates are valid.
+const DAYS: u32 = 3_650;
+/// The keys of the client and of the operator in a group that tolerates liars, and what the user is told about them.
+const SIGNING_KEYS: [(&str, &str); 2] = [
+    ("keys/admin.key", "signs the critical commands of the holder admin"),
+    ("keys/operator.key", "signs changes of the members and the clients"),
+];
+
+#[derive(Args, Debug)]
+pub(crate) struct Options {
+    /// The folder for the files [default: the current one].
+    folder: Option<PathBuf>,
+    /// How many nodes the group has [default: 3, or 4 with --tolerates byzantine].
+    #[arg(long, value_name = "N")]
+    nodes: Option<usize>,
+    /// The port of node 1 on 127.0.0.1; the other nodes have the next ones.
+    #[arg(long, value_name = "FIRST", default_value = "7001", value_parser = value_parser!(u16).range(1..))]
+    port: u16,
+    /// For nodes on several machines: where each is reached, separated by commas [default: all on this machine].
+    #[arg(long, value_name = "HOST:PORT,...", value_delimiter = ',', value_parser = Address::parse)]
+    #[arg(conflicts_with = "port")]
+    addresses: Vec<Address>,
+    /// Which faults the group tolerates.
+    #[arg(long, value_enum, default_value_t = Tolerates::Crash)]
+    tolerates: Tolerates,
+    /// Make no certificates: traffic is neither encrypted nor authenticated.
+    #[arg(long)]
+    no_tls: bool,
+}
+
+#[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
+enum Tolerates {
+    /// Nodes that stop.
+    Crash,
+    /// Also nodes that lie. Each node has a second port, 100 above its first.
+    Byzantine,
+}
+
+pub(crate) fn run(options: &Options) -> Verdict {
+    let places = places::of(options)?;
+    let folder = options.folder.clone().unwrap_or_default();
+    let file_of = |place: &Place| folder.join(format!("node{}.toml", place.id));
+    let data_of = |place: &Place| folder.join(format!("data/{}", place.id));
+    let has_liars = options.tolerates == Tolerates::Byzantine;
+    let signing_keys = SIGNING_KEYS.map(|(file, what)| (folder.join(file), what));
+    let signing_keys = if has_liars { &signing_keys[..] } else { &[] };
+    // A node with an old data folder would belong to another group.
+    places.iter().flat_map(|it| [file_of(it), data_of(it)]).try_for_each(|it| vacant(&it))?;
+    let certificates = if options.no_tls { Vec::new() } else { certificates(&folder, &places)? };
+    let keys = certificates.iter().map(|it| &it.file).chain(signing_keys.iter().map(|it| &it.0));
+    keys.map(PathBuf::as_path).try_for_each(vacant)?;
+
+    let mut created = Created::default();
+    certificates.iter().try_for_each(|it| created.file(&it.file, &it.content, 0o600))?;
+    let mut group = String::new();
+    if let [(client, _), (operator, _)] = signing_keys {
+        let (client, operator) = (created.signing_key(client)?, created.signing_key(operator)?);
+        group += &format!(
+            "\n[consensus_group]\ntolerates = \"byzantine\"\nbft_threshold = \"lease_migration\"\noperator = \"{operator}\"\n\
+             \n[[client]]\nid = 1\nkey = \"{client}\"\nholder = \"{CLIENT}\"\n"
+        );
+    }
+    for place in &places {
+        group += &format!("\n[[member]]\nid = {}\naddress = \"{}\"\n", place.id, place.address);
+        if let Some(council) = &place.council {
+            let key = created.signing_key(&data_of(place).join("council/key"))?;
+            group += &format!("council = \"{council}\"\nkey = \"{key}\"\n");
+        }
+    }
+    // These come last: no node can start before all keys are there.
+    for place in &places {
+        let text = own_tables(place, options) + &group;
+        created.file(&file_of(place), text.as_bytes(), 0o666)?;
+    }
+    created.keep();
+
+    for place in &places {
+        show(&format!("{}: node {} at {}", file_of(place).display(), place.id, place.address))?;
+    }
+    certificates.iter().try_for_each(Draft::show)?;
+    signing_keys
+        .iter()
+        .try_for_each(|(file, what)| show(&format!("{}: {what}", file.display())))?;
+    next_steps(options, &places).iter().try_for_each(|line| show(line))
+}
+
+fn certificates(folder: &Path, places: &[Place]) -> Result<Vec<Draft>, Failure> {
+    let order = Order {
+        nodes: places.iter().map(|it| it.id).collect(),
+        hosts: places.iter().map(|it| it.address.host().to_owned()).collect(),
+        client: Some(CLIENT.to_owned()),
+        role: Role::Administer,
+        group: 1,
+        days: DAYS,
+    };
+    keys::draft(&folder.join("keys"), &order)
+}
+
+/// The tables in which the files of the nodes differ.
+fn own_tables(Place { id, address, .. }: &Place, options: &Options) -> String {
+    let listen = address.listen();
+    let mut text = format!("[node]\nid = {id}\nlisten = \"{listen}\"\n");
+    if listen != *address {
+        text += &format!("advertise = \"{address}\"\n");
+    }
+    text += &format!("data = \"data/{id}\"\n");
+    if !options.no_tls {
+        text += &format!("\n[tls]\nidentity = \"keys/node-{id}.pem\"\n");
+    }
+    text
+}
+
+/// What to do next. The commands are indented.
+fn next_steps(options: &Options, places: &[Place]) -> Vec<String> {
+    let (has_tls, has_liars) = (!options.no_tls, options.tolerates == Tolerates::Byzantine);
+    let is_local = options.addresses.is_empty();
+    let mut lines = vec![String::new()];
+    if is_local {
+        lines.push("Start the nodes:".to_owned());
+    } else {
+        let certificate = if has_tls { ", keys/node-N.pem, keys/authority.pem" } else { "" };
+        let key = if has_liars { ", data/N/council/key" } else { "" };
+        lines.push(format!(
+            "Copy to the machine of node N, with these paths: nodeN.toml{certificate}{key}. Start each node there:"
+        ));
+    }
+    let enter = options.folder.iter().map(|it| format!("  cd {}", quoted(it)));
+    lines.extend(enter.clone().filter(|_| is_local));
+    for Place { id, http, .. } in places {
+        let http = http.as_ref().map(|it| format!(" --http {}", word(&it.listen().to_string())));
+        let http = http.unwrap_or_default();
+        lines.push(format!("  quorate serve --config node{id}.toml{http} 2>>node{id}.log &"));
+    }
+    let nodes: Vec<_> = places.iter().map(|it| it.address.to_string()).collect();
+    let identity = if has_tls { " --identity keys/admin.pem" } else { "" };
+    let group = format!("--nodes {}{identity}", word(&nodes.join(",")));
+    lines.push("Acquire a lease, and look at the group:".to_owned());
+    lines.extend(enter.filter(|_| !is_local));
+    lines.push(format!(
+        "  quorate lease acquire db --holder {CLIENT} --for 10m --timeout 30s {group}"
+    ));
+    lines.push(format!("  quorate status {group}"));
+    if has_liars {
+        lines.push("Move the lease to another holder, by a critical command:".to_owned());
+        lines.push(format!(
+            "  quorate lease migrate db --to bob --for 10m --timeout 30s --council node1.toml --key keys/admin.key{identity}"
+        ));
+    }
+    lines.extend(places.iter().find_map(|it| it.http.as_ref()).map(|http| match has_tls {
+        true => format!(
+            "The status page is at https://{http}. A browser needs keys/authority.pem as an authority, and keys/admin.p12."
+        ),
+        false => format!("The status page is at http://{http}."),
+    }));
+    lines
+}
+
+/// A folder as the argument of `cd`.
+fn quoted(folder: &Path) -> String {
+    let text = plain(&folder.to_string_lossy());
+    word(&if text.starts_with('-') { format!("./{text}") } else { text })
+}
+
+/// A text as one word of a shell.
+fn word(text: &str) -> String {
+    let is_plain = text.chars().all(|it| it.is_alphanumeric() || "-_./:,".contains(it));
+    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
+}
