@@ -152,7 +152,8 @@ impl AdminRequest {
             }
         };
         if let Some(node) = self.nodes.get_mut(self.place) {
-            (node.why, node.is_misfit) = (why, is_misfit);
+            crate::tls::note_cause(&mut node.why, why);
+            node.is_misfit = is_misfit;
         }
         if self.nodes.iter().all(|node| node.is_misfit) {
             let each: Vec<_> = self.nodes.iter().map(|node| node.why.as_str()).collect();

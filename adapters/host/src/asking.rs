@@ -383,6 +383,7 @@ impl<S: Service> Asking<S> {
     fn forget_last(&mut self) -> Result<(), Failure> {
         self.timeout = self.next_timeout.take().unwrap_or(self.usual);
         (self.accepting, self.age) = (None, None);
+        self.nodes.iter_mut().for_each(|node| crate::tls::forget_cause(&mut node.why));
         if Span::from(self.timeout) == Span::ZERO {
             return Err(Failure::Refused("the timeout is zero; give a longer one".to_owned()));
         }
@@ -441,7 +442,8 @@ impl<S: Service> Asking<S> {
 
     fn note(&mut self, node: u8, trouble: Trouble) {
         if let Some(node) = self.nodes.get_mut(usize::from(node)) {
-            (node.why, node.is_misfit) = (trouble.text, trouble.is_lasting);
+            crate::tls::note_cause(&mut node.why, trouble.text);
+            node.is_misfit = trouble.is_lasting;
         }
     }
 
@@ -485,7 +487,7 @@ impl<S: Service> Asking<S> {
     /// Lets the host send a frame.
     fn send(&mut self, now: Now, node: u8, frame: Vec<u8>, is_change: bool) -> Next<SaidOf<S>> {
         if let Some(node) = self.nodes.get_mut(usize::from(node)) {
-            "did not answer".clone_into(&mut node.why); // Replaced when it answers.
+            crate::tls::note_cause(&mut node.why, Trouble::silence().text); // Replaced when it answers.
             self.sent = (now.mono, node.heard_at.take());
         }
         if let Some(accepting) = &mut self.accepting {

@@ -282,7 +282,7 @@ pub fn read_head(head: &[u8; HEAD], expected: Kind, group: GroupId) -> Result<us
 fn fault_of(length: usize, form: [u8; 4], other_group: Option<GroupId>) -> Error {
     match (form, other_group) {
         // A record of the TLS handshake, with a ClientHello.
-        ([_, 1, 0, _], Some(_)) if matches!(length.to_le_bytes(), [0x16, 3, 1..=3, ..]) => {
+        ([_, 1, 0, _], _) if matches!(length.to_le_bytes(), [0x16, 3, 1..=3, ..]) => {
             Error::Forbidden("it begins with TLS, and this node has no [tls]".to_owned())
         }
         _ if length > MOST => Error::Oversize { length },

@@ -151,7 +151,8 @@ impl Asker {
                 let said = asked.iter().map(|(address, why)| format!("{address} {why}"));
                 return Err(Failure::Refused(said.collect::<Vec<_>>().join("; ")));
             }
-            if Instant::now() + PAUSE >= until {
+            // A round with less time could only say that it has timed out.
+            if Instant::now() + 2 * PAUSE >= until {
                 return Err(Failure::NoAnswer { within: timeout, nodes: asked });
             }
             thread::sleep(PAUSE);

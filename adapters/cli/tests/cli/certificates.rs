@@ -91,8 +91,10 @@ fn a_node_keeps_a_good_certificate_and_announces_its_end() {
     // The node takes a file that has become valid, although nothing about the file has changed.
     let end = now() + 9_000;
     folder.write(FILE, &certificate(&folder, [now() + 2, end], |_| {}));
-    folder
-        .await_line("log", "WARN quorate: the certificate in keys/node-1.pem expires in less than 30 days");
+    folder.await_line(
+        "log",
+        "WARN quorate: the certificate in keys/node-1.pem expires in less than 30 days",
+    );
     let curl = "curl -fsS --noproxy '*' --cacert keys/authority.pem";
     let metrics = folder.shell(&format!("{curl} https://localhost:{}/metrics", http.port()));
     let gauge = format!("\nquorate_certificate_expiry_timestamp_seconds {end}\n");

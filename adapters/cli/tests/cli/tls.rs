@@ -48,6 +48,7 @@ fn a_secured_group_serves_those_whose_certificate_allows_it(runtime: &'static st
         let text = "its certificate is not that of node 3 of group 1";
         (group.log(1).contains(text) || group.log(2).contains(text)).then_some(())
     });
+    assert!(group.log(3).contains("will refuse this node"), "{}", group.log(3));
     // It gets its own again while it runs.
     quorate(&format!("keys {keys} --nodes 3")).done();
     await_some("node 3 to follow", || {

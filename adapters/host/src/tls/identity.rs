@@ -156,9 +156,7 @@ impl Identity {
         drop(watched);
         let mut warning = Warning::default();
         warning.set(self.files.warning());
-        if let (None, Some(expiry)) = (&warning.0, self.expiry()) {
-            Line::new(Level::Info, expiry.to_string()).log();
-        }
+        self.files.log_expiry();
         let watching = thread::Builder::new().name("certificate".to_owned()).spawn(move || {
             loop {
                 thread::sleep(LOOK);
@@ -244,11 +242,11 @@ impl Files {
         if self.check(&former, node).is_ok() {
             self.check(&new, node)?;
         }
-        let until = new.expiry.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
         *lock(&self.loaded) = Arc::new(new);
         let file = self.identity.display();
-        let line = format!("the certificate was replaced by the new one in {file}{until}");
+        let line = format!("the certificate was replaced by the new one in {file}");
         Line::new(Level::Info, line).log();
+        self.log_expiry();
         warn_if_shared(&self.identity);
         Ok(())
     }
@@ -265,6 +263,13 @@ impl Files {
             );
             Error::of(&self.identity, format_args!("the certificate {what}; {advice}"))
         })
+    }
+
+    /// An end that is near is a [`warning`](Self::warning) instead.
+    fn log_expiry(&self) {
+        if let Some(expiry) = self.loaded().expiry.as_ref().filter(|it| !it.is_near()) {
+            Line::new(Level::Info, expiry.to_string()).log();
+        }
     }
 
     /// What the operator should know about the certificate in use.

@@ -39,6 +39,7 @@ pub use file::read_file;
 pub use guest::{Guest, Role};
 pub use identity::{Error, Identity, earliest_expiry};
 pub use reason::{MARK, explain, explain_handshake, is_mismatch, is_of_tls};
+pub(crate) use reason::{forget_cause, note_cause};
 pub use rustls;
 
 use crate::hybrid::is_generation_of;
