@@ -205,7 +205,7 @@ pub(crate) enum Command {
         /// Further host names or IP addresses of these nodes, for HTTPS. They always have `localhost`.
         #[arg(long, value_name = "A,B", value_delimiter = ',', requires = "nodes")]
         hosts: Vec<String>,
-        /// Make a certificate for a client of this name: NAME.pem, and NAME.p12 with the password `quorate` for browsers.
+        /// Make a certificate for a client of this name.
         #[arg(long, value_name = "NAME", value_parser = file_name)]
         client: Option<String>,
         /// What the client may do: read; also change leases and data; or also change members and take backups.

@@ -164,7 +164,8 @@ fn next_steps(options: &Options, places: &[Place]) -> Vec<String> {
     }
     lines.extend(places.iter().find_map(|it| it.http.as_ref()).map(|http| match has_tls {
         true => format!(
-            "The status page is at https://{http}. A browser needs keys/authority.pem as an authority, and keys/admin.p12."
+            "The status page is at https://{http}. A browser needs keys/authority.pem as an authority, and the certificate that this makes:\n  \
+             openssl pkcs12 -export -in keys/admin.pem -out keys/admin.p12 -passout pass:quorate"
         ),
         false => format!("The status page is at http://{http}."),
     }));

@@ -1,7 +1,7 @@
 //! `quorate keys`: certificates for the members and clients of a group, signed by an authority in the same folder.
 
 mod authority;
-mod forms;
+mod saved;
 
 use crate::output::show;
 use crate::verdict::{Failure, Verdict};
@@ -112,7 +112,7 @@ pub(crate) fn draft(folder: &Path, order: &Order) -> Result<Vec<Draft>, Failure>
             1 => format!("node-{node}"),
             group => format!("node-{node}.group-{group}"),
         };
-        let content = forms::pem(&sign(&name, names, Some(*node))?);
+        let content = saved::pem(&sign(&name, names, Some(*node))?);
         let what = format!("node {node} of group {group}{shortened}");
         drafts.push(Draft { file: folder.join(format!("{name}.pem")), content, what });
     }
@@ -120,13 +120,8 @@ pub(crate) fn draft(folder: &Path, order: &Order) -> Result<Vec<Draft>, Failure>
         let role = order.role.word();
         let signed = sign(client, vec![name_in(group, role)], None)?;
         let what = format!("client {client} of group {group}, with the role `{role}`{shortened}");
-        let content = forms::pem(&signed);
+        let content = saved::pem(&signed);
         drafts.push(Draft { file: folder.join(format!("{client}.pem")), content, what });
-        let content = forms::pkcs12(client, &signed).map_err(|error| {
-            Failure::Refused(format!("cannot make {client}.p12: {error}; choose another name"))
-        })?;
-        let what = format!("the same for a browser; its password is `{}`", forms::PASSWORD);
-        drafts.push(Draft { file: folder.join(format!("{client}.p12")), content, what });
     }
     Ok(drafts)
 }

@@ -127,14 +127,9 @@ fn keys_signs_with_the_users_own_authority() {
     ] {
         folder.shell(&script);
         let out = folder.run("keys keys --nodes 1 --client ann").done();
-        assert!(
-            out.contains("ends with the authority") && out.contains("password is `quorate`"),
-            "{out}"
-        );
+        assert!(out.contains("ends with the authority"), "{out}");
         folder.run(CHECK).done();
-        folder
-            .shell("openssl pkcs12 -in keys/ann.p12 -passin pass:quorate -nokeys -out browser.pem");
-        for file in [FILE, "browser.pem"] {
+        for file in [FILE, "keys/ann.pem"] {
             folder.shell(&format!("openssl verify -CAfile {trusted} -untrusted {file} {file}"));
         }
     }

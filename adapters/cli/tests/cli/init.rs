@@ -23,6 +23,9 @@ fn follow(folder: &mut Folder, count: usize, options: &str) -> Vec<String> {
             None => said.push(folder.run(line).done()),
         }
     }
+    for line in out.lines().filter(|line| line.starts_with("  openssl ")) {
+        folder.shell(line);
+    }
     said.extend(out.split([' ', '\n']).filter(|it| it.starts_with("http")).map(str::to_owned));
     said
 }
@@ -32,7 +35,7 @@ fn a_new_group_shows_its_leases_to_the_certificate_of_a_browser() {
     let mut folder = Folder::new();
     let said = follow(&mut folder, 3, "");
     assert!(said[0].starts_with("db is held by admin"), "{said:?}");
-    for secret in ["authority.key", "node-1.pem", "admin.pem", "admin.p12"] {
+    for secret in ["authority.key", "node-1.pem", "admin.pem"] {
         assert_eq!(folder.mode(&format!("keys/{secret}")), 0o600, "{secret}");
     }
     let curl = "curl -fsS --noproxy '*' --retry 5 --cacert keys/authority.pem --cert-type P12 --cert keys/admin.p12:quorate";
@@ -84,7 +87,7 @@ fn a_refusal_leaves_the_folder_as_it_was() {
     }
     for (obstacle, expected) in [
         ("node3.toml", "overwrites nothing"),
-        ("keys/admin.p12", "overwrites nothing"),
+        ("keys/admin.pem", "overwrites nothing"),
         ("data/2/log", "overwrites nothing"),
         // This is noticed only after other files were written.
         ("data", "cannot write"),
