@@ -119,6 +119,14 @@ pub(crate) enum Command {
         #[command(flatten)]
         group: Group,
     },
+    /// Hand leadership to a voter, and wait until it leads.
+    Transfer {
+        /// The node's id, as in its configuration file.
+        #[arg(value_parser = number)]
+        node: u64,
+        #[command(flatten)]
+        group: Group,
+    },
     /// List the members of a group with their addresses and roles.
     #[command(after_help = MEMBERS_COLUMNS)]
     Members {
@@ -175,7 +183,7 @@ pub(crate) enum Command {
     /// Create, remove and list groups on nodes that have many.
     #[command(subcommand, arg_required_else_help = false)]
     Group(crate::groups::GroupCommand),
-    /// Show the role, term and log positions of each node.
+    /// Show the role, term and log positions of each member. One address is enough.
     #[command(after_help = STATUS_COLUMNS)]
     Status {
         #[command(flatten)]
@@ -184,7 +192,7 @@ pub(crate) enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Show the status of each node again and again.
+    /// Show the status of each member again and again, until you press q.
     Top {
         #[command(flatten)]
         group: Group,

@@ -7,6 +7,7 @@ use quorate::id::GroupId;
 use quorate_host::config::Config;
 use quorate_host::connections::reserve_files;
 use quorate_host::council::runtime::Monitor;
+use quorate_host::health::Pulse;
 use quorate_host::tls::Identity;
 use quorate_http::{Gateway, Router, member_routes, serve, serve_securely};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -28,6 +29,7 @@ pub(crate) fn start(
     config: &Config,
     identity: Option<&Identity>,
     address: &str,
+    pulse: &Pulse,
 ) -> Result<Runtime, Failure> {
     let refused = |error: &dyn std::fmt::Display| Failure::Refused(error.to_string());
     let (runtime, listener) = listen(address)?;
@@ -37,7 +39,7 @@ pub(crate) fn start(
     let shown = shown(identity);
     let group = GroupId::new(config.group.id);
     let gateway = Gateway::secured(&nodes, group, PATIENCE, identity.cloned());
-    let routes = gateway.map_err(|error| refused(&error))?.routes();
+    let routes = gateway.map_err(|error| refused(&error))?.with_pulse(pulse.clone()).routes();
     let own = OWN * nodes.len();
     let connections = reserve_files(CONNECTIONS + own).saturating_sub(own).max(16);
     answer(&runtime, listener, routes, connections, shown, &format!("node {}", config.node.id));
@@ -114,7 +116,15 @@ fn local(listen: &str) -> String {
     let Ok(mut address) = listen.parse::<SocketAddr>() else { return listen.to_owned() };
     match address.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => address.set_ip(Ipv4Addr::LOCALHOST.into()),
-        IpAddr::V6(ip) if ip.is_unspecified() => address.set_ip(Ipv6Addr::LOCALHOST.into()),
+        IpAddr::V6(ip) if ip.is_unspecified() => {
+            // Many containers have no ::1. A socket on [::] takes IPv4 connections there.
+            let exists = std::net::UdpSocket::bind((Ipv6Addr::LOCALHOST, 0)).is_ok();
+            address.set_ip(if exists {
+                Ipv6Addr::LOCALHOST.into()
+            } else {
+                Ipv4Addr::LOCALHOST.into()
+            });
+        }
         _ => {}
     }
     address.to_string()

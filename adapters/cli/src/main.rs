@@ -67,6 +67,7 @@ fn main() -> ExitCode {
             ))
         }
         Command::Leave { node, group } => conclude(members::leave(node, &group)),
+        Command::Transfer { node, group } => conclude(members::transfer(node, &group)),
         Command::Members { group, json } => conclude(members::show_members(&group, json)),
         Command::Replace { config, join, timeout } => {
             conclude(join::replace(&config, &join, timeout))

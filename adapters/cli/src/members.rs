@@ -1,4 +1,4 @@
-//! `quorate members` and `quorate leave`: lists the members of a group, and removes one.
+//! `quorate members`, `leave` and `transfer`: lists the members of a group, removes one, and makes one the leader.
 
 use crate::arguments::Group;
 use crate::output::{Waiting, plain, show, show_json, table};
@@ -56,4 +56,14 @@ pub(crate) fn leave(node: u64, group: &Group) -> Verdict {
         ))),
         Err(failure) => Err(failure.into()),
     }
+}
+
+/// Tells the leader to hand leadership to a node, and waits until that node takes commands.
+pub(crate) fn transfer(node: u64, group: &Group) -> Verdict {
+    let waiting = Waiting::show(&format!("waiting for node {node} to lead"));
+    let (number, successor) = (GroupId::new(group.number), NodeId::new(node));
+    let led = group.asker().transfer(&group.nodes, number, group.timeout, successor);
+    drop(waiting);
+    led?;
+    show(&format!("node {node} leads group {}", group.number))
 }

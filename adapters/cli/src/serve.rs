@@ -13,6 +13,7 @@ use quorate_host::council::runtime::{self, Logger};
 use quorate_host::data::Beside;
 use quorate_host::folder::StateLimits;
 use quorate_host::groups;
+use quorate_host::health::Pulse;
 use quorate_host::hybrid::{self, PacketRewriter};
 use quorate_host::lease;
 use quorate_host::lifecycle::{StartError, Stopped};
@@ -58,9 +59,11 @@ pub(crate) fn run(
         return on_groups(&config);
     }
     let asker = Asker::new(settings.identity.clone());
+    let pulse = Pulse::default();
+    settings.pulse = http.map(|_| pulse.clone());
     // Ends when this function returns.
     let _http = http
-        .map(|address| crate::http::start(&config, settings.identity.as_ref(), address))
+        .map(|address| crate::http::start(&config, settings.identity.as_ref(), address, &pulse))
         .transpose()?;
     if let Some(config) =
         hybrid::Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?

@@ -1,12 +1,18 @@
-//! `quorate status`: the role, term and log positions of each node.
+//! `quorate status`: the role, term and log positions of each member.
 
 mod leading;
+mod others;
 pub(crate) mod rules;
+mod terminal;
+mod top;
+
+pub(crate) use top::top;
 
 use crate::arguments::Group;
 use crate::output::{Waiting, plain, show, show_json, table};
 use crate::verdict::{Failure, Verdict};
 use leading::{Claim, Leading};
+use others::Others;
 use quorate::id::GroupId;
 use quorate_host::protocol::Status;
 use quorate_host::trouble;
@@ -14,13 +20,13 @@ use quorate_std::client::Failure as NoStatus;
 use rules::Rules;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::io::{self, IsTerminal as _};
 use std::thread;
-use std::time::{Duration, Instant};
 
 /// One node's row: its status, or why there is none; and what keeps the node from working, if it says so.
 struct Row {
     address: String,
+    /// The member that has this address, if the address was not given.
+    member: Option<u64>,
     status: Result<Status, NoStatus>,
     trouble: Option<String>,
     /// The epoch of its group, if that tolerates lying members.
@@ -37,18 +43,21 @@ struct Row {
     figures: BTreeMap<String, u64>,
 }
 
-/// Asks all nodes at the same time, so that several dead ones cost the timeout only once.
+/// Shows the nodes that were given, and then the other members.
 pub(crate) fn run(group: &Group, json: bool) -> Verdict {
-    let waiting = Waiting::show(&format!("asking {} nodes", group.nodes.len()));
-    let rows = ask(group);
+    let waiting = Waiting::show("asking the nodes");
+    let rows = ask_all(group, &mut Others::default());
     drop(waiting);
     if json {
         rows.iter().try_for_each(show_row)?;
     } else {
-        lines(&rows).iter().try_for_each(|line| show(line))?;
+        let table = table(&HEAD, &rows.iter().map(cells).collect::<Vec<_>>());
+        table.iter().chain(&remarks(&rows)).try_for_each(|line| show(line))?;
     }
+    // Only the nodes that were given decide the exit code, so a script can test one node.
+    let rows = given(&rows);
     if rows.iter().any(|row| row.status.is_ok()) {
-        let leading = leading(&rows);
+        let leading = leading(rows);
         return match leading {
             Leading::None => Err(Failure::NoLeader),
             Leading::One { .. } | Leading::Elsewhere { .. } => Ok(()),
@@ -71,37 +80,21 @@ pub(crate) fn run(group: &Group, json: bool) -> Verdict {
     })
 }
 
-/// Shows the table again and again, until the program is interrupted.
-pub(crate) fn top(group: &Group, every: Duration) -> Verdict {
-    let mut committed: Option<(u64, Instant)> = None;
-    loop {
-        let (rows, now) = (ask(group), Instant::now());
-        let newest = rows.iter().filter_map(|row| Some(row.status.as_ref().ok()?.commit)).max();
-        let speed = newest.zip(committed).map(|(newest, (before, at))| {
-            let entries = newest.saturating_sub(before) as f64;
-            format!("{:.0} entries a second", entries / now.duration_since(at).as_secs_f64())
-        });
-        committed = newest.map(|newest| (newest, now));
-        let mut text = lines(&rows);
-        text.extend(speed);
-        // Moves to the upper left corner, and clears what was there.
-        if io::stdout().is_terminal() {
-            let first = text.remove(0);
-            text.insert(0, format!("\x1b[H\x1b[J{first}"));
-        }
-        text.iter().try_for_each(|line| show(line))?;
-        thread::sleep(every);
-    }
+/// The rows of the nodes that were given. They come first.
+fn given(rows: &[Row]) -> &[Row] {
+    rows.split_at(rows.partition_point(|row| row.member.is_none())).0
 }
 
-/// The table, a line for everything that a node says beside it, and the verdict if any node answers.
-fn lines(rows: &[Row]) -> Vec<String> {
-    let mut lines = table(&HEAD, &rows.iter().map(cells).collect::<Vec<_>>());
-    lines.extend(rows.iter().filter_map(epoch));
+/// What follows the table: a line for everything that a node says beside it, and the verdict if any node answers.
+fn remarks(rows: &[Row]) -> Vec<String> {
+    let mut lines: Vec<_> = rows.iter().filter_map(epoch).collect();
     lines.extend(rows.iter().filter_map(council));
     lines.extend(rows.iter().filter_map(degraded));
     lines.extend(rows.iter().filter_map(trouble));
     lines.extend(unused(rows));
+    if leading(given(rows)) == Leading::None && leading(rows) != Leading::None {
+        lines.push("none of the nodes that you gave knows a leader".to_owned());
+    }
     let (count, all) = (rows.iter().filter(|row| row.status.is_ok()).count(), rows.len());
     if count > 0 {
         let data = usage(rows, "data_bytes", "data_limit_bytes");
@@ -125,7 +118,16 @@ fn leading(rows: &[Row]) -> Leading {
     Leading::among(rows.iter().filter_map(claim).collect(), rows.iter().filter_map(known).max())
 }
 
-fn ask(group: &Group) -> Vec<Row> {
+/// Asks the nodes that were given, and then the other members.
+fn ask_all(group: &Group, others: &mut Others) -> Vec<Row> {
+    let mut rows = ask(group, &group.nodes);
+    others.learn(group, &rows);
+    rows.extend(others.ask(group, &rows));
+    rows
+}
+
+/// Asks nodes at the same time, so that several dead ones cost the timeout only once.
+fn ask(group: &Group, nodes: &[String]) -> Vec<Row> {
     let (number, asker) = (GroupId::new(group.number), group.asker());
     let ask = |address: &String| {
         let status = asker.status(address, number, group.timeout);
@@ -145,6 +147,7 @@ fn ask(group: &Group) -> Vec<Row> {
         let identity = described.and_then(|it| it.identity).map(|it| format!("{it:016x}"));
         Row {
             address: address.clone(),
+            member: None,
             status,
             trouble,
             epoch,
@@ -156,11 +159,8 @@ fn ask(group: &Group) -> Vec<Row> {
         }
     };
     thread::scope(|scope| {
-        let asked: Vec<_> = group
-            .nodes
-            .iter()
-            .map(|address| (address, scope.spawn(move || ask(address))))
-            .collect();
+        let asked: Vec<_> =
+            nodes.iter().map(|address| (address, scope.spawn(move || ask(address)))).collect();
         asked
             .into_iter()
             .map(|(address, thread)| thread.join().unwrap_or_else(|_| ask(address)))
@@ -201,7 +201,7 @@ const HEAD: [&str; 12] = [
 fn cells(row: &Row) -> Vec<String> {
     let status = match &row.status {
         Ok(status) => status,
-        Err(why) => return vec![row.address.clone(), plain(&reason(why))],
+        Err(why) => return silent(row, why),
     };
     let leader = status.leader.map_or("-".to_owned(), |leader| leader.to_string());
     let identity = row.identity.clone().unwrap_or_else(|| "-".to_owned());
@@ -210,6 +210,15 @@ fn cells(row: &Row) -> Vec<String> {
         vec![node.to_string(), group.to_string(), identity, plain(role), term.to_string(), leader];
     cells.extend([first, last, durable, commit, applied, lag].map(u64::to_string));
     cells
+}
+
+/// The cells of a node without a status.
+fn silent(row: &Row, why: &NoStatus) -> Vec<String> {
+    let (address, why) = (plain(&row.address), plain(&reason(why)));
+    match row.member {
+        Some(node) => vec![node.to_string(), format!("{address} {why}")],
+        None => vec![address, why],
+    }
 }
 
 /// The line about the epoch of a node whose group has epochs.
@@ -254,6 +263,7 @@ fn unused(rows: &[Row]) -> Vec<String> {
 struct StatusObject<'a> {
     #[serde(flatten)]
     status: &'a Status,
+    address: &'a str,
     identity: Option<&'a str>,
     #[serde(flatten)]
     rules: Rules,
@@ -275,6 +285,9 @@ struct StatusObject<'a> {
 #[derive(Serialize)]
 struct NoStatusObject<'a> {
     node: &'a str,
+    /// The id of a member whose address was not given.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    member: Option<u64>,
     error: String,
 }
 
@@ -285,6 +298,7 @@ fn show_row(row: &Row) -> Verdict {
             let (degraded, identity) = (row.degraded.as_ref(), row.identity.as_deref());
             show_json(&StatusObject {
                 status,
+                address: &row.address,
                 identity,
                 rules: Rules::of(&row.figures),
                 epoch,
@@ -295,7 +309,11 @@ fn show_row(row: &Row) -> Verdict {
                 figures: &row.figures,
             })
         }
-        Err(why) => show_json(&NoStatusObject { node: &row.address, error: reason(why) }),
+        Err(why) => show_json(&NoStatusObject {
+            node: &row.address,
+            member: row.member,
+            error: reason(why),
+        }),
     }
 }
 

@@ -1,10 +1,12 @@
-//! Requests to a group about itself (its members, joining, leaving), without sockets. Asks one node after the
+//! Requests to a group about itself (its members, joining, leaving, who leads), without sockets. Asks one node after the
 //! other until one answers. If a node names the leader, asks the leader next.
 
 use crate::asking::Failure;
+use crate::frame;
 use crate::introduction::Description;
-use crate::protocol::{Ask, Member, ReplyBody};
-use quorate::id::{Members, NodeId};
+use crate::protocol::{Ask, Member, ReplyBody, Request};
+use crate::transfer::Transfer;
+use quorate::id::{GroupId, Members, NodeId, Slot};
 use std::time::Duration;
 
 /// The pause before a node is asked again.
@@ -31,6 +33,8 @@ pub struct AdminRequest {
     outcome: Option<Result<ReplyBody<(), ()>, Failure>>,
     /// The identity of the group, from the first node that told one.
     identity: Option<u64>,
+    /// The node that is to lead, if the request is about that.
+    transfer: Option<(NodeId, Transfer)>,
 }
 
 #[derive(Debug)]
@@ -73,8 +77,20 @@ impl AdminRequest {
         let nodes: Vec<_> = nodes.iter().cloned().map(Node::new).collect();
         let given = nodes.len();
         let (place, resume, pauses, is_leaving, outcome) = (0, None, false, false, None);
-        let identity = None;
-        Self { ask, within, nodes, given, place, resume, pauses, is_leaving, outcome, identity }
+        let (identity, transfer) = (None, None);
+        Self {
+            ask,
+            within,
+            nodes,
+            given,
+            place,
+            resume,
+            pauses,
+            is_leaving,
+            outcome,
+            identity,
+            transfer,
+        }
     }
 
     /// What to do next, `elapsed` after the request began.
@@ -94,11 +110,20 @@ impl AdminRequest {
         }
     }
 
+    /// The frame to send for [`Next::Ask`].
+    ///
+    /// # Errors
+    /// As [`frame::encode`].
+    pub fn frame(&self, group: GroupId, ask: Ask<(), ()>) -> Result<Vec<u8>, frame::Error> {
+        let number = self.transfer.map_or(1, |(_, transfer)| transfer.number());
+        frame::encode(frame::Kind::Request, group, &Request { number, ask })
+    }
+
     /// Whether this request changes the group. Then the host first asks each node who it is, and passes the answer
     /// to [`check`](Self::check).
     #[must_use]
     pub fn is_change(&self) -> bool {
-        matches!(self.ask, Ask::Join { .. } | Ask::Leave { .. })
+        matches!(self.ask, Ask::Join { .. } | Ask::Leave { .. }) || self.transfer.is_some()
     }
 
     /// Checks that the node that is asked next belongs to the same group as those before: a member may have moved,
@@ -135,6 +160,25 @@ impl AdminRequest {
             Ok(ReplyBody::NotLeader { leader: None }) => "knows no leader".to_owned(),
             Ok(ReplyBody::Unknown) => "no longer leads".to_owned(),
             Ok(ReplyBody::Busy(text)) => format!("is busy: {text}"),
+            Ok(ReplyBody::Leaving) if self.transfer.is_some() => {
+                self.transfer.iter_mut().for_each(|(_, transfer)| transfer.has_begun = true);
+                next = self.place;
+                "is handing leadership over".to_owned()
+            }
+            // The program of this node does not know the request.
+            Ok(ReplyBody::Status(status)) if self.transfer.is_some() => {
+                let node = NodeId::new(status.node);
+                if status.role != "leader" {
+                    "does not lead".to_owned()
+                } else if self.transfer.is_some_and(|(successor, _)| successor == node) {
+                    return self.end(Ok(ReplyBody::Left));
+                } else {
+                    return self.end(Err(Failure::Refused(format!(
+                        "node {node} leads, and its program does not know this request; upgrade it: SIGTERM makes it \
+                         hand leadership to a voter of its choice"
+                    ))));
+                }
+            }
             Ok(ReplyBody::Leaving) => {
                 (self.is_leaving, next) = (true, self.place);
                 "is still needed by the group".to_owned()
@@ -212,7 +256,34 @@ pub fn leave(nodes: &[String], node: NodeId, within: Duration) -> AdminRequest {
     AdminRequest::new(nodes, Ask::Leave { node }, within)
 }
 
-/// Checks the answer to [`leave`].
+/// Asks the leader to hand leadership to a node, until that node leads. `members` is the answer to [`members`]. The host must
+/// send [`AdminRequest::frame`], and checks the answer with [`left_in`].
+///
+/// # Errors
+/// [`Failure::Refused`], if the node is not among the members, or is leaving.
+pub fn transfer(
+    nodes: &[String],
+    members: &[Member],
+    node: NodeId,
+    within: Duration,
+) -> Result<AdminRequest, Failure> {
+    // A node that has lost its disk has two slots until its former incarnation is removed.
+    let newest = members.iter().filter(|it| it.node == node.number()).max_by_key(|it| it.life);
+    let Some(successor) = newest.filter(|it| !it.leaves) else {
+        let what = if newest.is_some() { "is leaving" } else { "is no member of" };
+        let why = format!("node {node} {what} the group; `quorate members` shows the voters");
+        return Err(Failure::Refused(why));
+    };
+    let mut request = AdminRequest::new(nodes, Ask::Status, within);
+    // A follower with an older program does not say where the leader is.
+    for member in members {
+        request.place_of(member.address.clone());
+    }
+    request.transfer = Some((node, Transfer { to: Slot::new(successor.slot), has_begun: false }));
+    Ok(request)
+}
+
+/// Checks the answer to [`leave`] or [`transfer`].
 ///
 /// # Errors
 /// [`Failure::Refused`], if it is another kind of answer.
@@ -348,6 +419,51 @@ mod tests {
         let mut request = leave(&nodes(&["a"]), NodeId::new(1), LONG);
         request.hear(gone());
         assert!(outcome(&mut request, LONG).is_err(), "it never was a member");
+    }
+
+    #[test]
+    fn a_transfer_is_begun_once_and_finds_a_leader_with_an_older_program() {
+        let member = |node: u8| Member {
+            node: node.into(),
+            life: None,
+            slot: node,
+            address: node.to_string(),
+            role: "voter".to_owned(),
+            leaves: false,
+        };
+        let to = |node| transfer(&nodes(&["1"]), &[1, 2, 3].map(member), NodeId::new(node), LONG);
+        assert!(to(4).is_err_and(|it| it.to_string().contains("node 4 is no member")));
+        let mut request = to(3).unwrap();
+        request.hear(Ok(ReplyBody::Leaving));
+        assert!(request.transfer.is_some_and(|(_, it)| it.has_begun));
+        request.hear(Ok(ReplyBody::Rejected("failed".to_owned())));
+        assert_eq!(outcome(&mut request, LONG), Err(Failure::Refused("failed".to_owned())));
+
+        let old = |node, role: &str| {
+            let [group, term, first, last, durable, commit, applied, lag] = [1; 8];
+            let (role, leader) = (role.to_owned(), Some(2));
+            Ok(ReplyBody::Status(crate::protocol::Status {
+                node,
+                group,
+                role,
+                term,
+                leader,
+                first,
+                last,
+                durable,
+                commit,
+                applied,
+                lag,
+            }))
+        };
+        for (successor, is_done) in [(2, true), (3, false)] {
+            let mut request = to(successor).unwrap();
+            request.hear(old(1, "follower"));
+            assert!(pauses(&mut request));
+            assert_eq!(asked(&mut request), "2");
+            request.hear(old(2, "leader"));
+            assert_eq!(outcome(&mut request, LONG).is_ok(), is_done);
+        }
     }
 
     #[test]

@@ -15,7 +15,9 @@
 
 mod age;
 mod alone;
+mod health;
 mod rules_number;
+mod transfer;
 
 use crate::backup::transfer::{Kept, Part, part_asked};
 use crate::book::{self, Book};
@@ -34,8 +36,10 @@ use crate::rules::{self, Agreement};
 use crate::settings::Settings;
 use crate::short::{self, Readers};
 use crate::store::{Done, Task};
+use crate::transfer::Transfer;
 use crate::trouble;
 use alone::Alone;
+use health::Health;
 use quorate::id::{ClientId, EntryId, GroupId, Incarnation, Index, NodeId, Slot, Term};
 use quorate::limits::Limit;
 use quorate::membership::Address;
@@ -165,6 +169,12 @@ pub trait Core<S: Service>: Send {
     #[doc(hidden)]
     fn named_figures(&self) -> Vec<(String, u64)> {
         Vec::new()
+    }
+
+    /// The last position that the council beside the replica has committed, and how many requests wait there.
+    #[doc(hidden)]
+    fn council_progress(&self) -> Option<(Index, usize)> {
+        None
     }
 
     /// For how long the node must know of no leader before it answers without a quorum, if the machine decides that.
@@ -334,6 +344,7 @@ pub struct Driver<S: Service, M = Replica<S>> {
     /// The time of the present turn.
     turn: Instant,
     alone: Alone,
+    health: Health,
     observer: Observer,
 }
 
@@ -351,6 +362,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             written: core.replica().raft().log().last().index,
             core,
             alone: Alone::new(book.applied),
+            health: Health::new(config.node.data.clone()),
             observer: Observer::new(&book),
             book,
             outbox: Vec::new(),
@@ -399,6 +411,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.agreement = agreement.map(|_| Agreement::new(self.book.slot(), settings.rules));
         self.observer.note_unused(&settings.unused);
         self.alone.after = settings.degraded.after;
+        self.show_pulse(settings.pulse.clone());
         self.saving_commits()
     }
 
@@ -406,7 +419,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         &mut self.observer
     }
 
-    /// Shows among the figures of the node how long writes take: [`Store::syncs`](crate::store::Store::syncs).
+    /// Shows among the figures of the node how long writes take: [`Store::syncs`](crate::store::Store::syncs). The node then also
+    /// probes its data folder when it is asked whether it is [ready](crate::health).
     #[must_use]
     pub fn with_syncs(mut self, syncs: Arc<Durations>) -> Self {
         self.show_syncs(syncs);
@@ -420,13 +434,15 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
 
     pub(crate) fn show_syncs(&mut self, syncs: Arc<Durations>) {
         self.observer.show_syncs(syncs);
+        self.health.probe_folder();
     }
 
     /// When to pass [`Event::Tick`] if nothing else happens, or to check
     /// [`has_handed_over`](Self::has_handed_over).
     pub fn deadline(&self) -> Option<Instant> {
         let round = self.agreement.as_ref().and_then(Agreement::deadline);
-        self.core.deadline().into_iter().chain(self.leaving).chain(round).min()
+        let pulse = self.health.deadline();
+        self.core.deadline().into_iter().chain(self.leaving).chain(round).chain(pulse).min()
     }
 
     /// Whether the node was asked to stop and may: it knows another leader, or no member has taken over within an
@@ -539,6 +555,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.read(now, io);
         self.run_errands(now, io);
         self.follow_quorum(now.mono, io);
+        if now.mono >= self.health.look_at {
+            self.follow_health(now.mono, io);
+        }
         if let Some(rules) = self.core.replica().state().rules_number()
             && self.agreement.as_ref().is_some_and(|it| !it.is_settled(rules))
         {
@@ -708,9 +727,16 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 self.queries.push((connection, number, Reading::Backup));
             }
             Ask::Status => {
-                let trouble = || self.observer.trouble(now, self.core.replica(), &self.book);
+                if let Some(transfer) = Transfer::asked(number) {
+                    let body = self.transfer(now, transfer, io);
+                    return self.reply(connection, number, body, io);
+                }
                 let trouble = match number {
-                    trouble::NUMBER => trouble(),
+                    trouble::NUMBER => {
+                        let clocks = self.observer.trouble(now, self.core.replica(), &self.book);
+                        clocks.or_else(|| self.stall(now.mono))
+                    }
+                    trouble::READY => Some(self.readiness(now).into_answer()),
                     trouble::FIGURES => Some(self.figures(now)),
                     trouble::UNUSED => self.observer.unused(),
                     trouble::DEGRADED if self.is_alone(now) => {
@@ -934,8 +960,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                     self.await_successor();
                     self.follow(leader, io);
                 }
-                // The node stops even without a successor.
-                Output::NotTransferred { .. } => {}
+                // A node that is to stop does so even without a successor.
+                Output::NotTransferred { .. } => self.observer.keeps_leading(),
                 Output::Reading { read } => {
                     let named = |(connection, number, what)| (read, connection, number, what);
                     self.reading.extend(self.queries.drain(..).map(named));

@@ -106,6 +106,8 @@ mod group_record;
 #[cfg(feature = "node")]
 pub mod groups;
 #[cfg(feature = "node")]
+pub mod health;
+#[cfg(feature = "node")]
 pub mod hybrid;
 #[cfg(feature = "node")]
 pub mod inbox;
@@ -144,6 +146,8 @@ pub mod store;
 pub mod text;
 #[cfg(feature = "node")]
 pub mod tls;
+#[cfg(feature = "node")]
+mod transfer;
 #[cfg(feature = "node")]
 pub mod trouble;
 #[cfg(feature = "node")]

@@ -2,6 +2,7 @@
 
 use crate::config::{self, Config, Error, Source, unused};
 use crate::folder::StateLimits;
+use crate::health::Pulse;
 use crate::rules::Policy;
 use crate::tls::Identity;
 use quorate::group::degraded;
@@ -25,6 +26,8 @@ pub struct Settings {
     /// The keys of the file that have no effect on a node that tolerates only crashes, in lines that say why. Such a node logs
     /// them, and shows them in its status.
     pub unused: Vec<String>,
+    /// Where the node shows that its event loop takes turns. No file says this.
+    pub pulse: Option<Pulse>,
 }
 
 /// Reads all of a node's configuration file.

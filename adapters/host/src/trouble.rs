@@ -44,6 +44,12 @@ pub const COUNCIL: u64 = u64::MAX - 1_002;
 /// The number of the request for the keys of a node's file that have no effect. The answer has a line for each reason.
 pub const UNUSED: u64 = u64::MAX - 1_003;
 
+/// The number of the request whether the node is ready. [`Readiness::read`](crate::health::Readiness::read) reads the answer.
+pub const READY: u64 = u64::MAX - 1_100;
+
+/// The first of the 64 numbers, downwards, of requests to [hand leadership over](crate::transfer).
+pub(crate) const TRANSFER: u64 = u64::MAX - 2_000;
+
 /// The number of the request for a [backup](crate::backup). The further parts have the numbers below it.
 pub const BACKUP: u64 = u64::MAX - 10_000;
 

@@ -5,6 +5,7 @@ use crate::book::{Book, Entry};
 use crate::console::{Level, Line};
 use crate::driver::{self, Core, Driver, Io};
 use crate::group_record::Founding;
+use crate::health::Pulse;
 use crate::lifecycle::Stopped;
 use crate::observer::{Durations, Observed};
 use crate::protocol::Service;
@@ -199,6 +200,10 @@ impl<S: Service, M: Core<S>> Work<S, M> {
 
     pub(crate) fn show_syncs(&mut self, syncs: Arc<Durations>) {
         self.driver.show_syncs(syncs);
+    }
+
+    pub(crate) fn show_pulse(&mut self, pulse: Option<Pulse>) {
+        self.driver.show_pulse(pulse);
     }
 
     /// Lets the machine take a step of its own, and performs its outputs.

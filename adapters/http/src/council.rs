@@ -1,6 +1,7 @@
 //! The health and the metrics of a member of a Byzantine group, for the process that runs it.
 
 use crate::answer::{Answer, Refusal};
+use crate::health::{self, LAG, settled};
 use crate::metrics;
 use axum::Router;
 use axum::extract::State;
@@ -9,6 +10,7 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use quorate_host::council::runtime::Monitor;
 use quorate_host::council::{MemberStatus, MemberSummary};
+use quorate_host::health::Readiness;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,8 +22,6 @@ use tokio::time::timeout;
 const PATIENCE: Duration = Duration::from_secs(2);
 /// The most requests that the member is asked for at once.
 const LOOKS: usize = 4;
-/// The most committed positions that a ready member may have left to execute.
-const LAG: u64 = 1_000;
 
 /// The member, and a place for each request that it is asked for.
 #[derive(Clone)]
@@ -54,32 +54,32 @@ pub fn member_routes(monitor: Monitor) -> Router {
         .with_state(Watched(monitor, Arc::new(Semaphore::new(LOOKS))))
 }
 
-fn unavailable(why: impl Into<String>) -> Response {
-    (StatusCode::SERVICE_UNAVAILABLE, why.into() + "\n").into_response()
-}
-
 const SILENT: &str = "the member does not answer";
 
 async fn live(State(member): State<Watched>) -> Response {
-    match member.status().await {
-        Some(_) => "ok\n".into_response(),
-        None => unavailable(SILENT),
-    }
+    health::answer(member.status().await.map(drop).ok_or_else(|| SILENT.to_owned()))
 }
 
-/// Whether the member can take part in a decision: it knows the primary and has executed nearly everything.
 async fn ready(State(member): State<Watched>) -> Response {
-    match member.status().await.map(|it| it.summary()) {
-        None => unavailable(SILENT),
-        Some(it) if it.is_joining => {
-            unavailable("the log of the member is empty, and it waits for the others")
+    health::answer(settled(|| readiness(&member)).await)
+}
+
+/// Whether the member can take part in a decision: it can store, reaches a quorum, knows the primary and has executed nearly
+/// everything.
+async fn readiness(member: &Watched) -> Readiness {
+    let Some(status) = member.status().await else { return Readiness::NotReady(SILENT.to_owned()) };
+    let found = status.readiness().clone();
+    let why = match status.summary() {
+        it if it.is_joining => {
+            "the log of the member is empty, and it waits for the others".to_owned()
         }
-        Some(it) if it.primary.is_none() => unavailable("the member waits for the next view"),
-        Some(it) if it.lag > LAG => {
-            unavailable(format!("the member has {} committed positions left to execute", it.lag))
+        it if it.primary.is_none() => "the member waits for the next view".to_owned(),
+        it if it.lag > LAG => {
+            format!("the member has {} committed positions left to execute", it.lag)
         }
-        Some(_) => "ok\n".into_response(),
-    }
+        _ => return found,
+    };
+    found.and(Readiness::NotReady(why))
 }
 
 #[derive(Serialize)]
@@ -97,7 +97,8 @@ async fn status(State(member): State<Watched>) -> Response {
 }
 
 async fn show_metrics(State(member): State<Watched>) -> Response {
+    let is_ready = settled(|| readiness(&member)).await.is_ok();
     let status = member.status().await;
     let figures = status.as_ref().map(|it| it.figures().clone()).unwrap_or_default();
-    metrics::answer(metrics::Node { is_up: status.is_some(), status: None, figures })
+    metrics::answer(metrics::Node { is_up: status.is_some(), is_ready, status: None, figures })
 }

@@ -2,7 +2,7 @@
 
 use crate::answer::Refusal;
 use crate::call::Turns;
-use crate::{data, events, leases, metrics, node};
+use crate::{data, events, health, leases, metrics, node};
 use axum::Router;
 use axum::body::to_bytes;
 use axum::extract::Request;
@@ -85,8 +85,6 @@ async fn refuse_in_json(request: Request, next: Next) -> Response {
     Response::from_parts(parts, refusal.into_body())
 }
 
-/// The most requests about the nodes themselves that are answered at once.
-const LOOKS: usize = 4;
 /// The most clients that watch at once. Each keeps its connection, and asks the group ten times a second.
 const WATCHES: usize = 64;
 /// The longest body of a request. Names and texts are much shorter.
@@ -103,8 +101,7 @@ pub struct Gateway {
     pub(crate) watching: Handle<Table>,
     pub(crate) asker: Asker,
     pub(crate) turns: Turns,
-    /// A place for each request about the nodes themselves.
-    looks: Arc<Semaphore>,
+    pub(crate) health: health::Health,
     within: Duration,
     pub(crate) group: GroupId,
     /// The address of the node whose health and metrics are shown.
@@ -141,18 +138,13 @@ impl Gateway {
             watching: Handle::secured(nodes, group, within, identity.clone())?,
             asker: Asker::new(identity),
             turns: Turns::new(),
-            looks: Arc::new(Semaphore::new(LOOKS)),
+            health: health::Health::default(),
             within,
             group,
             node: nodes.first().map_or("", String::as_str).into(),
             nodes: nodes.into(),
             watches: Arc::new(Semaphore::new(WATCHES)),
         })
-    }
-
-    /// Waits until nodes may be asked about themselves. That also works while requests to the group wait for a quorum.
-    pub(crate) async fn look(&self) -> Result<OwnedSemaphorePermit, Refusal> {
-        self.place(&self.looks, None).await
     }
 
     /// Waits for one of these places, as long as the request's own timeout or else the gateway's.
@@ -177,8 +169,8 @@ impl Gateway {
         Router::new()
             .route("/", get(page))
             .route("/openapi.json", get(openapi))
-            .route("/livez", get(node::live))
-            .route("/readyz", get(node::ready))
+            .route("/livez", get(health::live))
+            .route("/readyz", get(health::ready))
             .route("/status", get(node::status))
             .route("/metrics", get(metrics::show))
             .route("/v1/leases", get(leases::list))

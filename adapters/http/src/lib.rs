@@ -12,7 +12,7 @@
 //! |---|---|
 //! | `GET /` | a page that shows the group |
 //! | `GET /openapi.json` | the description of all requests under `/v1` |
-//! | `GET /livez`, `/readyz` | whether the node answers; whether it knows a leader and has applied what it has |
+//! | `GET /livez`, `/readyz` | whether the node runs; whether it can store and its group takes writes |
 //! | `GET /status` | what each node says about itself |
 //! | `GET /metrics` | the figures of the node, for Prometheus |
 
@@ -22,10 +22,12 @@ mod council;
 mod data;
 mod events;
 mod gateway;
+mod health;
 mod leases;
 mod metrics;
 mod node;
 mod server;
+mod shared;
 
 /// What [`serve`] takes.
 pub use axum::Router;

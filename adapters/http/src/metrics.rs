@@ -1,7 +1,7 @@
 //! The figures of the node, in the format of OpenMetrics.
 
-use crate::answer::Refusal;
 use crate::gateway::Gateway;
+use crate::health::readiness;
 use crate::node::figures;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -23,14 +23,18 @@ const FORMAT: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8
 /// How long the node has to answer.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-pub(crate) async fn show(State(gateway): State<Gateway>) -> Result<Response, Refusal> {
-    let _look = gateway.look().await?;
+pub(crate) async fn show(State(gateway): State<Gateway>) -> Response {
+    answer(gateway.health.metrics.get(look(&gateway)).await)
+}
+
+async fn look(gateway: &Gateway) -> Node {
+    let is_ready = readiness(gateway).await.is_ok();
     let status = gateway.asker.status(&gateway.node, gateway.group, PATIENCE).await;
     let figures = match status {
         Ok(_) => figures(&gateway.asker, &gateway.node, gateway.group).await,
         Err(_) => BTreeMap::new(),
     };
-    Ok(answer(Node { is_up: status.is_ok(), status: status.ok(), figures }))
+    Node { is_up: status.is_ok(), is_ready, status: status.ok(), figures }
 }
 
 pub(crate) fn answer(node: Node) -> Response {
@@ -47,10 +51,11 @@ fn text_of(node: Node) -> Result<String, fmt::Error> {
     encode(&mut text, &registry).map(|()| text)
 }
 
-/// What the node has answered. Without an answer only `up` is shown, as zero.
-#[derive(Debug)]
+/// What the node has answered. Without an answer only `up` and `ready` are shown, as zero.
+#[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub(crate) is_up: bool,
+    pub(crate) is_ready: bool,
     /// `None` also for a member of a Byzantine group, which has figures instead.
     pub(crate) status: Option<Status>,
     pub(crate) figures: BTreeMap<String, u64>,
@@ -68,6 +73,7 @@ impl Collector for Node {
             let help = "When the certificate of the node ends, or its authority";
             gauge("certificate_expiry_timestamp_seconds", help, expiry.timestamp())?;
         }
+        gauge("ready", "Whether /readyz answers 200", u64::from(self.is_up && self.is_ready))?;
         if let Some(status) = &self.status {
             gauge("term", "The newest term that the node knows", status.term)?;
             gauge(
@@ -392,7 +398,7 @@ mod tests {
     fn the_followers_of_a_leader_have_labels() {
         let figures = [("lag_node_2", 15), ("lag_node_31", 0), ("silent_ms_node_2", 120)];
         let figures = figures.map(|(name, value)| (name.to_owned(), value)).into();
-        let text = text_of(Node { is_up: true, status: None, figures }).unwrap();
+        let text = text_of(Node { is_up: true, is_ready: true, status: None, figures }).unwrap();
         for line in [
             "quorate_follower_lag{node=\"2\"} 15\n",
             "quorate_follower_lag{node=\"31\"} 0\n",

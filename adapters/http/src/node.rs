@@ -1,13 +1,12 @@
-//! The health of the node, and what the nodes say about themselves.
+//! What the nodes say about themselves.
 
-use crate::answer::{Answer, Refusal};
+use crate::answer::Answer;
 use crate::gateway::Gateway;
 use axum::extract::State;
-use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use quorate::id::GroupId;
 use quorate_host::protocol::Status;
-use quorate_host::{tls, trouble};
+use quorate_host::trouble;
 use quorate_tokio::{Asker, Failure};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -15,14 +14,12 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-/// How long a node has to answer a question about its health.
-const HEALTH: Duration = Duration::from_secs(1);
-/// The most committed entries that a ready node may have left to apply.
-const LAG: u64 = 1_000;
+/// How long a node has to answer a question about itself.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
 
 /// A node, or why it does not answer.
-#[derive(Serialize)]
-struct Row {
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Row {
     address: String,
     /// The number of a node that does not answer, if the group knows it. Otherwise it is in the status.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -40,36 +37,14 @@ struct Row {
     figures: BTreeMap<String, u64>,
 }
 
-/// Whether the node answers. It may lack a leader.
-pub(crate) async fn live(State(gateway): State<Gateway>) -> Result<Response, Refusal> {
-    let _look = gateway.look().await?;
-    Ok(match gateway.asker.status(&gateway.node, gateway.group, HEALTH).await {
-        Ok(_) => "ok\n".into_response(),
-        // Starting the node again does not help against a certificate that has expired.
-        Err(failure) if failure.to_string().contains(tls::MARK) => "ok\n".into_response(),
-        Err(failure) => (StatusCode::SERVICE_UNAVAILABLE, format!("{failure}\n")).into_response(),
-    })
-}
-
-/// Whether the node can serve: it knows a leader and has applied nearly everything that is committed.
-pub(crate) async fn ready(State(gateway): State<Gateway>) -> Result<Response, Refusal> {
-    let _look = gateway.look().await?;
-    let not_ready = |why: String| (StatusCode::SERVICE_UNAVAILABLE, why + "\n").into_response();
-    Ok(match gateway.asker.status(&gateway.node, gateway.group, HEALTH).await {
-        Err(failure) => not_ready(failure.to_string()),
-        Ok(status) if status.leader.is_none() => not_ready("the node knows no leader".to_owned()),
-        Ok(status) if status.lag > LAG => {
-            not_ready(format!("the node has {} committed entries left to apply", status.lag))
-        }
-        Ok(_) => "ok\n".into_response(),
-    })
-}
-
 /// The status of each member. If no node says who the members are, the nodes that were given are asked.
-pub(crate) async fn status(State(gateway): State<Gateway>) -> Result<Response, Refusal> {
-    let _look = gateway.look().await?;
+pub(crate) async fn status(State(gateway): State<Gateway>) -> Response {
+    Answer(gateway.health.status.get(rows(&gateway)).await).into_response()
+}
+
+async fn rows(gateway: &Gateway) -> Vec<Row> {
     let mut asked = JoinSet::new();
-    for (place, (node, address)) in known_nodes(&gateway).await.into_iter().enumerate() {
+    for (place, (node, address)) in known_nodes(gateway).await.into_iter().enumerate() {
         let (group, asker) = (gateway.group, gateway.asker.clone());
         asked.spawn(async move { (place, row(&asker, node, address, group).await) });
     }
@@ -85,13 +60,13 @@ pub(crate) async fn status(State(gateway): State<Gateway>) -> Result<Response, R
         is_new
     });
     rows.sort_by_key(|(place, _)| *place);
-    Ok(Answer(rows.into_iter().map(|(_, row)| row).collect::<Vec<_>>()).into_response())
+    rows.into_iter().map(|(_, row)| row).collect()
 }
 
 /// The node beside the gateway, and the members at the addresses that the group knows, with their numbers. A node that has
 /// left is not among them.
 async fn known_nodes(gateway: &Gateway) -> Vec<(Option<u64>, String)> {
-    let members = timeout(HEALTH, gateway.leases.members()).await;
+    let members = timeout(PATIENCE, gateway.leases.members()).await;
     let Ok(Ok(members)) = members else {
         return gateway.nodes.iter().map(|address| (None, address.clone())).collect();
     };
@@ -103,13 +78,13 @@ async fn known_nodes(gateway: &Gateway) -> Vec<(Option<u64>, String)> {
 
 /// Asks one node.
 async fn row(asker: &Asker, node: Option<u64>, address: String, group: GroupId) -> Row {
-    match asker.status(&address, group, HEALTH).await {
+    match asker.status(&address, group, PATIENCE).await {
         Ok(status) => Row {
             node: None,
             status: Some(status),
             error: None,
-            trouble: asker.answer(&address, group, HEALTH, trouble::NUMBER).await,
-            degraded: asker.answer(&address, group, HEALTH, trouble::DEGRADED).await,
+            trouble: asker.answer(&address, group, PATIENCE, trouble::NUMBER).await,
+            degraded: asker.answer(&address, group, PATIENCE, trouble::DEGRADED).await,
             figures: figures(asker, &address, group).await,
             address,
         },
@@ -137,7 +112,7 @@ fn reason(failure: Failure) -> String {
 
 /// The figures of a node by name.
 pub(crate) async fn figures(asker: &Asker, address: &str, group: GroupId) -> BTreeMap<String, u64> {
-    let text = asker.answer(address, group, HEALTH, trouble::FIGURES).await.unwrap_or_default();
+    let text = asker.answer(address, group, PATIENCE, trouble::FIGURES).await.unwrap_or_default();
     let figure = |line: &str| {
         let (name, value) = line.split_once(' ')?;
         Some((name.to_owned(), value.parse().ok()?))

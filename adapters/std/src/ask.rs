@@ -173,6 +173,21 @@ impl Asker {
         left_in(&self.run(admin::leave(nodes, node, timeout), group)?)
     }
 
+    /// Hands leadership to a voter, and waits until it takes commands.
+    ///
+    /// # Errors
+    /// [`Failure`]. [`Failure::Refused`] says why the node cannot lead.
+    pub fn transfer(
+        &self,
+        nodes: &[String],
+        group: GroupId,
+        timeout: Duration,
+        node: NodeId,
+    ) -> Result<(), Failure> {
+        let members = self.members(nodes, group, timeout)?;
+        left_in(&self.run(admin::transfer(nodes, &members, node, timeout)?, group)?)
+    }
+
     /// Joins a group: gets a slot for a node that has none yet. Then the node can be started.
     ///
     /// # Errors
@@ -197,10 +212,9 @@ impl Asker {
                         .then(|| inquire(&address, group, within, self.identity()))
                         .flatten();
                     let checked = node.map_or(Ok(()), |node| request.check(&node));
-                    request
-                        .hear(checked.and_then(|()| {
-                            ask_node(&address, group, within, ask, self.identity())
-                        }));
+                    let frame = request.frame(group, ask);
+                    let ask = |()| exchange(&address, group, within, frame, self.identity());
+                    request.hear(checked.and_then(ask));
                 }
                 Next::Wait(pause) => thread::sleep(pause),
                 Next::Done(outcome) => return outcome,

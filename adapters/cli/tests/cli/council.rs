@@ -221,7 +221,7 @@ fn status(folder: &Path, options: &str) -> (Option<i32>, Vec<Value>) {
 }
 
 /// What a member answers to a request by HTTP: the status code, and everything after it.
-fn http(port: u16, path: &str) -> Option<(u16, String)> {
+pub(crate) fn http(port: u16, path: &str) -> Option<(u16, String)> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
     write!(stream, "GET {path} HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n").ok()?;
     let mut answer = String::new();

@@ -10,6 +10,7 @@ mod files;
 mod floods;
 mod folder;
 mod group;
+mod health;
 mod histories;
 mod hybrid;
 mod init;
@@ -27,6 +28,8 @@ mod scripts;
 mod simulations;
 mod status;
 mod tls;
+mod top;
+mod transfer;
 mod without_quorum;
 mod wrong_input;
 

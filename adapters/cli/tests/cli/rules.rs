@@ -26,7 +26,7 @@ const FORCE: &str = " --force-rules";
 const NEWEST: u8 = RulesNumber::NEWEST.number();
 
 #[derive(Clone, Copy, PartialEq)]
-enum Kind {
+pub(crate) enum Kind {
     Raft,
     Hybrid,
     Council,
@@ -34,10 +34,10 @@ enum Kind {
 }
 
 /// Four nodes, each in its own process. Operators know the node at place `n` as `n + 1`, and in a council as `n`.
-struct Nodes {
+pub(crate) struct Nodes {
     kind: Kind,
     folder: TempDir,
-    addresses: Vec<String>,
+    pub(crate) addresses: Vec<String>,
     processes: [Option<Child>; 4],
     /// The leases that were granted.
     leases: usize,
@@ -45,7 +45,7 @@ struct Nodes {
 
 impl Nodes {
     /// Starts all nodes with `--keep-rules`, and waits until they have granted a lease.
-    fn start(kind: Kind) -> Self {
+    pub(crate) fn start(kind: Kind) -> Self {
         let addresses = free_addresses(8).iter().map(ToString::to_string).collect();
         let (folder, processes) = (TempDir::new().unwrap(), Default::default());
         let mut nodes = Self { kind, folder, addresses, processes, leases: 0 };
@@ -61,7 +61,7 @@ impl Nodes {
         nodes
     }
 
-    fn path(&self, name: &str) -> String {
+    pub(crate) fn path(&self, name: &str) -> String {
         self.folder.path().join(name).display().to_string()
     }
 
@@ -99,13 +99,13 @@ impl Nodes {
         text
     }
 
-    fn kill(&mut self, at: usize) {
+    pub(crate) fn kill(&mut self, at: usize) {
         if let Some(mut process) = self.processes[at].take() {
             process.kill().and_then(|()| process.wait()).unwrap();
         }
     }
 
-    fn restart(&mut self, at: usize, options: &str) {
+    pub(crate) fn restart(&mut self, at: usize, options: &str) {
         self.kill(at);
         let serve = if self.kind == Kind::Council { "council serve" } else { "serve" };
         let file = self.path(&format!("{at}.toml"));
@@ -114,7 +114,7 @@ impl Nodes {
         self.processes[at] = Some(serve.stdout(Stdio::null()).stderr(log).spawn().unwrap());
     }
 
-    fn ask(&self, what: &str) -> Ran {
+    pub(crate) fn ask(&self, what: &str) -> Ran {
         let (file, key) = (self.path("0.toml"), self.path("client"));
         quorate(&match self.kind {
             Kind::Council if what.starts_with("status") => {
@@ -126,7 +126,7 @@ impl Nodes {
     }
 
     /// Acquires one more lease, and checks that the group still has all earlier ones.
-    fn acquire(&mut self) {
+    pub(crate) fn acquire(&mut self) {
         let what = format!("lease acquire n{} --holder ann --for 1h --timeout 50s", self.leases);
         self.ask(&what).done();
         self.leases += 1;

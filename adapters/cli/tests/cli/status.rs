@@ -75,3 +75,35 @@ fn two_groups_with_one_number_are_a_fault() {
         assert!(ran.err.contains(" lead two groups with one number; "), "{ran:?}");
     }
 }
+
+#[test]
+fn one_address_shows_all_members_and_alone_decides_the_exit_code() {
+    let mut group = Group::start(3, "std");
+    group.kill(1);
+    let given = group.address(3);
+    let status = |options: &str| quorate(&format!("status --timeout 20s --nodes {given}{options}"));
+    let out = await_some("a leader", || {
+        Some(status("")).filter(|it| it.code == Some(0) && it.out.contains("leads in term"))
+    });
+    assert!(out.out.contains(&format!("\n1     {} ", group.address(1))), "{out:?}");
+    assert!(out.out.contains("\n2 of 3 nodes answer; "), "{out:?}");
+    let rows: Vec<Value> =
+        status(" --json").out.lines().map(|it| serde_json::from_str(it).unwrap()).collect();
+    assert!(rows.len() == 3 && rows[0]["node"] == 3 && rows[2]["node"] == 2, "{rows:?}");
+    assert!(rows[1]["node"] == group.address(1) && rows[1]["member"] == 1, "{rows:?}");
+    // A member that was given under another name has one row.
+    let alias = group.address(1).replace("127.0.0.1", "localhost");
+    assert_eq!(status(&format!(",{alias} --json")).out.lines().count(), 3);
+
+    // A group of one takes the address of the dead member.
+    let text = format!(
+        "[node]\nid = 1\nlisten = \"{0}\"\ndata = \"other\"\n[[member]]\nid = 1\naddress = \"{0}\"\n",
+        group.address(1)
+    );
+    std::fs::write(group.config(1), text).unwrap();
+    group.spawn(1);
+    let ran = await_some("the other group", || {
+        Some(status("")).filter(|it| it.code == Some(0) && it.out.contains("of another group"))
+    });
+    assert!(ran.out.contains("\n2 of 3 nodes answer; "), "{ran:?}");
+}

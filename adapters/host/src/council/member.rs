@@ -2,6 +2,7 @@
 
 mod detection;
 mod executed;
+mod health;
 mod input;
 mod joining;
 mod output;
@@ -114,6 +115,7 @@ pub struct Member<S: Service> {
     convicted: Members,
     agreement: Agreement,
     counters: EventLog,
+    health: health::Health,
     /// How long writes take.
     syncs: Arc<Durations>,
 }
@@ -238,6 +240,7 @@ impl<S: Service> Member<S> {
             slow: Members::NONE,
             convicted: Members::NONE,
             counters: EventLog::default(),
+            health: health::Health::default(),
             syncs,
         }
     }

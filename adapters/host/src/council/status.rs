@@ -5,6 +5,7 @@
 
 use super::config::Config;
 use super::member::Member;
+use crate::health::Readiness;
 use crate::protocol::Service;
 use crate::signing::{Hello, Keys, Reply, Request, RollError, Speaker, Verifier};
 use quorate::id::{ClientId, Digest, Slot};
@@ -41,7 +42,7 @@ pub(super) fn is_question(request: &Request) -> bool {
 ///
 /// The state machine adds figures of its own, such as `leases` and `leases_limit`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct MemberStatus(BTreeMap<String, u64>);
+pub struct MemberStatus(BTreeMap<String, u64>, Readiness);
 
 impl MemberStatus {
     /// All figures by name.
@@ -73,13 +74,23 @@ impl MemberStatus {
         }
     }
 
+    /// What [`Member::check`] has found about the disk and the quorum. Every other status knows of no obstacle.
+    #[must_use]
+    pub const fn readiness(&self) -> &Readiness {
+        &self.1
+    }
+
+    pub(super) fn checked(self, readiness: Readiness) -> Self {
+        Self(self.0, readiness)
+    }
+
     /// Reads figures, one in each line. Others than numbers are left out.
     fn read(text: &str) -> Self {
         let figure = |line: &str| {
             let (name, value) = line.split_once(' ')?;
             Some((name.to_owned(), value.parse().ok()?))
         };
-        Self(text.lines().filter_map(figure).collect())
+        Self(text.lines().filter_map(figure).collect(), Readiness::Ready)
     }
 }
 
@@ -155,7 +166,7 @@ impl<S: Service> Member<S> {
         figures.extend(self.accused().iter().map(|slot| (format!("{ACCUSED}{slot}"), 1)));
         figures.extend(self.rules().iter().flat_map(|it| it.figures(&|slot| slot.number().into())));
         figures.extend(self.syncs().figures("sync"));
-        MemberStatus(figures)
+        MemberStatus(figures, Readiness::Ready)
     }
 }
 

@@ -254,6 +254,7 @@ pub(crate) fn open_after<S: Service>(
     let (member, store) = recover(config, beginning, keys, disks, SEGMENT, state)?;
     let convicted = EvidenceFolder::new(&config.data, member.verifier()).accused();
     let seen = Seen::open(config.data.join("seen"), config.machine(0).members);
+    let member = member.with_probe(config.data.clone());
     Ok((member.with_convicted(convicted).with_seen(seen), Store { _lock: Some(lock), ..store }))
 }
 

@@ -337,6 +337,10 @@ impl<S: Service + Mergeable, M: Core<S>> Core<S> for DegradedCore<S, M> {
         figures
     }
 
+    fn council_progress(&self) -> Option<(quorate::id::Index, usize)> {
+        self.inner.council_progress()
+    }
+
     fn named_figures(&self) -> Vec<(String, u64)> {
         self.inner.named_figures()
     }

@@ -7,6 +7,7 @@ use super::driver::{Driver, Piece};
 use super::state::{CommandOf, Inner, QueryOf};
 use crate::console::{Level, Line};
 use crate::protocol::{Ask, ReplyBody, Service};
+use crate::transfer::Transfer;
 use crate::trouble;
 use quorate::id::{GroupId, Slot};
 use quorate::node::Input;
@@ -42,7 +43,10 @@ impl<S: Service> Driver<S> {
             Ask::Status if from.1 == trouble::UNUSED && !self.settings.unused.is_empty() => {
                 ReplyBody::Busy(self.settings.unused.join("\n"))
             }
-            Ask::Status => ReplyBody::Status(self.status(group, replica)),
+            Ask::Status => match Transfer::asked(from.1) {
+                Some(transfer) => self.transfer(group, transfer, io),
+                None => ReplyBody::Status(self.status(group, replica)),
+            },
             Ask::Members => ReplyBody::Members(self.members(replica)),
             Ask::Join { .. } | Ask::Leave { .. } => ReplyBody::Rejected(
                 "the members of this group are the nodes of the configuration files, which do not change".to_owned(),

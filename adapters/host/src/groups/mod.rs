@@ -32,6 +32,7 @@ mod rules;
 pub mod shared_log;
 pub mod state;
 mod successor;
+mod transfer;
 pub mod wire;
 
 use quorate::id::{NodeId, Slot};

@@ -225,6 +225,10 @@ impl<S: Service<Command: Codec>> Core<S> for GroupCore<S> {
         self.council.map(|it| it.figures(|slot| self.node_at(slot))).unwrap_or_default()
     }
 
+    fn council_progress(&self) -> Option<(Index, usize)> {
+        self.council.map(|it| (it.committed, it.waiting))
+    }
+
     /// The replica follows the charter's rules number with the next opening, and the lower number is shown.
     fn named_figures(&self) -> Vec<(String, u64)> {
         let Some(CouncilView { mut rules, .. }) = self.council else { return Vec::new() };

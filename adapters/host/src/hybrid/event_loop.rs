@@ -10,6 +10,7 @@ use crate::book::Book;
 use crate::council::runtime::{Checking, Clients, Links, Logger, Reservation, SendQueue, line_of};
 use crate::council::{self, Done, Heard};
 use crate::driver::{self, Driver};
+use crate::health::Pulse;
 use crate::lifecycle::{Clock, Stopped};
 use crate::observer::Durations;
 use crate::protocol::Service;
@@ -150,6 +151,13 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
     #[must_use]
     pub fn with_syncs(mut self, syncs: Arc<Durations>) -> Self {
         self.member.show_syncs(syncs);
+        self
+    }
+
+    /// Shows the turns of the event loop to whoever has a clone of the [pulse](crate::settings::Settings::pulse).
+    #[must_use]
+    pub fn with_pulse(mut self, pulse: Option<Pulse>) -> Self {
+        self.member.show_pulse(pulse);
         self
     }
 

@@ -10,6 +10,7 @@ use super::reads::Reads;
 use super::rules::{Decided, Epoch, Rules};
 use crate::council::{self, Answered, Asked, Done, Heard, check};
 use crate::driver;
+use crate::health::Pulse;
 use crate::lifecycle::Stopped;
 use crate::observer::Durations;
 use crate::protocol::{MemberMessage, Service};
@@ -165,6 +166,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
 
     pub(super) fn show_syncs(&mut self, syncs: Arc<Durations>) {
         self.node.show_syncs(syncs);
+    }
+
+    pub(super) fn show_pulse(&mut self, pulse: Option<Pulse>) {
+        self.node.show_pulse(pulse);
     }
 
     /// Takes an event of the council, for the log and the counters of the node.

@@ -131,8 +131,8 @@ impl Clocks {
         }
     }
 
-    /// Which clock is wrong, by how much, and what to do. `None` if this node knows of no such clock.
-    pub(super) fn trouble<S: Service>(
+    /// Which clock keeps the node from appending entries, if one does.
+    pub(super) fn refusal<S: Service>(
         &self,
         now: Now,
         replica: &Replica<S>,
@@ -153,6 +153,19 @@ impl Clocks {
                 name(slot)?,
                 readable(by)
             ));
+        }
+        None
+    }
+
+    /// Which clock is wrong, by how much, and what to do. `None` if this node knows of no such clock.
+    pub(super) fn trouble<S: Service>(
+        &self,
+        now: Now,
+        replica: &Replica<S>,
+        name: impl Fn(Slot) -> Option<NodeId>,
+    ) -> Option<String> {
+        if let Some(refusal) = self.refusal(now, replica, &name) {
+            return Some(refusal);
         }
         // After a pause of this node, messages that waited seem old. So two of them must say the same.
         let lasts = |it: &Fresh| it.ahead_since.is_some_and(|since| it.at >= since.after(LASTS));

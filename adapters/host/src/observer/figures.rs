@@ -61,7 +61,7 @@ impl Observer {
         let is_former = move |node, slot: Slot| roster.latest(node).is_some_and(|it| it.0 != slot);
         raft.peers().filter_map(move |(slot, peer)| {
             let node = book.entry(slot)?.node;
-            let silent = self.silence.lasts(now.mono, self.heard(slot));
+            let silent = self.silent_for(now, slot);
             (!is_former(node, slot)).then(|| (node, last.above(peer.matched), silent))
         })
     }

@@ -37,7 +37,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// After what time a line about something that lasts is repeated, so that an hour of the log shows it.
-const AGAIN: Span = Span::secs(600);
+pub(crate) const AGAIN: Span = Span::secs(600);
 
 /// The most events of one step that are logged. All are counted.
 const EVENTS: usize = 1_024;
@@ -130,6 +130,16 @@ impl Observer {
     /// When a message from a member last arrived.
     pub(crate) fn heard(&self, from: Slot) -> Instant {
         at(&self.heard, from)
+    }
+
+    /// For how long this node, which leads, has not heard a member.
+    pub(crate) fn silent_for(&self, now: Now, from: Slot) -> Span {
+        self.silence.lasts(now.mono, self.heard(from))
+    }
+
+    /// Notes that no member has taken the leadership that this node has offered.
+    pub(crate) const fn keeps_leading(&mut self) {
+        self.hands_over = false;
     }
 
     /// Notes that the replica takes an entry from before its restart as committed.
@@ -247,6 +257,16 @@ impl Observer {
         book: &Book,
     ) -> Option<String> {
         self.clocks.trouble(now, replica, |slot| book.entry(slot).map(|entry| entry.node))
+    }
+
+    /// The same, if the node appends no entries because of it.
+    pub(crate) fn refusal<S: Service>(
+        &self,
+        now: Now,
+        replica: &Replica<S>,
+        book: &Book,
+    ) -> Option<String> {
+        self.clocks.refusal(now, replica, |slot| book.entry(slot).map(|entry| entry.node))
     }
 
     /// Ends a turn. Returns the lines for the log, and one about clocks that a person must correct.

@@ -5,6 +5,7 @@ use crate::backup::transfer::part_asked;
 use crate::frame::{self, Kind};
 use crate::introduction::FirstFrame;
 use crate::protocol::{Ask, Hello, Reply, ReplyBody, Request, Service};
+use crate::transfer::Transfer;
 use quorate::StateMachine;
 use quorate::id::GroupId;
 use rustls::client::verify_server_name;
@@ -19,7 +20,7 @@ pub enum Role {
     Read,
     /// Send commands to the state machine, such as those for leases.
     Lease,
-    /// Add and remove members, and take backups.
+    /// Add and remove members, hand leadership over, and take backups.
     Administer,
 }
 
@@ -61,6 +62,7 @@ impl Role {
     fn needed_for<C, Q>(request: &Request<C, Q>) -> Self {
         match request.ask {
             Ask::Status if part_asked(request.number).is_some() => Self::Administer,
+            Ask::Status if Transfer::asked(request.number).is_some() => Self::Administer,
             Ask::Query(_) | Ask::Status | Ask::Members => Self::Read,
             Ask::Submit(_) => Self::Lease,
             Ask::Join { .. } | Ask::Leave { .. } => Self::Administer,

@@ -141,7 +141,7 @@ impl Node {
     /// Starts a node whose machine `core` makes of the group, and of a function that makes the event loop take a turn.
     fn start_core<S: Service<Command: Codec>, M: GroupHolder<S> + 'static>(
         config: &Config,
-        Settings { identity, rules, .. }: Settings,
+        Settings { identity, rules, pulse, .. }: Settings,
         state: S,
         rewriter: Option<PacketRewriter<S::Command>>,
         logger: Logger,
@@ -234,7 +234,8 @@ impl Node {
             server: context,
         };
         let member = EventLoop::new(config, (core, book), council, channels, rewriter, logger)
-            .with_syncs(syncs);
+            .with_syncs(syncs)
+            .with_pulse(pulse);
         // Dropped in this order, also after a panic: the other threads end when their events are refused.
         let is_running = Arc::new(());
         search(config.clone(), asker, generation, events.clone(), Arc::downgrade(&is_running))?;

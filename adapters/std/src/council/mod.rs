@@ -307,7 +307,7 @@ impl<S: Service> Work<S> {
                     self.member.disk_failed(now, effects);
                     return ControlFlow::Break(());
                 }
-                Event::Status(take) => take(self.member.status()),
+                Event::Status(take) => take(self.member.check(now, effects)),
                 Event::Stop => return ControlFlow::Break(()),
             }
         }

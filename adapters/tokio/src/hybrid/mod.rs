@@ -150,7 +150,7 @@ impl<S: Service<Command: Codec>> Node<S> {
     /// Starts a node whose machine `make` makes of the group, and of a function that makes the event loop take a turn.
     async fn start_core<M: GroupHolder<S> + 'static>(
         config: &Config,
-        Settings { identity, rules, .. }: Settings,
+        Settings { identity, rules, pulse, .. }: Settings,
         state: S,
         rewriter: Option<PacketRewriter<S::Command>>,
         logger: Logger,
@@ -236,7 +236,8 @@ impl<S: Service<Command: Codec>> Node<S> {
             server,
         };
         let member = EventLoop::new(&config, (core, book), council, channels, rewriter, logger)
-            .with_syncs(syncs);
+            .with_syncs(syncs)
+            .with_pulse(pulse);
         let running =
             Running { normal, packets, lines, member, _sending: sending, _searching: searching };
         let (end, ended) = watch::channel(None);

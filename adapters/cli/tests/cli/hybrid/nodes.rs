@@ -150,7 +150,7 @@ impl Nodes {
     pub(super) fn await_entries(&self, id: u64) {
         await_some("entries on the node", || {
             let ran = quorate(&format!("status --json --nodes {}", self.addresses[&id][0]));
-            let row: Value = serde_json::from_str(&ran.out).ok()?;
+            let row: Value = serde_json::from_str(ran.out.lines().next()?).ok()?;
             (row["applied"].as_u64()? > 0).then_some(())
         });
     }

@@ -54,6 +54,7 @@ impl<S: Service> Member<S> {
         sign: Message,
         effects: &mut Vec<Effect>,
     ) {
+        self.health.hear(now.mono, from, sign);
         if self.detector.verdict(node_of(from)).is_none() {
             // The detector answers only members that it watches.
             self.watch(now, effects);

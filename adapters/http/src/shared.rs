@@ -1,0 +1,31 @@
+//! Lets requests that wait at the same time share one look at the nodes. So a crowd of them costs as much as one.
+
+use std::sync::Arc;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+/// The result of the last look, and when it ended. Clones share it.
+#[derive(Clone, Debug)]
+pub(crate) struct Shared<T>(Arc<Mutex<Option<(Instant, T)>>>);
+
+impl<T> Default for Shared<T> {
+    fn default() -> Self {
+        Self(Arc::default())
+    }
+}
+
+impl<T: Clone> Shared<T> {
+    /// The result of the look that is under way, or else of this one.
+    pub(crate) async fn get(&self, look: impl Future<Output = T>) -> T {
+        let arrived = Instant::now();
+        let mut last = self.0.lock().await;
+        match &*last {
+            Some((ended, result)) if *ended > arrived => result.clone(),
+            _ => {
+                let result = look.await;
+                *last = Some((Instant::now(), result.clone()));
+                result
+            }
+        }
+    }
+}
