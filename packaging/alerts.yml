@@ -1,9 +1,10 @@
-# Rules for Prometheus, on the metrics of `quorate serve --http`. Check: promtool check rules alerts.yml
+# Rules for Prometheus, on the metrics of `quorate serve --http` and `quorate council serve --http`.
+# Give each group a job of its own, with a name that begins with "quorate".
 groups:
   - name: quorate
     rules:
       - alert: QuorateNodeDown
-        expr: up{job="quorate"} == 0 or quorate_up == 0
+        expr: up{job=~"quorate.*"} == 0 or quorate_up == 0
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -16,6 +17,35 @@ groups:
         annotations:
           summary: "No node of {{ $labels.job }} knows a leader"
           description: "Leases are neither granted nor renewed. Look at the connections between the nodes, their disks and clocks."
+      - alert: QuorateNoByzantineQuorum
+        expr: max by (job) (quorate_ready and (quorate_view or quorate_council_view)) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No member of the Byzantine group {{ $labels.job }} is ready"
+          description: "A group of 3f + 1 members needs 2f + 1 of them. /readyz of each member says what it lacks."
+      - alert: QuorateMemberCutOff
+        expr: quorate_has_leader == 0 and on (job) max by (job) (quorate_has_leader) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Node {{ $labels.instance }} knows no leader, although its group has one"
+          description: "The group tolerates one failure less. Look at the node's connections; its log names the members that it hears."
+      - alert: QuorateMemberSilent
+        expr: max by (job, node) (quorate_follower_silent_seconds) > 10
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The leader of {{ $labels.job }} has not heard node {{ $labels.node }} for {{ $value | humanizeDuration }}"
+          description: "The group tolerates one failure less. Start the node, repair its connections, or remove it with `quorate leave`."
+      - alert: QuorateNodeNotReady
+        # The rules above name a node that is down or knows no leader.
+        expr: quorate_ready == 0 unless (quorate_up == 0 or quorate_has_leader == 0)
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Node {{ $labels.instance }} cannot store, or cannot get a write through"
+          description: "Its /readyz says why: its disk, its clock, or the members that it does not reach."
       - alert: QuorateTwoLeaders
         expr: sum by (job) (quorate_is_leader) > 1
         for: 1m
@@ -36,11 +66,19 @@ groups:
         annotations:
           summary: "Node {{ $labels.instance }} has {{ $value | humanize }} committed entries left to apply"
       - alert: QuorateMemberLies
-        expr: increase(quorate_equivocations_total[1h]) > 0
+        # The gauges last until the member is replaced, also if the lie came before the first scrape or a restart.
+        expr: max by (job, instance) (quorate_accused or quorate_council_accused) > 0
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has proved that a member of its Byzantine group lies"
           description: "Its log names the member, and the file with the evidence. Replace the member."
+      - alert: QuorateCertificateExpires
+        expr: quorate_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires within 14 days, or has expired"
+          description: "Members and clients refuse the node from then on. Replace the file; `quorate keys` makes a new one."
       - alert: QuorateLeasesNearlyFull
         expr: quorate_leases / quorate_leases_limit > 0.9
         for: 5m

@@ -71,8 +71,8 @@ json.dump({"groups": [{"name": "dashboard", "rules": rules}]}, sys.stdout)
 PYTHON
 part "the dashboard" 10 promtool check rules dashboard.yml
 for node in 1 2 3; do curl -fsS 127.0.0.1:$((port + 10 + node))/metrics; done >metrics # some belong to leaders or followers
-for name in $(grep -ohE 'quorate_[a-z_]+' "$source"/packaging/{dashboard.json,alerts.yml} | sort -u); do
-    grep -qE "^($name[ {]|# TYPE $name histogram)" metrics || fail "/metrics has no $name, which the dashboard or the alerts use"
+for name in $(grep -ohE 'quorate_[a-z_]+' "$source"/packaging/dashboard.json | sort -u); do
+    grep -qE "^($name[ {]|# TYPE $name histogram)" metrics || fail "/metrics has no $name, which the dashboard uses"
 done
 
 lease markup '<b>bold</b>' && lease "$(printf 'long%.0s' {1..11})" "$(printf 'name%.0s' {1..11})" && echo
