@@ -5,6 +5,7 @@
 //! says.
 
 mod anyway;
+mod keyed;
 
 use crate::frame;
 use crate::passing::is_passing;
@@ -12,7 +13,6 @@ use crate::protocol::{self, Ask, ReplyBody, Service, Status, Welcome};
 use crate::store::random;
 use anyway::Accepting;
 use quorate::client::{self, Input, Kind, Outcome, Output, What};
-use quorate::codec::digest;
 use quorate::id::{ClientId, GroupId, Members, NodeId};
 use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, replica};
@@ -251,6 +251,7 @@ impl Node {
 pub struct Asking<S: Service> {
     machine: client::Client<WorkOf<S>, SaidOf<S>>,
     outbox: Vec<Output<SaidOf<S>>>,
+    numbers: keyed::Numbers,
     group: GroupId,
     /// The timeout of requests that have none of their own.
     usual: Duration,
@@ -308,6 +309,7 @@ impl<S: Service> Asking<S> {
         Ok(Self {
             machine,
             outbox: Vec::new(),
+            numbers: keyed::Numbers::default(),
             group,
             usual: timeout,
             next_timeout: None,
@@ -329,9 +331,7 @@ impl<S: Service> Asking<S> {
     /// long as it remembers the session.
     #[must_use]
     pub fn with_key(mut self, key: &[u8]) -> Self {
-        // Sessions with the highest numbers belong to critical commands.
-        let session = ClientId::new(digest(key) >> 2);
-        self.machine = self.machine.in_session(session);
+        self.machine = self.machine.in_session(keyed::session_of(key));
         self
     }
 
@@ -424,9 +424,14 @@ impl<S: Service> Asking<S> {
     /// Passes to the machine what was received from a node.
     fn hear_group(&mut self, now: Now, node: u8, heard: Heard<ReplyOf<S>>) -> Next<SaidOf<S>> {
         let input = match heard {
-            Heard::Reply(protocol::Reply { number, body }) => self
-                .reply(node, body)
-                .map_or(Input::Tick, |reply| Input::Reply { node, attempt: number, reply }),
+            Heard::Reply(protocol::Reply { number, body }) => {
+                let attempt = self.numbers.attempt(number);
+                self.reply(node, body).map_or(Input::Tick, |reply| Input::Reply {
+                    node,
+                    attempt,
+                    reply,
+                })
+            }
             Heard::NotReached(trouble) => {
                 self.note(node, trouble);
                 self.not_sent()
@@ -471,7 +476,7 @@ impl<S: Service> Asking<S> {
             Some(Output::Done(outcome)) => Next::Done(self.conclude(outcome)),
             Some(Output::Send { node, attempt, what }) => {
                 self.asked = (node, attempt);
-                match self.frame(attempt, what) {
+                match self.frame(self.numbers.of(attempt), what) {
                     Ok(frame) => self.send(now, node, frame, matches!(what, What::Command { .. })),
                     Err(error) => {
                         self.rejection =

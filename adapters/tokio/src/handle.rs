@@ -125,8 +125,11 @@ impl<S: Service> Handle<S> {
         command: S::Command,
     ) -> Result<S::Response, Failure> {
         let (_turn, left) = self.turn(&self.pool.turns[0]).await?;
-        let mut session = self.pool.new_session()?.with_key(key);
-        session.ask(Work::Command(command), left, false).await?.0.response()
+        // If the future is dropped, so is the session, and the pool makes another.
+        let mut session = self.pool.session()?;
+        let outcome = session.ask_once(key, Work::Command(command), left).await;
+        self.pool.idle.lock().unwrap_or_else(PoisonError::into_inner).push(session);
+        outcome?.0.response()
     }
 
     /// Sends a linearizable read: the answer contains everything that was acknowledged before the call.

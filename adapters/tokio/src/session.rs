@@ -32,10 +32,17 @@ impl<S: Service> Session<S> {
         Ok(Self { asking, connections: BTreeMap::new(), clock: Clock::default(), identity })
     }
 
-    /// The same, with a session id that follows from a key.
-    pub(crate) fn with_key(mut self, key: &[u8]) -> Self {
-        self.asking = self.asking.with_key(key);
-        self
+    /// Sends a command like [`ask`](Self::ask), in the session that follows from a key.
+    pub(crate) async fn ask_once(
+        &mut self,
+        key: &[u8],
+        work: WorkOf<S>,
+        within: Option<Duration>,
+    ) -> Result<Aged<SaidOf<S>>, Failure> {
+        let own = self.asking.enter_key(key)?;
+        let outcome = self.ask(work, within, false).await;
+        self.asking.leave_key(own);
+        outcome
     }
 
     /// Sends a request, and repeats it until the outcome is known or the time is over. `within` is a timeout of its own, and
