@@ -255,7 +255,10 @@ impl<L: Service + Clone> Service for Beside<L> {
 
     fn answer(&self, query: &Self::Query) -> Self::Answer {
         let query = match query {
-            Extended::First(query) => return Extended::First(self.first.answer(query)),
+            Extended::First(query) => {
+                let page = self.first.answer_page(query);
+                return Extended::First(page.unwrap_or_else(|| self.first.answer(query)));
+            }
             Extended::Second(query) => query,
         };
         Extended::Second(match query {

@@ -77,7 +77,7 @@ pub struct Lease {
 }
 
 impl Lease {
-    fn new(scope: Name, lease: &lease::Lease) -> Self {
+    pub(crate) fn new(scope: Name, lease: &lease::Lease) -> Self {
         let lease::Lease { holder, token, duration, expires_at, .. } = *lease;
         Self { scope, holder, token, duration, expires_at }
     }
@@ -107,6 +107,10 @@ impl Service for Custody {
 
     fn answer(&self, query: &Query) -> Answer {
         self.table().answer(query)
+    }
+
+    fn answer_page(&self, query: &Query) -> Option<Answer> {
+        self.table().answer_page(query)
     }
 
     fn duplicate(&self) -> Option<Self> {
@@ -143,6 +147,10 @@ impl Service for Table {
                 Err(_) => Answer::Forgotten(Compacted { floor: self.changed() }),
             },
         }
+    }
+
+    fn answer_page(&self, query: &Query) -> Option<Answer> {
+        crate::lease_page::answer(self, query)
     }
 
     fn figures(&self) -> Vec<(&'static str, u64)> {

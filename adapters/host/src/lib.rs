@@ -118,6 +118,9 @@ pub mod joining;
 #[cfg(feature = "node")]
 pub mod lease;
 #[cfg(feature = "node")]
+#[doc(hidden)]
+pub mod lease_page;
+#[cfg(feature = "node")]
 pub mod lifecycle;
 pub mod log;
 #[cfg(feature = "node")]

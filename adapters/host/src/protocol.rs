@@ -36,6 +36,13 @@ pub trait Service:
     /// Answers a query from the present state.
     fn answer(&self, query: &Self::Query) -> Self::Answer;
 
+    /// The answer to a query for a page of leases, if this is one. It is no part of [`answer`](Self::answer), which must be
+    /// the same on all members of a council, whatever their programs.
+    #[doc(hidden)]
+    fn answer_page(&self, _query: &Self::Query) -> Option<Self::Answer> {
+        None
+    }
+
     /// A second state with the same configuration. Its content does not matter. In a group with Raft and PBFT it stays at the last
     /// opening, and answers [signed reads](crate::hybrid::Certified). Without one, each such read ends an epoch.
     fn duplicate(&self) -> Option<Self>
