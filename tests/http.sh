@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Starts three nodes that answer HTTP, and checks what their users see: a lease by curl, the API against its own
+# Starts nodes that answer HTTP, and checks what their users see: a lease by curl, the API against its own
 # description, the metrics with the alerts and the dashboard, and the page in a browser. It installs the tools that it
 # needs. The last line is `http: ok`.
 #
@@ -25,7 +25,7 @@ debian() { # The browser; and promtool, without the server that its package woul
     apt-get update -qq && apt-get download -qq prometheus && dpkg-deb -x prometheus_*.deb . || return 1
     [ -n "$has_browser" ] || apt-get install -y -qq --no-install-recommends chromium chromium-driver
 }
-python() { python3 -m venv --without-pip venv && python3 -m pip --python venv/bin/python install -q schemathesis; }
+python() { python3 -m venv --without-pip venv && python3 -m pip --python venv/bin/python install -q --no-compile schemathesis; }
 export -f debian python
 export PATH=$PATH:$home/usr/bin PIP_DISABLE_PIP_VERSION_CHECK=1
 part "packages of Debian" 300 bash -c debian >debian.log 2>&1 & debian=$!
@@ -40,19 +40,25 @@ for node in 1 2 3; do
     done
     "$program" serve --config "$home/$node.toml" --http 127.0.0.1:$((port + 10 + node)) 2>"$node.log" & processes+=($!)
 done
+# The API is checked beside the other parts, on a group of its own, because the check of the page kills nodes.
+printf '[node]\nid = 1\nlisten = "%s"\ndata = "alone"\n[[member]]\nid = 1\naddress = "%s"\n' 127.0.0.1:$((port + 4)){,} >alone.toml
+"$program" serve --config "$home/alone.toml" --http 127.0.0.1:$((port + 14)) 2>alone.log &
 ready() { until curl -fs "$1/readyz"; do sleep 0.1; done; }
 export -f ready
+api() {
+    part "packages of Python" 300 bash -c python
+    part "a group of one" 20 bash -c 'ready "$1"' _ 127.0.0.1:$((port + 14))
+    # Events do not end. The description limits names in characters, and the group in bytes; in ASCII both are the same.
+    # A request has a key or works without a quorum, which the description cannot say. A timeout of 1 ms rightly ends in 503.
+    printf '[parameters]\nwithout_quorum = "false"\nwait_ms = "0"\ntimeout_ms = "30000"\n' >schemathesis.toml
+    part "the API as described" 120 venv/bin/schemathesis run "http://127.0.0.1:$((port + 14))/openapi.json" \
+        --exclude-path /v1/events --seed 1 --max-examples 10 --generation-codec ascii --generation-database none --no-color
+}
+api >api.out 2>&1 & api=$!
 part "a leader" 20 bash -c 'ready "$1"' _ "$http"
 
 lease() { curl -fsS -X PUT "$http/v1/leases/$1" -d "{\"holder\": \"$2\", \"duration_ms\": 3600000}"; }
 lease db ann | grep -q '"holder":"ann","token":' || fail "curl was given no lease"
-
-part "packages of Python" 300 bash -c python
-# Events do not end. The description limits names in characters, and the group in bytes; in ASCII both are the same.
-# A request has a key or works without a quorum, which the description cannot say.
-printf '[parameters]\nwithout_quorum = "false"\n' >schemathesis.toml
-part "the API as described" 60 venv/bin/schemathesis run "http://$http/openapi.json" --exclude-path /v1/events \
-    --seed 1 --max-examples 10 --generation-codec ascii --generation-database none --no-color
 
 wait "$debian" || { cat debian.log; fail "the packages of Debian"; }
 tail -n 1 debian.log
@@ -76,5 +82,7 @@ for name in $(grep -ohE 'quorate_[a-z_]+' "$source"/packaging/dashboard.json | s
 done
 
 lease markup '<b>bold</b>' && lease "$(printf 'long%.0s' {1..11})" "$(printf 'name%.0s' {1..11})" && echo
-part "the page" 60 python3 "$source/tests/page.py" $((port + 10)) "${processes[@]}" ${pictures:+"$pictures"}
+part "the page" 180 python3 "$source/tests/page.py" $((port + 10)) "${processes[@]}" ${pictures:+"$pictures"}
+wait "$api" || { cat api.out; fail "the API"; }
+grep '^== .*: ok' api.out
 echo "http: ok"

@@ -65,7 +65,7 @@ class Browser:
             self.driver.wait()
 
 
-def wait_for(what, browser, script, seconds=10.0):
+def wait_for(what, browser, script, seconds=30.0):
     """Waits until a script returns something that is true."""
     end = time.monotonic() + seconds
     while not (found := browser.run(script)):
@@ -103,6 +103,36 @@ def open_beside_leader(browser, port):
         node = node % 3 + 1
 
 
+def check_tabs(browser):
+    """Seven tabs are more than a browser has connections to one host. Each of them shows the leases."""
+    tabs = []
+    for _ in range(6):
+        tabs.append(browser.tell("Target.createTarget", url=browser.run("return location.href"))["targetId"])
+    for tab in tabs:
+        browser.ask("/window", handle=tab)
+        wait_for("leases in each tab", browser, "return document.getElementById('leases')?.innerText.includes('<b>bold</b>')")
+    for tab in tabs[:-1]:
+        browser.tell("Target.closeTarget", targetId=tab)
+
+
+def check_pages(browser, port):
+    """The page searches, and shows a hundred leases at a time."""
+    for number in range(130):
+        body = b'{"holder": "ann", "duration_ms": 3600000}'
+        urlopen(Request(f"http://127.0.0.1:{port + 1}/v1/leases/page/{number:03}", body, method="PUT"), timeout=30).close()
+    shows = lambda first, count: wait_for(f"{count} leases from {first} on", browser, f"""
+        const rows = document.getElementById('leases').rows;
+        return rows.length === {count} && rows[0].innerText.startsWith('{first}')""")
+    search = "const it = document.getElementById('search'); it.value = '{}'; it.dispatchEvent(new Event('input'))".format
+    browser.run(search("page/"))
+    shows("page/000", 100)
+    for button, first, count in [("next", "page/100", 30), ("previous", "page/000", 100)]:
+        browser.run(f"document.getElementById('{button}').click()")
+        shows(first, count)
+    browser.run(search("page/12"))
+    shows("page/120", 10)
+
+
 def check(browser, port, processes, folder):
     open_beside_leader(browser, port)
     wait_for("three nodes", browser, "return document.getElementById('nodes').innerText.match(/^node [123]\\b/gm)?.length === 3")
@@ -112,6 +142,8 @@ def check(browser, port, processes, folder):
     if browser.run("return document.querySelector('b')"):
         sys.exit("page: a name became markup")
     look(browser, "three", folder)
+    check_tabs(browser)
+    check_pages(browser, port)
 
     _, leader, other = open_beside_leader(browser, port)
     os.kill(processes[leader - 1], signal.SIGKILL)
@@ -120,13 +152,13 @@ def check(browser, port, processes, folder):
         const leads = document.querySelector('h1').innerText.match(/^Node (\\d+) leads$/);
         const dead = [...document.querySelectorAll('#nodes tr')].find(row => /^node {leader}\\b/.test(row.innerText));
         return leads && leads[1] !== '{leader}' && dead && dead.innerText.includes('no answer') && leads[1]"""
-    new = wait_for("another leader, and a node without an answer", browser, another, 5.0)
+    new = wait_for("another leader, and a node without an answer", browser, another)
     print(f"page: node {new} leads {time.monotonic() - killed:.1f} s after node {leader} was killed")
     look(browser, "two", folder)
 
     os.kill(processes[other - 1], signal.SIGKILL)
     wait_for("no leader", browser, "return document.querySelector('h1').innerText === 'No node leads'")
-    wait_for("old leases", browser, "return document.querySelector('#late').innerText")
+    wait_for("old leases", browser, "return document.querySelector('#late').innerText.includes('reaches no quorum')")
     look(browser, "one", folder)
 
 

@@ -9,11 +9,13 @@ use quorate_host::connections::reserve_files;
 use quorate_host::council::runtime::Monitor;
 use quorate_host::health::Pulse;
 use quorate_host::tls::Identity;
-use quorate_http::{Gateway, Router, member_routes, serve, serve_securely};
+use quorate_http::{Gateway, Router, member_routes, serve_until};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::LazyLock;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
+use tokio::sync::watch;
 
 /// The most connections of clients, if the process may open enough files.
 const CONNECTIONS: usize = 1_024;
@@ -24,13 +26,31 @@ const OWN: usize = 36;
 /// How long the group has to answer a request.
 const PATIENCE: Duration = Duration::from_secs(5);
 
+/// Whether the server of this process is to end. The server has the only receiver, and drops it when it has ended.
+static ENDING: LazyLock<watch::Sender<bool>> = LazyLock::new(|| watch::Sender::new(false));
+
+/// Ends the server, if there is one, and waits until it has answered the requests under way.
+pub(crate) async fn finish() {
+    ENDING.send_replace(true);
+    ENDING.closed().await;
+}
+
+/// A server that runs. Dropping it does what [`finish`] does.
+pub(crate) struct Server(Runtime);
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.0.block_on(finish());
+    }
+}
+
 /// Starts the server. It ends when the value is dropped.
 pub(crate) fn start(
     config: &Config,
     identity: Option<&Identity>,
     address: &str,
     pulse: &Pulse,
-) -> Result<Runtime, Failure> {
+) -> Result<Server, Failure> {
     let refused = |error: &dyn std::fmt::Display| Failure::Refused(error.to_string());
     let (runtime, listener) = listen(address)?;
     let mut nodes = vec![local(&config.node.listen)];
@@ -42,8 +62,7 @@ pub(crate) fn start(
     let routes = gateway.map_err(|error| refused(&error))?.with_pulse(pulse.clone()).routes();
     let own = OWN * nodes.len();
     let connections = reserve_files(CONNECTIONS + own).saturating_sub(own).max(16);
-    answer(&runtime, listener, routes, connections, shown, &format!("node {}", config.node.id));
-    Ok(runtime)
+    Ok(answer(runtime, listener, routes, connections, shown, &format!("node {}", config.node.id)))
 }
 
 /// The identity of an HTTP server. While a group changes over to TLS, clients may have no certificate yet.
@@ -53,23 +72,23 @@ fn shown(identity: Option<&Identity>) -> Option<&Identity> {
 
 /// Answers requests on this runtime: over HTTPS, if there is an identity.
 fn answer(
-    runtime: &Runtime,
+    runtime: Runtime,
     listener: TcpListener,
     routes: Router,
     connections: usize,
     identity: Option<&Identity>,
     name: &str,
-) {
+) -> Server {
     if let Ok(address) = listener.local_addr() {
         let how = if identity.is_some() { "HTTPS" } else { "HTTP" };
         log::info(format!("{name} answers {how} on {address}"));
     }
-    match identity.cloned() {
-        Some(identity) => {
-            runtime.spawn(task(serve_securely(listener, routes, connections, identity)))
-        }
-        None => runtime.spawn(task(serve(listener, routes, connections))),
-    };
+    let (identity, mut ending) = (identity.cloned(), ENDING.subscribe());
+    runtime.spawn(task(async move {
+        let stop = async { drop(ending.wait_for(|it| *it).await) };
+        serve_until(listener, routes, connections, identity, stop).await;
+    }));
+    Server(runtime)
 }
 
 /// A server for the health and the metrics of a member of a Byzantine group, which has not started yet.
@@ -88,15 +107,9 @@ impl ForMember {
     }
 
     /// Starts the server. It ends when the value is dropped.
-    pub(crate) fn start(
-        self,
-        name: &str,
-        identity: Option<&Identity>,
-        monitor: Monitor,
-    ) -> Runtime {
+    pub(crate) fn start(self, name: &str, identity: Option<&Identity>, monitor: Monitor) -> Server {
         let Self { runtime, listener, connections } = self;
-        answer(&runtime, listener, member_routes(monitor), connections, shown(identity), name);
-        runtime
+        answer(runtime, listener, member_routes(monitor), connections, shown(identity), name)
     }
 }
 

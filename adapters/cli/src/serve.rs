@@ -271,8 +271,8 @@ fn on_tokio(
     })
 }
 
-/// The future is ready once the process has got SIGTERM or SIGINT. That may have been before this call, while a node ended that
-/// starts anew in the same process.
+/// The future is ready once the process has got SIGTERM or SIGINT and has answered its HTTP requests. That may have been before this
+/// call, while a node ended that starts anew in the same process.
 #[cfg(unix)]
 fn stop_signal() -> io::Result<impl Future<Output = ()>> {
     static STOPPED: Mutex<Option<watch::Receiver<bool>>> = Mutex::new(None);
@@ -303,6 +303,8 @@ fn watch_signals() -> io::Result<watch::Receiver<bool>> {
             _ = end.recv() => {}
             _ = interrupt.recv() => {}
         }
+        // The requests under way need the node: it may be the only one of its group.
+        crate::http::finish().await;
         let _ = stop.send(true);
     };
     thread::Builder::new().name("signals".to_owned()).spawn(move || runtime.block_on(wait))?;
@@ -314,5 +316,6 @@ fn watch_signals() -> io::Result<watch::Receiver<bool>> {
 fn stop_signal() -> io::Result<impl Future<Output = ()>> {
     Ok(async {
         let _ = tokio::signal::ctrl_c().await;
+        crate::http::finish().await;
     })
 }

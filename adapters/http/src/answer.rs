@@ -4,7 +4,6 @@ use axum::http::header::{CONTENT_TYPE, RETRY_AFTER};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use quorate::data::Text;
-use quorate::lease::Name;
 use quorate_tokio::Failure;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -35,7 +34,7 @@ pub(crate) struct Refusal {
     message: String,
     /// The present holder of a lease, if that is the reason.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) holder: Option<Name>,
+    pub(crate) holder: Option<String>,
     /// When to try again.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) retry_in_ms: Option<u64>,
@@ -48,6 +47,17 @@ impl Refusal {
 
     pub(crate) fn malformed(message: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, "malformed", message)
+    }
+
+    /// The request had no effect, and may be repeated in a second.
+    pub(crate) fn unavailable(error: &'static str, message: impl Into<String>) -> Self {
+        let refusal = Self::new(StatusCode::SERVICE_UNAVAILABLE, error, message);
+        Self { retry_in_ms: Some(1_000), ..refusal }
+    }
+
+    /// The request took effect once or not at all.
+    pub(crate) fn unknown(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::GATEWAY_TIMEOUT, "unknown", message)
     }
 
     /// The group sent an answer that does not fit the request.
@@ -72,12 +82,8 @@ impl From<Failure> for Refusal {
     fn from(failure: Failure) -> Self {
         let message = failure.to_string();
         match failure {
-            Failure::NoAnswer { .. } => {
-                let mut refusal = Self::new(StatusCode::SERVICE_UNAVAILABLE, "no_quorum", message);
-                refusal.retry_in_ms = Some(1_000);
-                refusal
-            }
-            Failure::Unknown { .. } => Self::new(StatusCode::GATEWAY_TIMEOUT, "unknown", message),
+            Failure::NoAnswer { .. } => Self::unavailable("no_quorum", message),
+            Failure::Unknown { .. } => Self::unknown(message),
             _ => Self::new(StatusCode::BAD_REQUEST, "refused", message),
         }
     }
@@ -85,13 +91,15 @@ impl From<Failure> for Refusal {
 
 /// The object in the body of a request. A `Content-Type` is not needed.
 pub(crate) fn object<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refusal> {
+    if matches!(body, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
+        let message = "the body begins with the byte order mark of UTF-16; send it as UTF-8";
+        return Err(Refusal::malformed(message));
+    }
+    // RFC 8259, section 8.1, lets a parser ignore the byte order mark.
+    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     serde_json::from_slice(body).map_err(|error| {
         Refusal::malformed(format!("the body is not the expected JSON object: {error}"))
     })
-}
-
-pub(crate) fn name(text: &str) -> Result<Name, Refusal> {
-    Name::new(text).map_err(|error| Refusal::malformed(error.to_string()))
 }
 
 pub(crate) fn text(text: &str) -> Result<Text, Refusal> {

@@ -41,9 +41,11 @@ struct Timeout {
 
 /// A request that is to be sent to the group.
 pub(crate) struct Call {
-    gateway: Gateway,
+    pub(crate) gateway: Gateway,
     /// Its own timeout.
     within: Option<Duration>,
+    /// From when the timeout counts.
+    began: Instant,
     turn: Option<OwnedSemaphorePermit>,
 }
 
@@ -54,7 +56,7 @@ impl FromRequestParts<Gateway> for Call {
         match Query::try_from_uri(&parts.uri) {
             Ok(Query(Timeout { timeout_ms: millis @ (None | Some(1..=LONGEST)) })) => {
                 let within = millis.map(Duration::from_millis);
-                Ok(Self { gateway: gateway.clone(), within, turn: None })
+                Ok(Self { gateway: gateway.clone(), within, began: Instant::now(), turn: None })
             }
             _ => Err(Refusal::malformed(format!("timeout_ms is a number from 1 to {LONGEST}"))),
         }
@@ -72,7 +74,8 @@ pub(crate) enum Needs {
 }
 
 impl Call {
-    /// Waits until the request may be sent, and returns the handle for it. The place is kept until the call is dropped.
+    /// Waits until the request may be sent, and returns the handle for it. The place is kept until the call is dropped,
+    /// and all handles of a call share its own timeout.
     pub(crate) async fn leases(&mut self, needs: Needs) -> Result<Handle<Table>, Refusal> {
         self.turn(needs, self.gateway.leases.clone()).await
     }
@@ -82,19 +85,27 @@ impl Call {
         self.turn(needs, self.gateway.data.clone()).await
     }
 
+    /// Gives up the place. The next handle waits for one again, and has the whole timeout.
+    pub(crate) fn rest(&mut self) {
+        self.turn = None;
+    }
+
     async fn turn<S: Service>(
         &mut self,
         needs: Needs,
         to: Handle<S>,
     ) -> Result<Handle<S>, Refusal> {
-        let (Turns { strict, changes, reads }, began) = (&self.gateway.turns, Instant::now());
+        let Turns { strict, changes, reads } = &self.gateway.turns;
         let among = match needs {
             Needs::Quorum => strict,
             Needs::Taker => changes,
             Needs::State => reads,
         };
-        self.turn = Some(self.gateway.place(among, self.within).await?);
-        let waited = Duration::from_millis(Span::from(began.elapsed()).as_millis());
+        if self.turn.is_none() {
+            self.began = Instant::now();
+            self.turn = Some(self.gateway.place(among, self.within).await?);
+        }
+        let waited = Duration::from_millis(Span::from(self.began.elapsed()).as_millis());
         let left = |within: Duration| within.saturating_sub(waited).max(Duration::from_millis(1));
         Ok(self.within.map(|within| to.within(left(within))).unwrap_or(to))
     }

@@ -1,9 +1,10 @@
 //! Requests about counters, texts and sets, which also work without a quorum.
 
-use crate::answer::{Answer, Refusal, key, name, object, text};
+use crate::answer::{Answer, Refusal, key, object, text};
 use crate::call::{Call, Needs};
+use crate::names::{Named, Shortened, with_uncertain};
 use axum::body::Bytes;
-use axum::extract::{Path, Query};
+use axum::extract::{Extension, Query};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response as HttpResponse};
 use quorate::crdt::Error;
@@ -41,6 +42,11 @@ struct Element {
     element: String,
 }
 
+#[derive(Deserialize)]
+pub(crate) struct InQuery {
+    element: Option<String>,
+}
+
 /// A result, and how old the state is from which it was made, if the group had no quorum.
 #[derive(Serialize)]
 struct Aged<T> {
@@ -73,29 +79,45 @@ struct Done {
 }
 
 pub(crate) async fn list(
-    call: Call,
+    mut call: Call,
     Query(options): Query<Options>,
 ) -> Result<HttpResponse, Refusal> {
-    let prefix = options.prefix.clone();
-    match read(call, &options, Wanted::List { prefix }).await? {
-        (Said::Names(names), age) => Ok(Aged::answer(Names { names }, age)),
+    let (mut names, mut age) = names_with(&mut call, &options, &options.prefix).await?;
+    let mut uncertain = Vec::new();
+    if let Some(shortened) = Shortened::of(&options.prefix) {
+        let (found, older) = names_with(&mut call, &options, shortened.prefix()).await?;
+        uncertain.extend(found.into_iter().filter(|name| shortened.hides(name)));
+        age = age.max(older);
+    }
+    names.extend(&uncertain);
+    names.sort_unstable();
+    Ok(with_uncertain(Aged::answer(Names { names }, age), uncertain.len()))
+}
+
+async fn names_with(
+    call: &mut Call,
+    options: &Options,
+    prefix: &str,
+) -> Result<(Vec<Name>, Option<Span>), Refusal> {
+    match read(call, options, Wanted::List { prefix: prefix.to_owned() }).await? {
+        (Said::Names(names), age) => Ok((names, age)),
         _ => Err(Refusal::unexpected()),
     }
 }
 
 pub(crate) async fn one(
-    call: Call,
-    Path(of): Path<String>,
+    mut call: Call,
+    Extension(of): Extension<Named>,
     Query(options): Query<Options>,
 ) -> Result<HttpResponse, Refusal> {
-    match read(call, &options, Wanted::One { name: name(&of)? }).await? {
+    match read(&mut call, &options, Wanted::One { name: of.name }).await? {
         (Said::Entry(entry), age) => Ok(Aged::<Entry>::answer(entry, age)),
         _ => Err(Refusal::unexpected()),
     }
 }
 
 /// The parts of a request for a change.
-type Asked = (Call, Path<String>, Query<Options>, HeaderMap, Bytes);
+type Asked = (Call, Extension<Named>, Query<Options>, HeaderMap, Bytes);
 
 pub(crate) async fn add(asked: Asked) -> Result<HttpResponse, Refusal> {
     let command = |name, body: &[u8]| {
@@ -119,9 +141,18 @@ pub(crate) async fn insert(asked: Asked) -> Result<HttpResponse, Refusal> {
     change(asked, command).await
 }
 
-pub(crate) async fn remove(asked: Asked) -> Result<HttpResponse, Refusal> {
+/// The element is in the query, or else in the body, which proxies and generated clients may drop from a `DELETE`.
+pub(crate) async fn remove(
+    Query(InQuery { element }): Query<InQuery>,
+    asked: Asked,
+) -> Result<HttpResponse, Refusal> {
     let command = |name, body: &[u8]| {
-        Ok(Command::Remove { name, element: text(&object::<Element>(body)?.element)? })
+        let element = match (element, body.is_empty()) {
+            (Some(element), true) => element,
+            (None, false) => object::<Element>(body)?.element,
+            _ => return Err(Refusal::malformed("name the element once, as `?element=TEXT`")),
+        };
+        Ok(Command::Remove { name, element: text(&element)? })
     };
     change(asked, command).await
 }
@@ -131,7 +162,7 @@ pub(crate) async fn delete(asked: Asked) -> Result<HttpResponse, Refusal> {
 }
 
 async fn read(
-    mut call: Call,
+    call: &mut Call,
     options: &Options,
     query: Wanted,
 ) -> Result<(Said, Option<Span>), Refusal> {
@@ -149,10 +180,10 @@ async fn read(
 
 /// Sends the command that `command` makes of the name and the body.
 async fn change(
-    (mut call, Path(of), Query(options), headers, body): Asked,
+    (mut call, Extension(of), Query(options), headers, body): Asked,
     command: impl FnOnce(Name, &[u8]) -> Result<Command, Refusal>,
 ) -> Result<HttpResponse, Refusal> {
-    let command = command(name(&of)?, &body)?;
+    let command = command(of.name, &body)?;
     let key = key(&headers, &format!("{command:?}"))?;
     let command = Extended::Second(command);
     let (said, age) = match (key, options.without_quorum) {

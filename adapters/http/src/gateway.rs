@@ -2,9 +2,11 @@
 
 use crate::answer::Refusal;
 use crate::call::Turns;
-use crate::{data, events, health, leases, metrics, node};
+use crate::names::{Action, by_name};
+use crate::waiting::Waiters;
+use crate::{acquire, changes, data, events, health, leases, metrics, node};
 use axum::Router;
-use axum::body::to_bytes;
+use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::extract::State;
 use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE, HOST, ORIGIN};
@@ -12,6 +14,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post, put};
+use futures_util::StreamExt as _;
 use quorate::id::GroupId;
 use quorate::lease::Table;
 use quorate_host::data::Beside;
@@ -31,7 +34,7 @@ async fn refuse_other_sites(request: Request, next: Next) -> Response {
     next.run(request).await
 }
 
-/// Refuses requests under `/v1` that the certificate of the client does not allow. Without TLS everybody may send them.
+/// Refuses requests for leases and data that the certificate of the client does not allow. Without TLS everybody may send them.
 async fn refuse_without_role(
     State(group): State<GroupId>,
     request: Request,
@@ -39,7 +42,8 @@ async fn refuse_without_role(
 ) -> Response {
     let guest = request.extensions().get::<Guest>().cloned().unwrap_or(Guest::Anybody);
     let needed = if request.method().is_safe() { Role::Read } else { Role::Lease };
-    if request.uri().path().starts_with("/v1/") && guest.role(group) < Some(needed) {
+    let path = request.uri().path();
+    if (path.starts_with("/v1/") || path == changes::PATH) && guest.role(group) < Some(needed) {
         let message = format!(
             "show a certificate with the role `{}` in group {group}; `quorate keys` makes one",
             needed.word()
@@ -52,12 +56,23 @@ async fn refuse_without_role(
 /// Waits for the whole body, but not for ever.
 async fn read_body(request: Request, next: Next) -> Response {
     let (parts, body) = request.into_parts();
-    let refusal = match timeout(PATIENCE, to_bytes(body, BODY)).await {
-        Ok(Ok(body)) => return next.run(Request::from_parts(parts, body.into())).await,
-        Ok(Err(_)) => (StatusCode::PAYLOAD_TOO_LARGE, "the body is too long"),
-        Err(_) => (StatusCode::REQUEST_TIMEOUT, "the body did not arrive in time"),
-    };
-    Refusal::new(refusal.0, "malformed", refusal.1).into_response()
+    let late = Err((StatusCode::REQUEST_TIMEOUT, "the body did not arrive within 30 s"));
+    match timeout(PATIENCE, whole(body)).await.unwrap_or(late) {
+        Ok(body) => next.run(Request::from_parts(parts, body.into())).await,
+        Err((status, message)) => Refusal::new(status, "malformed", message).into_response(),
+    }
+}
+
+async fn whole(body: Body) -> Result<Vec<u8>, (StatusCode, &'static str)> {
+    let (mut parts, mut whole) = (body.into_data_stream(), Vec::new());
+    while let Some(part) = parts.next().await {
+        let cut = (StatusCode::BAD_REQUEST, "the body is incomplete, or its chunks are malformed");
+        whole.extend_from_slice(&part.map_err(|_| cut)?);
+        if whole.len() > BODY {
+            return Err((StatusCode::PAYLOAD_TOO_LARGE, "the body has more than 16 KiB"));
+        }
+    }
+    Ok(whole)
 }
 
 fn is_from_other_site(headers: &HeaderMap) -> bool {
@@ -76,7 +91,9 @@ async fn refuse_in_json(request: Request, next: Next) -> Response {
     let text = to_bytes(body, BODY).await.unwrap_or_default();
     let message = match parts.status {
         StatusCode::NOT_FOUND => "there is no such path; /openapi.json lists them".into(),
-        StatusCode::METHOD_NOT_ALLOWED => "this path does not know the method".into(),
+        StatusCode::METHOD_NOT_ALLOWED => {
+            "this path does not know the method; if its last part belongs to a name, write the slash as %2F".into()
+        },
         _ => String::from_utf8_lossy(&text),
     };
     let refusal = Refusal::new(parts.status, "malformed", message).into_response();
@@ -102,6 +119,7 @@ pub struct Gateway {
     pub(crate) asker: Asker,
     pub(crate) turns: Turns,
     pub(crate) health: health::Health,
+    pub(crate) waiters: Arc<Waiters>,
     within: Duration,
     pub(crate) group: GroupId,
     /// The address of the node whose health and metrics are shown.
@@ -139,6 +157,7 @@ impl Gateway {
             asker: Asker::new(identity),
             turns: Turns::new(),
             health: health::Health::default(),
+            waiters: Arc::new(Waiters::new()),
             within,
             group,
             node: nodes.first().map_or("", String::as_str).into(),
@@ -156,7 +175,7 @@ impl Gateway {
         let turn = timeout(within.unwrap_or(self.within), Arc::clone(among).acquire_owned()).await;
         turn.ok().and_then(Result::ok).ok_or_else(|| {
             let message = "too many requests wait; the request had no effect";
-            Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "busy", message)
+            Refusal::unavailable("busy", message)
         })
     }
 
@@ -166,6 +185,14 @@ impl Gateway {
             || async { ([(CONTENT_TYPE, "text/html; charset=utf-8")], include_str!("page.html")) };
         let openapi =
             || async { ([(CONTENT_TYPE, "application/json")], include_str!("openapi.json")) };
+        let lease = put(acquire::acquire).get(leases::one).delete(leases::release);
+        let lease_actions: Vec<Action> = vec![("/renew", post(acquire::renew))];
+        let entry = get(data::one).delete(data::delete);
+        let entry_actions: Vec<Action> = vec![
+            ("/count", post(data::add)),
+            ("/text", put(data::write)),
+            ("/elements", post(data::insert).delete(data::remove)),
+        ];
         Router::new()
             .route("/", get(page))
             .route("/openapi.json", get(openapi))
@@ -174,17 +201,11 @@ impl Gateway {
             .route("/status", get(node::status))
             .route("/metrics", get(metrics::show))
             .route("/v1/leases", get(leases::list))
-            .route(
-                "/v1/leases/{scope}",
-                put(leases::acquire).get(leases::one).delete(leases::release),
-            )
-            .route("/v1/leases/{scope}/renew", post(leases::renew))
+            .route("/v1/leases/{*name}", by_name(&self, lease, lease_actions))
+            .route(changes::PATH, get(changes::latest))
             .route("/v1/events", get(events::watch))
             .route("/v1/data", get(data::list))
-            .route("/v1/data/{name}", get(data::one).delete(data::delete))
-            .route("/v1/data/{name}/count", post(data::add))
-            .route("/v1/data/{name}/text", put(data::write))
-            .route("/v1/data/{name}/elements", post(data::insert).delete(data::remove))
+            .route("/v1/data/{*name}", by_name(&self, entry, entry_actions))
             .layer(from_fn(read_body))
             .layer(from_fn(refuse_other_sites))
             .layer(from_fn_with_state(self.group, refuse_without_role))

@@ -1,39 +1,37 @@
-//! Requests about leases.
+//! Reading and releasing leases, and why the table refuses a request.
 
-use crate::answer::{Answer, Refusal, key, name, object};
+use crate::answer::{Answer, Refusal};
 use crate::call::{Call, Needs};
-use axum::body::Bytes;
-use axum::extract::{Path, Query};
-use axum::http::{HeaderMap, StatusCode};
+use crate::names::{Named, Shortened, with_uncertain};
+use axum::extract::{Extension, Query};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response as HttpResponse};
 use quorate::hlc::Stamp;
 use quorate::id::Index;
-use quorate::lease::{Command, Name, Response, Token};
+use quorate::lease::{Command, Config, Name, Response, Token};
 use quorate::time::Span;
 use quorate_host::lease::{Answer as Said, Lease, Query as Wanted};
+use quorate_host::lease_page;
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, SystemTime};
 
 /// The header that says how old an answer without a quorum is at most.
 const AGE: &str = "without-quorum-for-ms";
+/// The highest `limit` of a list.
+const LONGEST_PAGE: usize = 10_000;
 
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Acquire {
-    holder: String,
-    duration_ms: u64,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Renew {
+pub(crate) struct Releasing {
     token: u64,
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Prefix {
+pub(crate) struct Listing {
     #[serde(default)]
     prefix: String,
+    #[serde(default)]
+    after: String,
+    limit: Option<usize>,
 }
 
 #[derive(Deserialize)]
@@ -43,73 +41,21 @@ pub(crate) struct Accepted {
     without_quorum: bool,
 }
 
-/// A lease that was granted or renewed. The holder counts the duration from when it sent the request.
-#[derive(Serialize)]
-struct Granted {
-    scope: Name,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    holder: Option<Name>,
-    token: Token,
-    duration_ms: u64,
-}
-
 /// A lease in the table.
 #[derive(Serialize)]
-struct Held {
-    scope: Name,
+struct Held<'a> {
+    scope: &'a str,
     holder: Name,
     token: Token,
     expires_in_ms: u64,
 }
 
-pub(crate) async fn acquire(
-    mut call: Call,
-    Path(scope): Path<String>,
-    headers: HeaderMap,
-    body: Bytes,
-) -> Result<HttpResponse, Refusal> {
-    let Acquire { holder, duration_ms } = object(&body)?;
-    let (scope, holder) = (name(&scope)?, name(&holder)?);
-    let command = Command::Acquire { scope, holder, duration: Span::millis(duration_ms) };
-    let key = key(&headers, &format!("{command:?}"))?;
-    let leases = call.leases(Needs::Quorum).await?;
-    let said = match key {
-        None => leases.propose(command).await?,
-        Some(key) => match leases.propose_once(&key, command).await? {
-            // This may be the answer to an earlier request, and the lease may have ended since. Only a renewal tells.
-            Response::Granted { token, .. } => {
-                match leases.propose(Command::Renew { scope, token }).await? {
-                    renewed @ Response::Granted { .. } => renewed,
-                    _ => {
-                        let message = "the lease that this Idempotency-Key acquired has ended; use another key";
-                        return Err(Refusal::new(StatusCode::CONFLICT, "expired", message));
-                    }
-                }
-            }
-            refused => refused,
-        },
-    };
-    granted(scope, Some(holder), said)
-}
-
-pub(crate) async fn renew(
-    mut call: Call,
-    Path(scope): Path<String>,
-    body: Bytes,
-) -> Result<HttpResponse, Refusal> {
-    let (scope, Renew { token }) = (name(&scope)?, object(&body)?);
-    let command = Command::Renew { scope, token: Token::new(Index::new(token)) };
-    let leases = call.leases(Needs::Quorum).await?;
-    granted(scope, None, leases.propose(command).await?)
-}
-
 pub(crate) async fn release(
     mut call: Call,
-    Path(scope): Path<String>,
-    Query(Renew { token }): Query<Renew>,
+    Extension(scope): Extension<Named>,
+    Query(Releasing { token }): Query<Releasing>,
 ) -> Result<HttpResponse, Refusal> {
-    let scope = name(&scope)?;
-    let command = Command::Release { scope, token: Token::new(Index::new(token)) };
+    let command = Command::Release { scope: scope.name, token: Token::new(Index::new(token)) };
     let leases = call.leases(Needs::Quorum).await?;
     match leases.propose(command).await? {
         Response::Released => Ok(StatusCode::NO_CONTENT.into_response()),
@@ -119,70 +65,113 @@ pub(crate) async fn release(
 
 pub(crate) async fn list(
     call: Call,
-    Query(Prefix { prefix }): Query<Prefix>,
+    Query(Listing { prefix, after, limit }): Query<Listing>,
     Query(accepted): Query<Accepted>,
 ) -> Result<HttpResponse, Refusal> {
-    let answer = |said| match said {
-        Said::Leases(leases) => Answer(leases.iter().map(held).collect::<Vec<_>>()).into_response(),
-        _ => Refusal::unexpected().into_response(),
-    };
-    read(call, accepted, Wanted::List { prefix }, answer).await
+    if !matches!(limit, None | Some(1..=LONGEST_PAGE)) {
+        return Err(Refusal::malformed(format!("limit is a number from 1 to {LONGEST_PAGE}")));
+    }
+    let after = if after.is_empty() { None } else { Some(Named::new(after)?.name) };
+    let (mut reader, limit) = (Reader { call, accepted, age: None }, limit.unwrap_or(usize::MAX));
+    let mut leases = reader.list(&prefix, after, limit).await?;
+    if let Some(shortened) = Shortened::of(&prefix) {
+        let (mut after, mut wanted) = (after, limit);
+        // Other names can stand between the shortened ones.
+        while wanted > 0 {
+            let found = reader.list(shortened.prefix(), after, limit).await?;
+            let hidden = found.iter().filter(|lease| shortened.hides(&lease.scope));
+            wanted = wanted.saturating_sub(hidden.clone().count());
+            leases.extend(hidden);
+            after = found.last().map(|lease| lease.scope);
+            if found.len() < limit {
+                break;
+            }
+        }
+        leases.sort_unstable_by_key(|lease| lease.scope);
+        leases.truncate(limit);
+    }
+    let uncertain = leases.iter().filter(|it| !it.scope.as_str().starts_with(&prefix)).count();
+    let list: Vec<_> = leases.iter().map(|lease| held(lease.scope.as_str(), lease)).collect();
+    Ok(with_uncertain(reader.with_age(Answer(list)), uncertain))
 }
 
 pub(crate) async fn one(
     call: Call,
-    Path(scope): Path<String>,
+    Extension(scope): Extension<Named>,
     Query(accepted): Query<Accepted>,
 ) -> Result<HttpResponse, Refusal> {
-    let answer = |said| match said {
-        Said::Lease(Some(lease)) => Answer(held(&lease)).into_response(),
-        Said::Lease(None) => refusal(&Response::NotHeld).into_response(),
-        _ => Refusal::unexpected().into_response(),
-    };
-    read(call, accepted, Wanted::One { scope: name(&scope)? }, answer).await
+    let mut reader = Reader { call, accepted, age: None };
+    Ok(match reader.read(Wanted::One { scope: scope.name }).await? {
+        Said::Lease(Some(lease)) => reader.with_age(Answer(held(&scope.text, &lease))),
+        Said::Lease(None) => reader.with_age(refusal(&Response::NotHeld)),
+        _ => return Err(Refusal::unexpected()),
+    })
 }
 
-/// Sends a query. The age of an answer without a quorum is in a header, because a list has no place for it.
-async fn read(
-    mut call: Call,
-    Accepted { without_quorum }: Accepted,
-    query: Wanted,
-    answer: impl FnOnce(Said) -> HttpResponse,
-) -> Result<HttpResponse, Refusal> {
-    let (said, age) = if without_quorum {
-        call.leases(Needs::State).await?.read_anyway(query).await?
-    } else {
-        (call.leases(Needs::Quorum).await?.read(query).await?, None)
-    };
-    let mut response = answer(said);
-    if let Some(age) = age {
-        response.headers_mut().insert(AGE, age.as_millis().into());
-    }
-    Ok(response)
+/// Sends the queries of one request.
+struct Reader {
+    call: Call,
+    accepted: Accepted,
+    /// The age of the oldest answer without a quorum.
+    age: Option<Span>,
 }
 
-fn granted(scope: Name, holder: Option<Name>, said: Response) -> Result<HttpResponse, Refusal> {
-    match said {
-        Response::Granted { token, duration, .. } => {
-            Ok(Answer(Granted { scope, holder, token, duration_ms: duration.as_millis() })
-                .into_response())
+impl Reader {
+    async fn read(&mut self, query: Wanted) -> Result<Said, Refusal> {
+        if !self.accepted.without_quorum {
+            return Ok(self.call.leases(Needs::Quorum).await?.read(query).await?);
         }
-        other => Err(refusal(&other)),
+        let (said, age) = self.call.leases(Needs::State).await?.read_anyway(query).await?;
+        self.age = self.age.max(age);
+        Ok(said)
+    }
+
+    /// The first `limit` leases with a prefix that come after a scope.
+    async fn list(
+        &mut self,
+        prefix: &str,
+        after: Option<Name>,
+        limit: usize,
+    ) -> Result<Vec<Lease>, Refusal> {
+        if after.is_some() || limit < usize::MAX {
+            let page = self.read(lease_page::query(prefix, after, limit)).await?;
+            if let Some(leases) = lease_page::leases_in(page) {
+                return Ok(leases);
+            }
+        }
+        match self.read(Wanted::List { prefix: prefix.to_owned() }).await? {
+            Said::Leases(all) => {
+                Ok(all.into_iter().filter(|it| Some(it.scope) > after).take(limit).collect())
+            }
+            _ => Err(Refusal::unexpected()),
+        }
+    }
+
+    /// The age of an answer without a quorum is in a header, because a list has no place for it.
+    fn with_age(&self, answer: impl IntoResponse) -> HttpResponse {
+        let mut response = answer.into_response();
+        if let Some(age) = self.age {
+            response.headers_mut().insert(AGE, age.as_millis().into());
+        }
+        response
     }
 }
 
-fn held(lease: &Lease) -> Held {
-    let Lease { scope, holder, token, expires_at, .. } = *lease;
+fn held<'a>(scope: &'a str, lease: &Lease) -> Held<'a> {
+    let Lease { holder, token, expires_at, .. } = *lease;
     Held { scope, holder, token, expires_in_ms: time_until(expires_at) }
 }
 
 /// Why the table refused a request.
-fn refusal(said: &Response) -> Refusal {
+pub(crate) fn refusal(said: &Response) -> Refusal {
     match said {
         Response::Held { holder, expires_at, .. } => {
             let message = format!("{} holds the lease", holder.as_str());
             let mut refusal = Refusal::new(StatusCode::CONFLICT, "held", message);
-            (refusal.holder, refusal.retry_in_ms) = (Some(*holder), Some(time_until(*expires_at)));
+            refusal.holder = Some(holder.to_string());
+            // The response does not say the guard time. A group that tolerates lying members has the longest: twice the default.
+            let free_at = expires_at.after(Config::default().guard.times(2));
+            refusal.retry_in_ms = Some(time_until(free_at));
             refusal
         }
         Response::Expired { free_at } => {
@@ -208,9 +197,9 @@ fn refusal(said: &Response) -> Refusal {
     }
 }
 
-/// The time until a stamp by this computer's clock, in milliseconds.
+/// The time until a stamp by this computer's clock, in milliseconds, rounded up.
 fn time_until(stamp: Stamp) -> u64 {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let left = Duration::from_millis(stamp.millis()).saturating_sub(now);
-    u64::try_from(left.as_millis()).unwrap_or(u64::MAX)
+    u64::try_from(left.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }

@@ -6,6 +6,7 @@
 //!
 //! [`Gateway`] is a client of the group, so it runs in the process of a node (`quorate serve --http HOST:PORT`) or anywhere
 //! else. [`Gateway::routes`] gives its routes to a service that has an HTTP server, and [`serve`] runs a server.
+//! [`serve_until`] runs one that answers the requests under way before it ends.
 //! [`member_routes`] has the health and the metrics of a member of a Byzantine group, whose other requests must be signed.
 //!
 //! | request | answer |
@@ -16,8 +17,10 @@
 //! | `GET /status` | what each node says about itself |
 //! | `GET /metrics` | the figures of the node, for Prometheus |
 
+mod acquire;
 mod answer;
 mod call;
+mod changes;
 mod council;
 mod data;
 mod events;
@@ -25,12 +28,16 @@ mod gateway;
 mod health;
 mod leases;
 mod metrics;
+mod names;
 mod node;
+mod peer;
+mod room;
 mod server;
 mod shared;
+mod waiting;
 
 /// What [`serve`] takes.
 pub use axum::Router;
 pub use council::member_routes;
 pub use gateway::Gateway;
-pub use server::{serve, serve_securely};
+pub use server::{serve, serve_securely, serve_until};

@@ -1,5 +1,12 @@
 //! A gateway beside a real node, asked over real sockets.
 
+#[path = "gateway/connections.rs"]
+mod connections;
+#[path = "gateway/grants.rs"]
+mod grants;
+#[path = "gateway/names.rs"]
+mod names;
+
 use quorate_host::config::Config;
 use quorate_host::data::Beside;
 use quorate_host::lease::table;
@@ -16,6 +23,8 @@ struct Group {
     _node: Node<Beside<quorate::lease::Table>>,
     _folder: TempDir,
     http: String,
+    /// The address of the node.
+    node: String,
 }
 
 /// A status code and a body.
@@ -41,12 +50,12 @@ impl Group {
         );
         let config = Config::parse("node.toml", &text, folder.path()).unwrap();
         let node = Node::start(&config, Beside::new(table())).await.unwrap();
-        let nodes = [&[address], others].concat();
+        let nodes = [std::slice::from_ref(&address), others].concat();
         let gateway = Gateway::new(&nodes, GroupId::new(config.group.id), Duration::from_secs(20));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let http = listener.local_addr().unwrap().to_string();
         tokio::spawn(serve(listener, gateway.unwrap().routes(), 100));
-        Self { _node: node, _folder: folder, http }
+        Self { _node: node, _folder: folder, http, node: address }
     }
 
     /// Sends a request with these headers, and reads the answer to its end.
@@ -58,6 +67,11 @@ impl Group {
 
     /// The same, and returns the answer with its head.
     async fn exchange(&self, request: &str, headers: &str, body: &str) -> String {
+        rest_of(self.send(request, headers, body).await).await
+    }
+
+    /// Sends a request, and returns its connection.
+    async fn send(&self, request: &str, headers: &str, body: &str) -> TcpStream {
         let mut stream = TcpStream::connect(&self.http).await.unwrap();
         let text = format!(
             "{request} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\nContent-Length: {}\r\n{headers}\r\n{body}",
@@ -65,14 +79,19 @@ impl Group {
             body.len()
         );
         stream.write_all(text.as_bytes()).await.unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.unwrap();
-        answer
+        stream
     }
 
     async fn get(&self, path: &str) -> Answer {
         self.ask(&format!("GET {path}"), "", "").await
     }
+}
+
+/// Reads until the server closes the connection.
+async fn rest_of(mut stream: TcpStream) -> String {
+    let mut answer = String::new();
+    timeout(Duration::from_secs(60), stream.read_to_string(&mut answer)).await.unwrap().unwrap();
+    answer
 }
 
 const ANN: &str = r#"{"holder": "ann", "duration_ms": 60000}"#;
@@ -228,7 +247,7 @@ async fn the_status_has_only_members() {
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_requests_are_refused_with_a_reason() {
     let group = Group::start().await;
-    let long = format!("PUT /v1/leases/{}", "x".repeat(48));
+    let long = format!("PUT /v1/leases/{}", "x".repeat(256));
     let large = " ".repeat(17 << 10);
     for (request, headers, body, code) in [
         ("PUT /v1/leases/db", "", "", 400),
@@ -241,6 +260,11 @@ async fn wrong_requests_are_refused_with_a_reason() {
         ("PUT /v1/leases/db", "", &large, 413),
         ("PATCH /v1/leases/db", "", "", 405),
         ("GET /v2/leases", "", "", 404),
+        ("PUT /v1/leases/db/", "", ANN, 404),
+        ("PUT /v1/leases/db/renew", "", ANN, 405),
+        ("PUT /v1/leases/db?wait_ms=60001", "", ANN, 400),
+        ("GET /v1/leases?limit=0", "", "", 400),
+        ("DELETE /v1/data/page/elements", "", "", 400),
         (
             "POST /v1/data/page/count",
             "Origin: https://elsewhere.example\r\n",

@@ -211,7 +211,7 @@ impl Group {
         self.spawn_with(node, &format!(" --join {through}"));
     }
 
-    fn spawn_with(&mut self, node: usize, more: &str) {
+    pub(crate) fn spawn_with(&mut self, node: usize, more: &str) {
         let log = self.folder.path().join(format!("node{node}.log"));
         let log = File::options().create(true).append(true).open(log).expect("room for a log");
         let arguments = format!("serve --runtime {}{more} --config", self.runtime);

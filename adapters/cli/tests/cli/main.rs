@@ -12,6 +12,7 @@ mod folder;
 mod group;
 mod health;
 mod histories;
+mod http_ending;
 mod hybrid;
 mod init;
 mod leases;

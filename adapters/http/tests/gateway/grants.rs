@@ -1,0 +1,148 @@
+//! What the answers to an acquire promise, and requests that wait for a lease.
+
+use super::{ANN, BOB, Group, number, rest_of};
+use quorate_http::{Gateway, serve};
+use quorate_tokio::GroupId;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+use std::time::{Duration, Instant};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::sleep;
+
+const KEY: &str = "Idempotency-Key: job-7\r\n";
+const BRIEFLY: &str = r#"{"holder": "ann", "duration_ms": 1500}"#;
+
+/// Stands between a gateway and its node.
+#[derive(Default)]
+struct Relay {
+    connections: AtomicU64,
+    /// How long it keeps the bytes of the gateway, in milliseconds.
+    delay: AtomicU64,
+    /// Whether it closes everything for good after the reply to a request that names the holder `ann`.
+    breaks: AtomicBool,
+}
+
+impl Relay {
+    /// A group whose gateway reaches the node through a relay.
+    async fn start() -> (Group, Arc<Self>) {
+        let (mut group, relay) = (Group::start().await, Arc::<Self>::default());
+        assert_eq!(group.get("/v1/leases").await.0, 200);
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let nodes = [listener.local_addr().unwrap().to_string()];
+        tokio::spawn(Arc::clone(&relay).run(listener, group.node.clone()));
+        let gateway = Gateway::new(&nodes, GroupId::new(1), Duration::from_secs(20)).unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        group.http = listener.local_addr().unwrap().to_string();
+        tokio::spawn(serve(listener, gateway.routes(), 100));
+        (group, relay)
+    }
+
+    /// Passes on one connection at a time.
+    async fn run(self: Arc<Self>, listener: TcpListener, node: String) {
+        loop {
+            let (mut gateway, _) = listener.accept().await.unwrap();
+            let mut node = TcpStream::connect(&node).await.unwrap();
+            self.connections.fetch_add(1, SeqCst);
+            let (mut up, mut down, mut is_last) = ([0; 4_096], [0; 4_096], false);
+            loop {
+                tokio::select! {
+                    read = gateway.read(&mut up) => {
+                        let Ok(read @ 1..) = read else { break };
+                        is_last |= self.breaks.load(SeqCst) && up[..read].windows(4).any(|it| it == b"\x03ann");
+                        sleep(Duration::from_millis(self.delay.load(SeqCst))).await;
+                        node.write_all(&up[..read]).await.unwrap();
+                    }
+                    read = node.read(&mut down) => {
+                        let Ok(read @ 1..) = read else { break };
+                        let _ = gateway.write_all(&down[..read]).await;
+                        if is_last {
+                            // The gateway has no thread of its own, so it finds both closed before it sends again.
+                            return;
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn requests_with_keys_share_a_connection() {
+    let (group, relay) = Relay::start().await;
+    for count in [1, 2, 2, 3] {
+        let key = format!("Idempotency-Key: {count}\r\n");
+        let (_, body) = group.ask("POST /v1/data/n/count", &key, r#"{"amount": 1}"#).await;
+        assert_eq!(number(&body, "count"), count);
+    }
+    let (_, body) = group.ask("POST /v1/data/n/count", "", r#"{"amount": 1}"#).await;
+    assert_eq!((number(&body, "count"), relay.connections.load(SeqCst)), (4, 1));
+}
+
+#[tokio::test]
+async fn a_grant_that_cannot_be_confirmed_is_not_said_to_have_had_no_effect() {
+    let (group, relay) = Relay::start().await;
+    relay.breaks.store(true, SeqCst);
+    let (code, body) = group.ask("PUT /v1/leases/db?timeout_ms=5000", KEY, ANN).await;
+    assert!(code == 504 && body.contains("same key"), "{body}");
+}
+
+#[tokio::test]
+async fn a_grant_that_leaves_no_time_is_no_success() {
+    let (group, relay) = Relay::start().await;
+    relay.delay.store(150, SeqCst);
+    let short = r#"{"holder": "ann", "duration_ms": 100}"#;
+    let (code, body) = group.ask("PUT /v1/leases/db", "", short).await;
+    assert!(code == 409 && body.contains("too late"), "{body}");
+    assert_eq!(group.get("/v1/leases/db").await.0, 404);
+    // The renewal arrives in time, but the client counts from before three commands.
+    let short = r#"{"holder": "ann", "duration_ms": 450}"#;
+    let (code, body) = group.ask("PUT /v1/leases/db", KEY, short).await;
+    assert!(code == 504 || code == 409, "{body}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lease_is_free_when_the_refusal_says_so() {
+    let group = Group::start().await;
+    let refusal = loop {
+        group.ask("PUT /v1/leases/db", "", BRIEFLY).await;
+        let (_, body) = group.ask("PUT /v1/leases/db", "", BRIEFLY).await;
+        if body.contains(r#""error":"held""#) {
+            break body;
+        }
+    };
+    sleep(Duration::from_millis(number(&refusal, "retry_in_ms"))).await;
+    assert_eq!(group.ask("PUT /v1/leases/db", "", BOB).await.0, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_waits_for_a_lease_and_says_from_when_it_counts() {
+    let group = Group::start().await;
+    let token = number(&group.ask("PUT /v1/leases/db", "", ANN).await.1, "token");
+    let gone = group.send("PUT /v1/leases/db?wait_ms=60000", "", ANN).await;
+    let sent = Instant::now();
+    let waiting = group.send("PUT /v1/leases/db?wait_ms=60000", KEY, BOB).await;
+    let (code, body) = group.ask("PUT /v1/leases/db?wait_ms=1000", "", BOB).await;
+    assert!(code == 409 && sent.elapsed() >= Duration::from_secs(1), "{body}");
+    drop(gone);
+    assert_eq!(group.ask(&format!("DELETE /v1/leases/db?token={token}"), "", "").await.0, 204);
+    let grant = rest_of(waiting).await;
+    let waited = u128::from(number(&grant, "waited_ms"));
+    assert!(waited > 500 && waited <= sent.elapsed().as_millis(), "{grant}");
+    let (code, again) = group.ask("PUT /v1/leases/db?wait_ms=60000", KEY, BOB).await;
+    assert!(code == 200 && number(&again, "token") == number(&grant, "token"), "{again}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn requests_that_wait_leave_room_for_others() {
+    let group = Arc::new(Group::start().await);
+    let token = number(&group.ask("PUT /v1/leases/db", "", ANN).await.1, "token");
+    let mut waiting = tokio::task::JoinSet::new();
+    for _ in 0..60 {
+        waiting.spawn(rest_of(group.send("PUT /v1/leases/db?wait_ms=50000", "", BOB).await));
+    }
+    let first = waiting.join_next().await.unwrap().unwrap();
+    assert!(first.contains(" 503 ") && first.contains("too many requests wait"), "{first}");
+    let renew = format!("{{\"token\": {token}}}");
+    assert_eq!(group.ask("POST /v1/leases/db/renew", "", &renew).await.0, 200);
+}
