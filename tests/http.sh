@@ -25,7 +25,7 @@ debian() { # The browser; and promtool, without the server that its package woul
     apt-get update -qq && apt-get download -qq prometheus && dpkg-deb -x prometheus_*.deb . || return 1
     [ -n "$has_browser" ] || apt-get install -y -qq --no-install-recommends chromium chromium-driver
 }
-python() { python3 -m venv --without-pip venv && python3 -m pip --python venv/bin/python install -q --no-compile schemathesis; }
+python() { python3 -m venv --without-pip venv && python3 -m pip --python venv/bin/python install -q --no-compile schemathesis==4.32.5; }
 export -f debian python
 export PATH=$PATH:$home/usr/bin PIP_DISABLE_PIP_VERSION_CHECK=1
 part "packages of Debian" 300 bash -c debian >debian.log 2>&1 & debian=$!
@@ -48,9 +48,18 @@ export -f ready
 api() {
     part "packages of Python" 300 bash -c python
     part "a group of one" 20 bash -c 'ready "$1"' _ 127.0.0.1:$((port + 14))
+    cat >schemathesis.toml <<'TOML'
+[parameters]
+without_quorum = "false" # A request has a key or works without a quorum, which the description cannot say.
+wait_ms = "0"
+timeout_ms = "30000" # A timeout of 1 ms rightly ends in 503.
+[generation]
+allow-extra-parameters = false # The node ignores what it does not know in a query.
+[[operations]]
+include-operation-id = "add"
+checks.positive_data_acceptance.expected-statuses = ["200", "400"] # The sum may leave the range of the counter.
+TOML
     # Events do not end. The description limits names in characters, and the group in bytes; in ASCII both are the same.
-    # A request has a key or works without a quorum, which the description cannot say. A timeout of 1 ms rightly ends in 503.
-    printf '[parameters]\nwithout_quorum = "false"\nwait_ms = "0"\ntimeout_ms = "30000"\n' >schemathesis.toml
     part "the API as described" 120 venv/bin/schemathesis run "http://127.0.0.1:$((port + 14))/openapi.json" \
         --exclude-path /v1/events --seed 1 --max-examples 10 --generation-codec ascii --generation-database none --no-color
 }
@@ -83,6 +92,6 @@ done
 
 lease markup '<b>bold</b>' && lease "$(printf 'long%.0s' {1..11})" "$(printf 'name%.0s' {1..11})" && echo
 part "the page" 180 python3 "$source/tests/page.py" $((port + 10)) "${processes[@]}" ${pictures:+"$pictures"}
-wait "$api" || { cat api.out; fail "the API"; }
+wait "$api" || { cat api.out; exit 1; }
 grep '^== .*: ok' api.out
 echo "http: ok"

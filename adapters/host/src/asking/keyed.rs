@@ -79,34 +79,3 @@ impl<S: Service> Asking<S> {
         (self.machine, self.known, self.numbers.base) = (own.machine, own.known, 0);
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::super::{Heard, Next, Work};
-    use super::*;
-    use crate::lifecycle::Clock;
-    use crate::protocol::{Reply, ReplyBody};
-    use quorate::id::GroupId;
-    use quorate::lease::{Command, Response, Table};
-    use std::time::Duration;
-
-    #[test]
-    fn a_late_reply_to_one_key_is_no_reply_to_the_next() {
-        let (nodes, now) = (["node:1".to_owned()], Clock::default().now());
-        let mut asking =
-            Asking::<Table>::new(&nodes, GroupId::new(1), Duration::from_secs(5)).unwrap();
-        let reply = |number, body| Heard::Reply(Reply { number, body });
-        let send = |asking: &mut Asking<Table>, key| {
-            let own = asking.enter_key(key).unwrap();
-            asking.begin(now, &Work::Command(Command::Expire));
-            asking.hear(now, 0, reply(asking.numbers.of(1), ReplyBody::Opened));
-            (own, asking.numbers.of(2))
-        };
-        let (own, first) = send(&mut asking, b"one");
-        asking.leave_key(own);
-        let (_, second) = send(&mut asking, b"two");
-        let done = |number| reply(number, ReplyBody::Done(Response::Released));
-        assert!(matches!(asking.hear(now, 0, done(first)), Next::Hear { .. }));
-        assert!(matches!(asking.hear(now, 0, done(second)), Next::Done(Ok(_))));
-    }
-}

@@ -1,6 +1,12 @@
 //! What the answers to an acquire promise, and requests that wait for a lease.
 
 use super::{ANN, BOB, Group, number, rest_of};
+use quorate::lease::{Command, Response, Table};
+use quorate_host::asking::{Asking, Heard, Next, Work};
+use quorate_host::frame::{Kind, value_of};
+use quorate_host::lease::Query;
+use quorate_host::lifecycle::Clock;
+use quorate_host::protocol::{Reply, ReplyBody, Request};
 use quorate_http::{Gateway, serve};
 use quorate_tokio::GroupId;
 use std::sync::Arc;
@@ -77,6 +83,28 @@ async fn requests_with_keys_share_a_connection() {
     }
     let (_, body) = group.ask("POST /v1/data/n/count", "", r#"{"amount": 1}"#).await;
     assert_eq!((number(&body, "count"), relay.connections.load(SeqCst)), (4, 1));
+}
+
+#[test]
+fn a_late_reply_to_one_key_is_no_reply_to_the_next_on_the_same_connection() {
+    let (nodes, group, now) = (["node:1".to_owned()], GroupId::new(1), Clock::default().now());
+    let mut asking = Asking::<Table>::new(&nodes, group, Duration::from_secs(5)).unwrap();
+    let reply = |number, body| Heard::Reply(Reply { number, body });
+    let number_in = |next| {
+        let Next::Send { frame, .. } = next else { panic!("{next:?}") };
+        value_of::<Request<Command, Query>>(&frame, Kind::Request, group).unwrap().number
+    };
+    let send = |asking: &mut Asking<Table>, key: &[u8]| {
+        let own = asking.enter_key(key).unwrap();
+        let open = number_in(asking.begin(now, &Work::Command(Command::Expire)));
+        (own, number_in(asking.hear(now, 0, reply(open, ReplyBody::Opened))))
+    };
+    let (own, first) = send(&mut asking, b"one");
+    asking.leave_key(own);
+    let (_, second) = send(&mut asking, b"two");
+    let done = |number| reply(number, ReplyBody::Done(Response::Released));
+    assert!(matches!(asking.hear(now, 0, done(first)), Next::Hear { .. }));
+    assert!(matches!(asking.hear(now, 0, done(second)), Next::Done(Ok(_))));
 }
 
 #[tokio::test]
