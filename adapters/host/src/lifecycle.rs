@@ -2,7 +2,8 @@
 
 use crate::folder;
 use crate::store::{DiskFailed, OpenError};
-use crate::uptime::{COUNTS_SLEEP, uptime};
+use crate::uptime::COUNTS_SLEEP;
+pub use crate::uptime::uptime;
 use quorate::time::{Instant, Now, Span, Wall};
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};

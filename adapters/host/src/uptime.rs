@@ -9,9 +9,10 @@ use std::time::Duration;
 pub(crate) const COUNTS_SLEEP: bool =
     cfg!(any(target_os = "linux", target_os = "android", target_vendor = "apple"));
 
-/// The time since an origin that does not change while the process runs.
+/// The time since the computer started, with the time that it was suspended. All its processes read the same clock.
 #[cfg(any(target_os = "linux", target_os = "android", target_vendor = "apple"))]
-pub(crate) fn uptime() -> Duration {
+#[must_use]
+pub fn uptime() -> Duration {
     use rustix::time::{ClockId, clock_gettime};
     #[cfg(not(target_vendor = "apple"))]
     const CLOCK: ClockId = ClockId::Boottime;
@@ -23,7 +24,8 @@ pub(crate) fn uptime() -> Duration {
 
 /// The time since an origin that does not change while the process runs.
 #[cfg(not(any(target_os = "linux", target_os = "android", target_vendor = "apple")))]
-pub(crate) fn uptime() -> Duration {
+#[must_use]
+pub fn uptime() -> Duration {
     use std::sync::OnceLock;
     use std::time::Instant;
     static ORIGIN: OnceLock<Instant> = OnceLock::new();

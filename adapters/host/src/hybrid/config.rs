@@ -169,8 +169,8 @@ fn read(
             return Err(wrong(&client.id, what));
         }
         if let Some(holder) = &client.holder {
-            let name =
-                Name::new(holder.get_ref()).map_err(|error| wrong(holder, error.to_string()))?;
+            let name = crate::names::fit(holder.get_ref())
+                .map_err(|error| wrong(holder, error.to_string()))?;
             holders.push((ClientId::new(id), name));
         }
         clients.push(Client { id, key: read_key(&client.key)? });
