@@ -5,7 +5,7 @@ mod environment;
 mod lease;
 
 pub(crate) use data::{Data, DataOptions};
-pub(crate) use lease::Lease;
+pub(crate) use lease::{Job, Lease};
 
 use crate::trial;
 use crate::verdict::{self, Failure};
@@ -174,7 +174,7 @@ pub(crate) enum Command {
         #[arg(long)]
         dry_run: bool,
     },
-    /// Acquire, renew, release, list and watch leases.
+    /// Run a command under a lease; acquire, renew, release, show and watch leases.
     #[command(subcommand, arg_required_else_help = false)]
     Lease(Lease),
     /// Counters, texts and sets under names. They can be changed without a quorum, and merge afterwards.
@@ -461,7 +461,7 @@ fn drift(text: &str) -> Result<u32, String> {
 }
 
 pub(crate) fn name(text: &str) -> Result<Name, String> {
-    Name::new(text).map_err(|error| error.to_string())
+    quorate_host::names::fit(text).map_err(|error| error.to_string())
 }
 
 fn short_text(text: &str) -> Result<Text, String> {

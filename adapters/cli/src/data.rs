@@ -21,12 +21,16 @@ pub(crate) fn run(command: Data) -> Verdict {
             (Answer::Entry(entry), age) => show_entry(&entry, age, options.json),
             _ => Err(unexpected()),
         },
-        Data::List { prefix, options } => match query(&options, Query::List { prefix })? {
-            (Answer::Names(names), age) => {
-                names.iter().try_for_each(|name| show_name(*name, age, options.json))
-            }
-            _ => Err(unexpected()),
-        },
+        Data::List { prefix, options } => {
+            let prefix = crate::names::Prefix(prefix);
+            let (Answer::Names(names), age) =
+                query(&options, Query::List { prefix: prefix.kept() })?
+            else {
+                return Err(unexpected());
+            };
+            let names = prefix.select(names, |name| *name);
+            names.iter().try_for_each(|name| show_name(*name, age, options.json))
+        }
         Data::Add { name, amount, options } => change(&options, Command::Add { name, amount }),
         Data::Write { name, text, options } => change(&options, Command::Write { name, text }),
         Data::Insert { name, element, options } => {

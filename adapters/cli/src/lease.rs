@@ -1,5 +1,8 @@
-//! `quorate lease`: acquire, renew, release, list and watch leases.
+//! `quorate lease`: run a command under a lease; acquire, renew, release, show and watch leases.
 
+mod holding;
+#[cfg(any(target_os = "linux", target_os = "macos"))]
+mod job;
 mod watch;
 
 use crate::age::{show_aged, tell_age};
@@ -7,35 +10,58 @@ use crate::arguments::{Lease as LeaseCommand, LeaseGroup};
 use crate::council::unsigned::Unsigned;
 use crate::council::{asking, members};
 use crate::data;
+use crate::names::{Given, Prefix};
 use crate::output::{Waiting, plain, readable, show, show_json, table, tell};
 use crate::verdict::{Failure, Verdict};
+use holding::{Acquisition, Held, Stop};
 use quorate::hlc::Stamp;
 use quorate::id::{GroupId, Index};
-use quorate::lease::{Command, Name, Response, Table, Token, custody, holder};
+use quorate::lease::{Command, Response, Table, Token, custody, holder};
 use quorate::time::Span;
 use quorate_host::council::config::Config;
 use quorate_host::council::{Answered, Asked};
 use quorate_host::hybrid::{self, Certified};
 use quorate_host::lease::{Answer, Lease, Query};
+use quorate_host::lifecycle::uptime;
 use quorate_std::ask::Asker;
 use quorate_std::client::Client;
 use quorate_std::council;
 use serde::Serialize;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 use watch::watch;
 
 pub(crate) fn run(command: LeaseCommand) -> Verdict {
     match command {
-        LeaseCommand::Acquire { scope, holder, duration, clock_drift, group, json } => {
-            let usable = Usable::with_drift(clock_drift);
-            acquire(&mut LeaseClient::connect(&group)?, (scope, holder), duration, usable, json)
+        #[cfg(any(target_os = "linux", target_os = "macos"))]
+        LeaseCommand::Run(job) => job::run(job),
+        #[cfg(any(target_os = "linux", target_os = "macos"))]
+        LeaseCommand::Guardian { command } => job::guard(&command),
+        #[cfg(any(target_os = "linux", target_os = "macos"))]
+        LeaseCommand::Exec { guardian, command } => job::exec(guardian, &command),
+        #[cfg(not(any(target_os = "linux", target_os = "macos")))]
+        LeaseCommand::Run(_) | LeaseCommand::Guardian { .. } | LeaseCommand::Exec { .. } => {
+            Err(Failure::Usage("`lease run` needs Linux or macOS; use `lease acquire`".to_owned()))
+        }
+        LeaseCommand::Acquire { scope, holder, duration, wait, clock_drift, group, json } => {
+            let config = holder::Config::default().with_drift(clock_drift);
+            let wait = wait.map(|limit| limit.unwrap_or(Duration::MAX));
+            acquire(&Acquisition { scope, holder, duration, config, wait, group }, json)
         }
         LeaseCommand::Renew { scope, token, clock_drift, group, json } => {
-            let (token, usable) = (Token::new(Index::new(token)), Usable::with_drift(clock_drift));
-            renew(&mut LeaseClient::connect(&group)?, scope, token, usable, json)
+            let config = holder::Config::default().with_drift(clock_drift);
+            renew(
+                &mut LeaseClient::connect(&group)?,
+                &scope,
+                Token::new(Index::new(token)),
+                config,
+                json,
+            )
         }
         LeaseCommand::Release { scope, token, group, json } => {
-            release(&mut LeaseClient::connect(&group)?, scope, Token::new(Index::new(token)), json)
+            release(&mut LeaseClient::connect(&group)?, &scope, Token::new(Index::new(token)), json)
+        }
+        LeaseCommand::Get { scope, group, json } => {
+            get(&mut LeaseClient::connect(&group)?, &scope, json)
         }
         LeaseCommand::Migrate {
             scope,
@@ -61,23 +87,33 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
             let members = members::council(&config, &asker, timeout)?;
             let mut client = asking::connect(&members, asker.identity(), &key, timeout)?;
             let duration = Span::from(duration);
-            let _waiting = Waiting::show("waiting for an answer");
+            let waiting = Waiting::show("waiting for an answer");
             let token = token.map(Index::new).map(Token::new);
             let command = match token {
-                Some(token) => custody::Command::MigrateHeld { scope, token, to, duration },
-                None => custody::Command::Migrate { scope, to, duration },
+                Some(token) => custody::Command::MigrateHeld {
+                    scope: scope.name,
+                    token,
+                    to: to.name,
+                    duration,
+                },
+                None => custody::Command::Migrate { scope: scope.name, to: to.name, duration },
             };
+            let sent = uptime();
             let response = asking::decide(&mut client, command).map_err(|failure| match failure {
                 Failure::NoAnswer(line) if token.is_some() => Failure::NoAnswer(format!(
                     "{line}; a group takes --token only when `quorate status` shows rules 2 or higher"
                 )),
                 other => other,
             })?;
-            migrated((scope, token), to, &response, json)
+            drop(waiting);
+            migrated((&scope, token), &to, sent, &response, json)
         }
-        LeaseCommand::List { prefix, certified, without_quorum, group, json } => {
-            list(&mut LeaseClient::connect(&group)?, prefix, (certified, without_quorum), json)
-        }
+        LeaseCommand::List { prefix, certified, without_quorum, group, json } => list(
+            &mut LeaseClient::connect(&group)?,
+            &Prefix(prefix),
+            (certified, without_quorum),
+            json,
+        ),
         LeaseCommand::Limit { leases, group, json } => data::resize(group, leases, json),
         LeaseCommand::Watch { after, for_events, group, json } => {
             watch(&mut LeaseClient::connect(&group)?, Index::new(after), for_events, json)
@@ -85,7 +121,7 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
     }
 }
 
-/// A client of either kind of group. It shows on a terminal that it waits for an answer.
+/// A client of either kind of group.
 enum LeaseClient {
     /// Of a Raft group.
     Raft(Box<Client<Table>>),
@@ -115,8 +151,19 @@ impl LeaseClient {
         Ok(Self::Raft(Box::new(client.with_identity(group.identity.clone()))))
     }
 
+    /// Sends a command, and shows on a terminal that it waits for the answer.
     fn command(&mut self, command: Command) -> Result<Response, Failure> {
         let _waiting = Waiting::show("waiting for an answer");
+        self.send(command)
+    }
+
+    /// Sends a query, and shows on a terminal that it waits for the answer.
+    fn query(&mut self, query: Query) -> Result<Answer, Failure> {
+        let _waiting = Waiting::show("waiting for an answer");
+        self.read(query)
+    }
+
+    fn send(&mut self, command: Command) -> Result<Response, Failure> {
         match self {
             Self::Raft(client) => client.command(command).map_err(Failure::from),
             Self::Byzantine(client) => match asking::ask(client, &Asked::Command(command))? {
@@ -132,8 +179,7 @@ impl LeaseClient {
         }
     }
 
-    fn query(&mut self, query: Query) -> Result<Answer, Failure> {
-        let _waiting = Waiting::show("waiting for an answer");
+    fn read(&mut self, query: Query) -> Result<Answer, Failure> {
         match self {
             Self::Raft(client) => client.query(query).map_err(Failure::from),
             Self::Hybrid(client, unsigned) => match unsigned.if_needed() {
@@ -148,90 +194,86 @@ impl LeaseClient {
     }
 }
 
-/// How long a lease may be used on this computer.
-#[derive(Clone, Copy)]
-struct Usable {
-    config: holder::Config,
-    /// The time counts from before the request was sent: the holder does not know when the group granted the
-    /// lease.
-    asked: Instant,
-}
-
-impl Usable {
-    fn with_drift(per_million: u32) -> Self {
-        Self { config: holder::Config::default().with_drift(per_million), asked: Instant::now() }
-    }
-
-    fn left(self, duration: Span) -> Duration {
-        Duration::from(self.config.usable(duration)).saturating_sub(self.asked.elapsed())
-    }
-}
-
-fn acquire(
-    client: &mut LeaseClient,
-    (scope, holder): (Name, Name),
-    duration: Duration,
-    usable: Usable,
-    json: bool,
-) -> Verdict {
-    let command = Command::Acquire { scope, holder, duration: Span::from(duration) };
-    match client.command(command)? {
-        Response::Granted { token, duration, .. } => {
-            show_held(scope, holder, token, usable.left(duration), json)
-        }
-        other => Err(refusal(scope, None, &other)),
-    }
+fn acquire(acquisition: &Acquisition, json: bool) -> Verdict {
+    let Acquisition { scope, holder, wait, group, .. } = acquisition;
+    let mut client = LeaseClient::connect(group)?;
+    let waiting = Waiting::show(if wait.is_some() {
+        "waiting for the lease"
+    } else {
+        "waiting for an answer"
+    });
+    let held = acquisition.obtain(&mut client, &Held::is_worth_reporting, &Stop::default())?;
+    drop(waiting);
+    show_held(scope, holder, held, json)
 }
 
 fn renew(
     client: &mut LeaseClient,
-    scope: Name,
+    scope: &Given,
     token: Token,
-    usable: Usable,
+    config: holder::Config,
     json: bool,
 ) -> Verdict {
-    let duration = match client.command(Command::Renew { scope, token })? {
-        Response::Granted { duration, .. } => duration,
-        other => return Err(refusal(scope, Some(token), &other)),
-    };
+    let waiting = Waiting::show("waiting for an answer");
+    let held = Held::renew(client, scope, token, config)?
+        .map_err(|it| refusal(scope, Some(token), &it))?;
     // The answer to a renewal does not contain the holder's name, so a query asks for it.
     let holder_in = |answer| match answer {
         Answer::Lease(Some(lease)) if lease.token == token => Some(lease.holder),
         _ => None,
     };
-    let (query, mut holder) = (Query::One { scope }, None);
+    let (query, mut holder) = (Query::One { scope: scope.name }, None);
     if let LeaseClient::Hybrid(client, unsigned) = client
         && unsigned.if_needed().is_none()
     {
         holder = holder_in(asking::read(client, &query, false)?.answer);
     }
     if holder.is_none() {
-        holder = holder_in(client.query(query)?);
+        holder = holder_in(client.read(query)?);
     }
     let holder = holder.ok_or_else(|| refusal(scope, Some(token), &Response::NotHeld))?;
-    show_held(scope, holder, token, usable.left(duration), json)
+    let held = held.refreshed(client, scope, &Held::is_worth_reporting)?;
+    drop(waiting);
+    show_held(scope, &holder.into(), held, json)
 }
 
-fn release(client: &mut LeaseClient, scope: Name, token: Token, json: bool) -> Verdict {
-    match client.command(Command::Release { scope, token })? {
-        Response::Released if json => show_json(&ReleasedObject { scope, token, released: true }),
-        Response::Released => show(&format!("{} is released", plain(scope.as_str()))),
+fn release(client: &mut LeaseClient, scope: &Given, token: Token, json: bool) -> Verdict {
+    released(scope, token, &client.command(Command::Release { scope: scope.name, token })?)?;
+    if json {
+        return show_json(&ReleasedObject { scope, token, released: true });
+    }
+    show(&format!("{scope} is released"))
+}
+
+/// What the response to a release means.
+fn released(scope: &Given, token: Token, response: &Response) -> Verdict {
+    match response {
+        Response::Released => Ok(()),
         Response::Held { holder, .. } => Err(Failure::Refused(format!(
-            "a critical command has granted {} to {}; release it with --council and that holder's --key, or let it run out",
-            plain(scope.as_str()),
+            "a critical command has granted {scope} to {}; release it with --council and that holder's --key, or let it run out",
             plain(holder.as_str())
         ))),
-        other => Err(refusal(scope, Some(token), &other)),
+        other => Err(refusal(scope, Some(token), other)),
     }
+}
+
+fn get(client: &mut LeaseClient, scope: &Given, json: bool) -> Verdict {
+    let Answer::Lease(lease) = client.query(Query::One { scope: scope.name })? else {
+        return Err(unexpected_answer());
+    };
+    let Some(Lease { holder, token, expires_at, .. }) = lease else {
+        return Err(Failure::Refused(format!("{scope} is not held; it can be acquired")));
+    };
+    show_lease(scope, &holder.into(), token, time_until(expires_at), json)
 }
 
 fn list(
     client: &mut LeaseClient,
-    prefix: String,
+    prefix: &Prefix,
     (certified, without_quorum): (bool, bool),
     json: bool,
 ) -> Verdict {
-    let (query, mut age) = (Query::List { prefix }, None);
+    let (query, mut age) = (Query::List { prefix: prefix.kept() }, None);
     let answer = match client {
         LeaseClient::Raft(client) if without_quorum => {
             let waiting = Waiting::show("waiting for an answer");
@@ -261,10 +303,12 @@ fn list(
         _ => client.query(query)?,
     };
     let Answer::Leases(leases) = answer else { return Err(unexpected_answer()) };
+    let leases = prefix.select(leases, |lease| lease.scope);
     if json {
         return leases.iter().try_for_each(|lease| {
             let Lease { scope, holder, token, expires_at, .. } = *lease;
             let expires_in_ms = ms(time_until(expires_at));
+            let (scope, holder) = (&scope.into(), &holder.into());
             show_aged(&LeaseObject { scope, holder, token, expires_in_ms }, age)
         });
     }
@@ -279,22 +323,30 @@ fn list(
     })
 }
 
-/// Prints the result of a migration.
+/// Prints the result of a migration that was sent at this [`uptime`].
 fn migrated(
-    (scope, token): (Name, Option<Token>),
-    to: Name,
+    (scope, token): (&Given, Option<Token>),
+    to: &Given,
+    sent: Duration,
     response: &custody::Response,
     json: bool,
 ) -> Verdict {
-    let (name, holder) = (plain(scope.as_str()), plain(to.as_str()));
+    // The answer to a repeated migration is about a lease that began earlier, so the duration alone does not tell.
+    let is_over = |duration: Span, expires_at| {
+        uptime() >= sent + Duration::from(duration) || ms(time_until(expires_at)) == 0
+    };
     Err(Failure::Refused(match response {
+        custody::Response::Migrated { token, duration, expires_at } if is_over(*duration, *expires_at) => format!(
+            "{scope} has moved to {to} with token {token}, but by this computer's clock that lease has run out; \
+             acquire it, or migrate it with a longer --for"
+        ),
         custody::Response::Migrated { token, expires_at, .. } if json => {
             let expires_in_ms = ms(time_until(*expires_at));
             return show_json(&LeaseObject { scope, holder: to, token: *token, expires_in_ms });
         }
         custody::Response::Migrated { token, .. } => {
             return show(&format!(
-                "{name} belongs to {holder} with token {token}; {holder} can use it once it has acquired it"
+                "{scope} belongs to {to} with token {token}; {to} can use it once it has acquired it"
             ));
         }
         custody::Response::Waiting { free_at } if json => {
@@ -302,13 +354,13 @@ fn migrated(
         }
         custody::Response::Waiting { free_at } => {
             return show(&format!(
-                "{name} moves to {holder} when the present lease has run out, in {} at most",
+                "{scope} moves to {to} when the present lease has run out, in {} at most",
                 readable(time_until(*free_at))
             ));
         }
         custody::Response::Lease(response) => return Err(refusal(scope, token, response)),
         custody::Response::Reserved { to, free_at } => format!(
-            "{name} is already moving to {}; try again in {}",
+            "{scope} is already moving to {}; try again in {}",
             plain(to.as_str()),
             readable(time_until(*free_at))
         ),
@@ -320,8 +372,7 @@ fn migrated(
 }
 
 /// Why the table refused a request, and what the user can do.
-fn refusal(scope: Name, token: Option<Token>, response: &Response) -> Failure {
-    let scope = plain(scope.as_str());
+fn refusal(scope: &Given, token: Option<Token>, response: &Response) -> Failure {
     let token = token.map_or_else(String::new, |token| format!(" with token {token}"));
     Failure::Refused(match response {
         Response::Held { holder, token, expires_at } => {
@@ -367,34 +418,43 @@ fn ms(time: Duration) -> u64 {
 
 /// A lease as `--json` prints it.
 #[derive(Serialize)]
-struct LeaseObject {
-    scope: Name,
-    holder: Name,
+struct LeaseObject<'a> {
+    scope: &'a Given,
+    holder: &'a Given,
     token: Token,
     expires_in_ms: u64,
 }
 
 /// A lease that will move, as `--json` prints it.
 #[derive(Serialize)]
-struct WaitingObject {
-    scope: Name,
-    to: Name,
+struct WaitingObject<'a> {
+    scope: &'a Given,
+    to: &'a Given,
     free_in_ms: u64,
 }
 
 /// A released lease, as `--json` prints it.
 #[derive(Serialize)]
-struct ReleasedObject {
-    scope: Name,
+struct ReleasedObject<'a> {
+    scope: &'a Given,
     token: Token,
     released: bool,
 }
 
-fn show_held(scope: Name, holder: Name, token: Token, left: Duration, json: bool) -> Verdict {
+fn show_held(scope: &Given, holder: &Given, held: Held, json: bool) -> Verdict {
+    show_lease(scope, holder, held.token, held.left(), json)
+}
+
+/// Prints a lease. One with no time left is a failure, because a script takes success to mean that the lease is held.
+fn show_lease(scope: &Given, holder: &Given, token: Token, left: Duration, json: bool) -> Verdict {
+    if ms(left) == 0 {
+        return Err(Failure::Refused(format!(
+            "{scope} is not held: by this computer's clock, the lease of {holder} with token {token} has run out"
+        )));
+    }
     if json {
         return show_json(&LeaseObject { scope, holder, token, expires_in_ms: ms(left) });
     }
-    let (scope, holder) = (plain(scope.as_str()), plain(holder.as_str()));
     show(&format!("{scope} is held by {holder} with token {token} for {}", readable(left)))
 }
 

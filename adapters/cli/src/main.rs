@@ -17,6 +17,7 @@ mod lease;
 mod log;
 mod members;
 mod merge;
+mod names;
 mod output;
 mod recover;
 mod serve;

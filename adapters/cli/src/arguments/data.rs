@@ -10,15 +10,15 @@ use std::path::PathBuf;
 pub(crate) enum Data {
     /// Show the counter, the text and the set of a name.
     Show {
-        /// The name.
+        /// The name, at most 255 bytes.
         #[arg(value_parser = name)]
         name: Name,
         #[command(flatten)]
         options: DataOptions,
     },
-    /// List the names that have something.
+    /// List the names that have something. A name of more than 47 bytes is shown as its first 24 bytes and a hash.
     List {
-        /// List only names that begin with this text [default: all].
+        /// List only names that begin with this text. Of a shortened name, only the first 24 bytes are compared [default: all].
         #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
         prefix: String,
         #[command(flatten)]
@@ -26,7 +26,7 @@ pub(crate) enum Data {
     },
     /// Add to the counter of a name, and print it.
     Add {
-        /// The name.
+        /// The name, at most 255 bytes.
         #[arg(value_parser = name)]
         name: Name,
         /// How much to add. May be negative.
@@ -37,7 +37,7 @@ pub(crate) enum Data {
     },
     /// Replace the text of a name.
     Write {
-        /// The name.
+        /// The name, at most 255 bytes.
         #[arg(value_parser = name)]
         name: Name,
         /// The text, at most 1,024 bytes.
@@ -48,7 +48,7 @@ pub(crate) enum Data {
     },
     /// Add an element to the set of a name.
     Insert {
-        /// The name.
+        /// The name, at most 255 bytes.
         #[arg(value_parser = name)]
         name: Name,
         /// The element, at most 1,024 bytes.
@@ -60,7 +60,7 @@ pub(crate) enum Data {
     /// Remove an element from the set of a name. It stays if somebody adds it at the same time at a node that cannot be
     /// reached.
     Remove {
-        /// The name.
+        /// The name, at most 255 bytes.
         #[arg(value_parser = name)]
         name: Name,
         /// The element.
@@ -71,7 +71,7 @@ pub(crate) enum Data {
     },
     /// Remove the counter, the text and the set of a name.
     Delete {
-        /// The name.
+        /// The name, at most 255 bytes.
         #[arg(value_parser = name)]
         name: Name,
         #[command(flatten)]

@@ -1,12 +1,15 @@
-//! `lease`: leases survive the end of the leader, and a watch through a pipe.
+//! `lease`: leases survive the end of the leader, late answers, long names, and a watch through a pipe.
 
 use crate::group::{Group, on_each_runtime};
-use crate::program::{PATIENCE, Ran, await_some, command, end_of};
+use crate::program::{PATIENCE, Ran, await_some, command, end_of, quorate};
 use serde_json::{Value, json};
-use std::io::{BufRead as _, BufReader, Read as _};
+use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{Shutdown, TcpListener, TcpStream};
 use std::process::Stdio;
 use std::sync::mpsc::channel;
+use std::sync::{Arc, OnceLock};
 use std::thread;
+use std::time::{Duration, Instant};
 
 fn object(ran: Ran) -> Value {
     let line = ran.done();
@@ -118,4 +121,90 @@ fn a_leader_hands_leadership_over_at_sigterm(runtime: &'static str) {
     assert!(after.contains(" leads in term "), "it has logged the new leader:\n{log}");
     assert!(log.ends_with(&format!("node {leader} of group 1 has ended\n")), "{log}");
     assert!(group.ask("lease list").done().contains("1 lease"));
+}
+
+/// The address of a relay to a node. It holds back all answers for `delay` once `hold_from` is true of the bytes of a request.
+fn late_relay(node: String, hold_from: fn(&str) -> bool, delay: Duration) -> String {
+    type See = Box<dyn Fn(&[u8]) + Send>;
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let until = Arc::new(OnceLock::new());
+    let pass = |mut from: TcpStream, mut to: TcpStream, see: See| {
+        thread::spawn(move || -> io::Result<()> {
+            let mut bytes = [0; 4_096];
+            while let Ok(count @ 1..) = from.read(&mut bytes) {
+                see(&bytes[..count]);
+                to.write_all(&bytes[..count])?;
+            }
+            to.shutdown(Shutdown::Both)
+        })
+    };
+    thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let Ok(node) = TcpStream::connect(&node) else { return };
+            let (set, get) = (Arc::clone(&until), Arc::clone(&until));
+            let request = move |bytes: &[u8]| {
+                if hold_from(&String::from_utf8_lossy(bytes)) {
+                    set.get_or_init(|| Instant::now() + delay);
+                }
+            };
+            let answer = move |_: &[u8]| {
+                thread::sleep(get.get().map_or(Duration::ZERO, |it| *it - Instant::now()));
+            };
+            pass(client.try_clone().unwrap(), node.try_clone().unwrap(), Box::new(request));
+            pass(node, client, Box::new(answer));
+        }
+    });
+    address
+}
+
+#[test]
+fn a_lease_that_has_run_out_on_its_way_is_no_success() {
+    let group = Group::start(1, "std");
+    let late = || late_relay(group.address(1), |it| it.contains("door"), Duration::from_secs(3));
+    let acquire = "lease acquire door --holder ann --for 2s --timeout 40s --nodes";
+    assert!(quorate(&format!("{acquire} {}", late())).failed(1).contains("too late"));
+    let token =
+        &object(group.ask("lease acquire door --holder ann --for 2s --wait --json"))["token"];
+    quorate(&format!("lease renew door --token {token} --timeout 40s --nodes {}", late()))
+        .failed(1);
+}
+
+#[test]
+fn a_client_that_waits_learns_of_a_grant_whose_answer_is_later_than_the_timeout() {
+    let group = Group::start(1, "std");
+    let late = late_relay(group.address(1), |it| it.contains("annabel"), Duration::from_secs(3));
+    let acquire = "lease acquire db --holder annabel --for 1h --timeout 1s --wait 50s --nodes";
+    let ran = quorate(&format!("{acquire} {late}"));
+    assert!(ran.out.starts_with("db is held by annabel"), "{ran:?}");
+    // Another process with the same name does not get that lease.
+    let line = group.ask("lease acquire db --holder annabel --for 1h --wait 300ms").failed(1);
+    assert!(line.starts_with("db is held by annabel"), "{line}");
+}
+
+#[test]
+fn long_names_work_and_are_repeated_as_they_were_given() {
+    let group = Group::start(1, "std");
+    let (scope, holder) = ("s".repeat(255), "h".repeat(100));
+    assert!(group.ask(&format!("lease get {scope}")).failed(1).contains(" is not held"));
+    let lease =
+        object(group.ask(&format!("lease acquire {scope} --holder {holder} --for 1h --json")));
+    assert_eq!((&lease["scope"], &lease["holder"]), (&json!(scope), &json!(holder)));
+    let token = &lease["token"];
+    for ask in [format!("get {scope}"), format!("renew {scope} --token {token}")] {
+        let lease = object(group.ask(&format!("lease {ask} --json")));
+        assert_eq!((&lease["scope"], &lease["token"]), (&json!(scope), token));
+    }
+    let other = format!("{}t", &scope[..29]);
+    group.ask(&format!("lease acquire {other} --holder ann --for 1h")).done();
+    group.ask(&format!("data add {other} 1")).done();
+    group.ask(&format!("data add {scope} 1")).done();
+    for list in ["lease list --json --prefix", "data list --json --prefix"] {
+        assert_eq!(objects(group.ask(&format!("{list} {}", &scope[..24]))).len(), 2);
+        assert_eq!(objects(group.ask(&format!("{list} {scope}"))).len(), 1);
+        let ran = group.ask(&format!("{list} {}", &scope[..30]));
+        assert!(ran.out.lines().count() == 1 && ran.err.contains("first 24"), "{ran:?}");
+    }
+    let released = group.ask(&format!("lease release {scope} --token {token}")).done();
+    assert_eq!(released, format!("{scope} is released\n"));
 }

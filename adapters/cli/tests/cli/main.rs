@@ -15,6 +15,8 @@ mod histories;
 mod http_ending;
 mod hybrid;
 mod init;
+#[cfg(target_os = "linux")]
+mod jobs;
 mod leases;
 mod members;
 mod node_log;

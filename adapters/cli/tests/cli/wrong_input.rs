@@ -60,13 +60,13 @@ fn a_missing_argument_is_named() {
 
 #[test]
 fn an_invalid_argument_is_named() {
-    let long = "x".repeat(48);
+    let long = "x".repeat(256);
     for (arguments, expected) in [
         ("frobnicate", "'frobnicate'"),
         ("lease acquire db --holder a --for 10 --nodes h:1", "write a number and a unit"),
         ("lease acquire db --holder a --for 10d --nodes h:1", "write a number and a unit"),
         ("lease acquire db --holder a --for 0s --nodes h:1", "above zero"),
-        (&format!("lease acquire {long} --holder a --for 1s --nodes h:1"), "47 bytes"),
+        (&format!("lease acquire {long} --holder a --for 1s --nodes h:1"), "255 bytes"),
         ("lease renew db --token three --nodes h:1", "write a whole number"),
         ("lease list --nodes localhost", "write HOST:PORT"),
         ("lease list --nodes h:1 --timeout soon", "write a number and a unit"),

@@ -1,0 +1,123 @@
+//! The guardian: the parent of a job's command. It waits for nothing but the runner's orders, its children and the clock.
+
+use super::link::{Link, Order, Report};
+use super::processes::{Processes, has_terminal, on_signals, this_program};
+use super::timing::{Deadlines, SHORT_TICK, wait_until};
+use super::{EVENTS, LOST};
+use crate::output::{plain, tell};
+use crate::verdict::{Failure, Verdict};
+use quorate_host::lifecycle::uptime;
+use rustix::process::{Pid, Signal, getppid, setpgid};
+use std::ffi::OsString;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::process::CommandExt as _;
+use std::process::{self, Command};
+use std::sync::mpsc::{Receiver, sync_channel};
+
+/// The exit code of shells for a command that cannot be run.
+const CANNOT_RUN: i32 = 126;
+/// The exit code of shells for a command that was not found.
+const NOT_FOUND: i32 = 127;
+
+/// `quorate lease guardian`.
+pub(crate) fn guard(command: &[OsString]) -> Verdict {
+    let (link, input) = Link::to_runner().map_err(|error| {
+        Failure::Usage(format!("only `quorate lease run` starts a guardian: {error}"))
+    })?;
+    let outcome = supervise(&link, input, command);
+    // The runner may have been killed.
+    let _ = link.send(&outcome.unwrap_or_else(|error| Report::Failed(error.to_string())));
+    Ok(())
+}
+
+/// Fails only before the command is started.
+fn supervise(link: &Link, input: OwnedFd, command: &[OsString]) -> io::Result<Report> {
+    let (sender, orders) = sync_channel(EVENTS);
+    let woken = sender.clone();
+    // A signal only wakes the guardian. It is the runner that decides which ones the command gets.
+    on_signals(move |_| drop(woken.try_send(None)))?;
+    link.on_messages(move |order| drop(sender.send(Some(order.unwrap_or(Order::End)))))?;
+    let mut processes = Processes::adopt()?;
+    let deadlines = match orders.iter().flatten().next() {
+        Some(Order::Deadlines(first)) if uptime() < first.terminate => first,
+        _ => return Ok(Report::Lost),
+    };
+    let id = start(input, command)?;
+    processes.own(id);
+    let _ = link.send(&Report::Started(id.as_raw_pid()));
+    let (outcome, deadlines) = watch(&mut processes, &orders, deadlines);
+    end(&mut processes, &orders, deadlines);
+    Ok(outcome)
+}
+
+/// Starts the command, and leaves the runner's process group, so that what pauses or kills that group spares the guardian.
+fn start(input: OwnedFd, command: &[OsString]) -> io::Result<Pid> {
+    let mut child = this_program()?;
+    child.args(["lease", "exec", &process::id().to_string(), "--"]).args(command).stdin(input);
+    if !has_terminal() {
+        setpgid(None, None)?;
+        child.process_group(0);
+    }
+    let id = Pid::from_child(&child.spawn()?);
+    // This fails only for the leader of a session, which a child of the runner is not.
+    let _ = setpgid(None, None);
+    Ok(id)
+}
+
+/// Follows the runner's orders until the command has ended or must end.
+fn watch(
+    processes: &mut Processes,
+    orders: &Receiver<Option<Order>>,
+    mut deadlines: Deadlines,
+) -> (Report, Deadlines) {
+    loop {
+        let code = processes.reap();
+        // The clock is read second: a command counts as finished only if it was seen to end in time.
+        if uptime() >= deadlines.terminate {
+            return (Report::Lost, deadlines);
+        }
+        if let Some(code) = code {
+            return (Report::Ended(code), deadlines);
+        }
+        match wait_until(orders, deadlines.terminate).flatten() {
+            Some(Order::Deadlines(later)) => deadlines = later,
+            Some(Order::Signal(number)) => processes.forward(number),
+            Some(Order::End) => return (Report::Lost, deadlines),
+            None => {}
+        }
+    }
+}
+
+/// Ends all processes that are left: by SIGTERM, and by SIGKILL after the grace, or at its deadline if that is earlier.
+fn end(processes: &mut Processes, orders: &Receiver<Option<Order>>, deadlines: Deadlines) {
+    let grace = deadlines.kill.saturating_sub(deadlines.terminate);
+    let kill_at = deadlines.kill.min(uptime() + grace);
+    if uptime() < kill_at && !processes.are_gone() {
+        processes.signal(Signal::TERM);
+    }
+    while uptime() < kill_at && !processes.are_gone() {
+        if let Some(Some(Order::Signal(number))) =
+            wait_until(orders, kill_at.min(uptime() + SHORT_TICK))
+        {
+            processes.forward(number);
+        }
+    }
+    processes.kill_and_wait();
+}
+
+/// `quorate lease exec`: becomes the command. Linux kills it when the guardian dies, also if the runner dies at the same moment.
+pub(crate) fn exec(guardian: i32, command: &[OsString]) -> Verdict {
+    #[cfg(target_os = "linux")]
+    rustix::process::set_parent_process_death_signal(Some(Signal::KILL)).map_err(|error| {
+        Failure::Refused(format!("cannot tie the command to its guardian: {error}"))
+    })?;
+    let is_guarded = getppid().map(Pid::as_raw_pid) == Some(guardian);
+    let Some((program, arguments)) = command.split_first().filter(|_| is_guarded) else {
+        process::exit(LOST)
+    };
+    let error = Command::new(program).args(arguments).exec();
+    let program = plain(&program.to_string_lossy());
+    tell(&format!("cannot run {program}: {error}; check the command after --"));
+    process::exit(if error.kind() == io::ErrorKind::NotFound { NOT_FOUND } else { CANNOT_RUN })
+}

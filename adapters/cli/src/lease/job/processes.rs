@@ -1,0 +1,230 @@
+//! The processes of a job's command: how they are found, signalled and awaited.
+//!
+//! Without a terminal, the command leads a process group of its own. With one, it stays in the runner's group, so that the shell
+//! treats both as one job: the command can read the terminal, and gets Ctrl-C and Ctrl-Z from it. In both cases all descendants
+//! count too, whatever their group. On Linux none escapes, because orphans pass to the guardian, and after it to the runner.
+
+use super::timing::SHORT_TICK;
+use crate::threads::boxed;
+use rustix::process::{
+    Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, test_kill_process_group,
+    wait,
+};
+use signal_hook::iterator::SignalsInfo;
+use signal_hook::iterator::exfiltrator::WithOrigin;
+use std::collections::BTreeSet;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::{env, fs, io, thread};
+
+/// Shells add this to the number of the signal that has ended a process.
+pub(super) const SIGNALLED: i32 = 128;
+/// The signals that ask a job to end. They are forwarded to all its processes.
+const ENDING: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::QUIT];
+/// The signals whose meaning a program chooses. They are forwarded to the command alone.
+const OTHERS: [Signal; 3] = [Signal::HUP, Signal::USR1, Signal::USR2];
+
+/// Whether this process has a controlling terminal.
+pub(super) fn has_terminal() -> bool {
+    fs::File::open("/dev/tty").is_ok()
+}
+
+/// This program, under a name that `pkill quorate` does not match. On Linux it is the same one even if its file was replaced.
+pub(super) fn this_program() -> io::Result<Command> {
+    let running = PathBuf::from("/proc/self/exe");
+    let mut command = Command::new(if running.exists() { running } else { env::current_exe()? });
+    command.arg0("guardian");
+    Ok(command)
+}
+
+/// A signal that this process has got.
+pub(super) struct Sent {
+    pub(super) signal: Signal,
+    /// Whether a key such as Ctrl-C has caused it. Then the terminal has sent it to the whole process group.
+    pub(super) is_key: bool,
+}
+
+/// Catches SIGCHLD and the signals that are forwarded, and starts a thread that passes them on.
+pub(super) fn on_signals(hear: impl Fn(Sent) + Send + 'static) -> io::Result<()> {
+    let all = ENDING.into_iter().chain(OTHERS).chain([Signal::CHILD]);
+    let caught = all.filter(|it| *it != Signal::HUP || !is_under_nohup());
+    let mut signals = SignalsInfo::<WithOrigin>::new(caught.map(Signal::as_raw))?;
+    let work = move || {
+        for origin in signals.forever() {
+            let Some(signal) = Signal::from_named_raw(origin.signal) else { continue };
+            let is_key = origin.process.is_none() && matches!(signal, Signal::INT | Signal::QUIT);
+            hear(Sent { signal, is_key });
+        }
+    };
+    thread::Builder::new().name("signals".to_owned()).spawn(boxed(work)).map(drop)
+}
+
+/// Whether Linux says that this process ignores SIGHUP. The command inherits that only if the signal is not caught.
+fn is_under_nohup() -> bool {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let ignored = ignored.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok());
+    ignored.is_some_and(|mask| mask & 1 << (Signal::HUP.as_raw() - 1) != 0)
+}
+
+/// The processes of the command, as the runner or the guardian sees them.
+pub(super) struct Processes {
+    /// The command itself, until it is reaped: then another process can get its id.
+    command: Option<Pid>,
+    /// The command's own process group, until that is empty.
+    group: Option<Pid>,
+    /// The children that this process had before, such as those of a shell's `> >(tee log)`.
+    strangers: BTreeSet<i32>,
+}
+
+impl Processes {
+    /// All descendants that this process gets from now on.
+    pub(super) fn adopt() -> io::Result<Self> {
+        #[cfg(target_os = "linux")]
+        rustix::process::set_child_subreaper(Some(getpid()))?;
+        let mut processes = Self { command: None, group: None, strangers: BTreeSet::new() };
+        if processes.reap_children().1 {
+            processes.strangers = processes.descendants().iter().map(|it| it.id).collect();
+        }
+        Ok(processes)
+    }
+
+    /// Notes the command that this process has started.
+    pub(super) fn own(&mut self, command: Pid) {
+        (self.command, self.group) = (Some(command), (!has_terminal()).then_some(command));
+    }
+
+    /// Notes the command that the guardian has started. Linux makes it a child of the runner when the guardian dies, and so needs no
+    /// id that may be another process's by then.
+    pub(super) fn inherit(&mut self, command: i32) {
+        if let Some(command) = Pid::from_raw(command).filter(|_| !cfg!(target_os = "linux")) {
+            self.own(command);
+        }
+    }
+
+    /// Forwards a signal that the runner has got.
+    pub(super) fn forward(&self, number: i32) {
+        match (Signal::from_named_raw(number), self.command) {
+            (Some(signal), _) if ENDING.contains(&signal) => self.signal(signal),
+            (Some(signal), Some(command)) => drop(kill_process(command, signal)),
+            _ => {}
+        }
+    }
+
+    /// Sends a signal once to each process. One that has ended meanwhile is no error.
+    pub(super) fn signal(&self, signal: Signal) {
+        // The list comes before the signal, because a parent that ends hides its children where orphans are not adopted.
+        let mut others = self.descendants();
+        others.retain(|it| Some(it.group) != self.group.map(Pid::as_raw_pid));
+        let _ = match (self.group, self.command) {
+            (Some(group), _) => kill_process_group(group, signal),
+            (None, Some(command)) => {
+                others.retain(|it| it.id != command.as_raw_pid());
+                kill_process(command, signal)
+            }
+            (None, None) => Ok(()),
+        };
+        for other in others.iter().filter_map(|it| Pid::from_raw(it.id)) {
+            let _ = kill_process(other, signal);
+        }
+    }
+
+    /// Sends SIGKILL until no process is left.
+    pub(super) fn kill_and_wait(&mut self) {
+        while !self.are_gone() {
+            // Before the others are listed, which takes time.
+            if let Some(group) = self.group {
+                let _ = kill_process_group(group, Signal::KILL);
+            }
+            self.signal(Signal::KILL);
+            thread::sleep(SHORT_TICK);
+        }
+    }
+
+    /// Reaps the children that have ended. Returns the command's exit code if it is one of them.
+    pub(super) fn reap(&mut self) -> Option<i32> {
+        self.reap_children().0
+    }
+
+    /// Whether all processes have ended.
+    pub(super) fn are_gone(&mut self) -> bool {
+        let has_children = self.reap_children().1;
+        self.group = self.group.filter(|it| test_kill_process_group(*it).is_ok());
+        let are_strangers = || !self.strangers.is_empty() && self.descendants().is_empty();
+        self.group.is_none() && (!has_children || are_strangers())
+    }
+
+    /// The result of [`reap`](Self::reap), and whether children are left.
+    fn reap_children(&mut self) -> (Option<i32>, bool) {
+        let mut code = None;
+        loop {
+            match wait(WaitOptions::NOHANG) {
+                Ok(Some((id, status))) if Some(id) == self.command => {
+                    self.command = None;
+                    code = status
+                        .exit_status()
+                        .or(status.terminating_signal().map(|it| SIGNALLED + it));
+                }
+                Ok(Some((id, _))) => drop(self.strangers.remove(&id.as_raw_pid())),
+                left => return (code, left.err() != Some(rustix::io::Errno::CHILD)),
+            }
+        }
+    }
+
+    /// The descendants of this process without the strangers, parents first.
+    fn descendants(&self) -> Vec<Process> {
+        let mut rest = if cfg!(target_os = "linux") { listed_in_proc() } else { listed_by_ps() };
+        rest.retain(|it| !self.strangers.contains(&it.id));
+        let mut parents = BTreeSet::from([getpid().as_raw_pid()]);
+        parents.extend(self.command.map(Pid::as_raw_pid));
+        let mut found = Vec::new();
+        while !parents.is_empty() {
+            let children: Vec<_> = rest.extract_if(.., |it| parents.contains(&it.parent)).collect();
+            parents = children.iter().map(|it| it.id).collect();
+            found.extend(children);
+        }
+        found
+    }
+}
+
+/// A row of the system's table of processes.
+struct Process {
+    id: i32,
+    parent: i32,
+    group: i32,
+}
+
+impl Process {
+    fn parse<'a>(mut numbers: impl Iterator<Item = &'a str>) -> Option<Self> {
+        let mut next = || numbers.next()?.parse().ok();
+        Some(Self { id: next()?, parent: next()?, group: next()? })
+    }
+}
+
+fn listed_in_proc() -> Vec<Process> {
+    // The `/proc` of another namespace has other ids.
+    let is_ours =
+        fs::read_link("/proc/self").is_ok_and(|it| it == Path::new(&getpid().to_string()));
+    let entries = fs::read_dir("/proc").ok().filter(|_| is_ours).into_iter().flatten().flatten();
+    let row = |entry: fs::DirEntry| {
+        let id = entry.file_name().into_string().ok().filter(|it| it.parse::<u32>().is_ok())?;
+        // The line is `ID (NAME) STATE PARENT GROUP ...`, and the name can contain any byte.
+        let line = fs::read(entry.path().join("stat")).ok()?;
+        let line = String::from_utf8_lossy(&line);
+        let numbers = line.rsplit_once(')')?.1.split_whitespace().skip(1);
+        Process::parse([id.as_str()].into_iter().chain(numbers))
+    };
+    entries.filter_map(row).collect()
+}
+
+fn listed_by_ps() -> Vec<Process> {
+    let mut ps = Command::new("/bin/ps");
+    ps.args(["-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid="]).stdin(Stdio::null());
+    let Ok(ps) = ps.stdout(Stdio::piped()).spawn() else { return Vec::new() };
+    let own = Pid::from_child(&ps).as_raw_pid();
+    let table = ps.wait_with_output().map(|it| it.stdout).unwrap_or_default();
+    let table = String::from_utf8_lossy(&table);
+    let rows = table.lines().filter_map(|line| Process::parse(line.split_whitespace()));
+    rows.filter(|it| it.id != own).collect()
+}

@@ -1,0 +1,154 @@
+//! `lease run`: the command runs only while the lease is held. `tests/workers.sh` has many workers, and a terminal.
+
+use crate::group::Group;
+use crate::program::{Ran, await_some, command, end_of, quorate};
+use rustix::process::{Pid, Signal, kill_process};
+use std::fs;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::process::{Child, ChildStdout, Command, Stdio};
+
+/// A script that prints the ids of its guardian and of a child. The child has a session of its own, and ignores SIGTERM.
+const STUBBORN: &str = "trap 'echo terminated; exit' TERM
+    setsid sh -c 'trap \"\" TERM; echo $0 $$; exec sleep 200' $PPID & wait";
+
+fn run(group: &Group, options: &str, script: &str) -> Command {
+    let mut run = command(&format!("lease run {options} --nodes {} -- sh -c", group.address(1)));
+    run.arg(script);
+    run
+}
+
+/// A `lease run` whose command has printed its first line.
+struct Running {
+    runner: Child,
+    out: BufReader<ChildStdout>,
+    first: String,
+}
+
+impl Running {
+    fn start(run: &mut Command) -> Self {
+        let mut runner = run.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let (mut out, mut first) = (BufReader::new(runner.stdout.take().unwrap()), String::new());
+        out.read_line(&mut first).unwrap();
+        Self { runner, out, first }
+    }
+
+    fn number(&self, at: usize) -> u32 {
+        self.first.split_whitespace().nth(at).expect("the command has begun").parse().unwrap()
+    }
+
+    /// Waits for the runner, and for every process that has its standard output.
+    fn end(mut self) -> Ran {
+        let code = end_of(&mut self.runner).unwrap().code();
+        let (mut out, mut err) = (String::new(), String::new());
+        self.out.read_to_string(&mut out).unwrap();
+        self.runner.stderr.take().unwrap().read_to_string(&mut err).unwrap();
+        Ran { code, out, err }
+    }
+}
+
+fn signal(process: u32, signal: Signal) {
+    kill_process(Pid::from_raw(process.try_into().unwrap()).unwrap(), signal).unwrap();
+}
+
+fn runs(process: u32) -> bool {
+    fs::read_to_string(format!("/proc/{process}/stat")).is_ok_and(|it| !it.contains(") Z "))
+}
+
+#[test]
+fn a_command_gets_its_lease_and_its_input_and_gives_its_exit_code() {
+    let group = Group::start(1, "std");
+    let script = "echo $QUORATE_TOKEN $QUORATE_LEASE $QUORATE_HOLDER; read code; exit $code";
+    let mut job = Running::start(run(&group, "db", script).stdin(Stdio::piped()));
+    let [token, "db", holder] = job.first.split_whitespace().collect::<Vec<_>>()[..] else {
+        panic!("{:?}", job.end())
+    };
+    assert!(holder.ends_with(&format!(":{}", job.runner.id())), "{holder}");
+    assert!(group.ask("lease get db").done().contains(&format!(" with token {token} for ")));
+    let line = Ran::of(&mut run(&group, "db --wait 300ms", "echo ran")).failed(1);
+    assert!(line.starts_with("db is held by "), "{line}");
+    assert!(group.ask("lease watch --for-events 2").done().contains("renewed"));
+    job.runner.stdin.take().unwrap().write_all(b"7\n").unwrap();
+    let ran = job.end();
+    assert_eq!((ran.code, ran.err.as_str()), (Some(7), ""));
+    assert_eq!(group.ask("lease list").done(), "0 leases\n");
+
+    assert_eq!(Ran::of(&mut run(&group, "db", "kill -9 $$")).code, Some(137));
+    for (program, code) in [("no-such-program", 127), ("/dev/null", 126)] {
+        let ran = quorate(&format!("lease run db --nodes {} -- {program}", group.address(1)));
+        assert!(ran.failed(code).starts_with(&format!("cannot run {program}: ")));
+    }
+    assert!(Ran::of(&mut run(&group, "db --grace 5s", "true")).failed(2).contains("--grace"));
+    assert!(Ran::of(&mut run(&group, "db --for 25h", "true")).failed(1).contains("duration"));
+    assert_eq!(group.ask("lease list").done(), "0 leases\n");
+}
+
+#[test]
+fn signals_are_forwarded_and_the_lease_is_released_after_the_last_process() {
+    let group = Group::start(1, "std");
+    let job = Running::start(&mut run(&group, "db --for 1h --grace 1s", STUBBORN));
+    let next = format!("test ! -e /proc/{}", job.number(1));
+    let mut next = run(&group, "db --wait 50s", &next).spawn().unwrap();
+    signal(job.runner.id(), Signal::TERM);
+    assert_eq!(end_of(&mut next).unwrap().code(), Some(0));
+    assert_eq!(job.end().out, "terminated\n");
+
+    let script = "trap 'exit 9' USR1; echo; sleep 200 & wait";
+    let job = Running::start(&mut run(&group, "db", script));
+    signal(job.runner.id(), Signal::USR1);
+    assert_eq!(job.end().code, Some(9));
+}
+
+#[test]
+fn a_command_ends_if_the_runner_or_the_guardian_is_killed() {
+    let group = Group::start(1, "std");
+    let job = Running::start(&mut run(&group, "one --for 1h --grace 1s", STUBBORN));
+    signal(job.runner.id(), Signal::KILL);
+    await_some("the child's end", || (!runs(job.number(1))).then_some(()));
+    assert_eq!(job.end().out, "terminated\n");
+
+    let job = Running::start(&mut run(&group, "two --for 1h", STUBBORN));
+    signal(job.number(0), Signal::KILL);
+    await_some("the release", || (group.ask("lease get two").code == Some(1)).then_some(()));
+    assert!(!runs(job.number(1)));
+    assert!(job.end().failed(75).ends_with("the guardian process was killed"));
+
+    let job = Running::start(&mut run(&group, "both --for 1h", "echo $PPID $$; exec sleep 200"));
+    signal(job.runner.id(), Signal::STOP);
+    signal(job.number(0), Signal::KILL);
+    signal(job.runner.id(), Signal::KILL);
+    await_some("the command's end", || (!runs(job.number(1))).then_some(()));
+    job.end();
+}
+
+#[test]
+fn a_command_ends_before_the_next_holder_begins_if_the_runner_is_paused() {
+    let group = Group::start(1, "std");
+    let job = Running::start(&mut run(&group, "db --for 4s", STUBBORN));
+    signal(job.runner.id(), Signal::STOP);
+    let acquired = group.ask("lease acquire db --holder bob --for 1h --wait 50s");
+    let overlaps = runs(job.number(1));
+    signal(job.runner.id(), Signal::CONT);
+    assert!(acquired.done().starts_with("db is held by bob") && !overlaps);
+    let ran = job.end();
+    assert_eq!((ran.code, ran.out.as_str()), (Some(75), "terminated\n"), "{ran:?}");
+    assert!(group.ask("lease get db").done().starts_with("db is held by bob"));
+}
+
+#[test]
+fn a_request_that_hangs_does_not_delay_the_end_of_the_command() {
+    let group = Group::start(1, "std");
+    let job = Running::start(&mut run(&group, "db --for 4s --timeout 1h", STUBBORN));
+    signal(group.process(1), Signal::STOP);
+    await_some("the child's end", || (!runs(job.number(1))).then_some(()));
+    signal(group.process(1), Signal::CONT);
+    let ran = job.end();
+    assert_eq!((ran.code, ran.out.as_str()), (Some(75), "terminated\n"), "{ran:?}");
+}
+
+#[test]
+fn a_command_ends_when_its_lease_is_taken_away() {
+    let group = Group::start(1, "std");
+    let job = Running::start(&mut run(&group, "db", "echo $QUORATE_TOKEN; exec sleep 200"));
+    group.ask(&format!("lease release db --token {}", job.number(0))).done();
+    assert!(job.end().failed(75).contains("there is no lease of db"));
+}
