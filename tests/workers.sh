@@ -45,9 +45,10 @@ done
 # The job is hard to end: its writer is a child in a process group of its own, and ignores SIGTERM.
 cat >job <<'END'
 set -m
+holder=${QUORATE_HOLDER%:*}
 (
     trap '' TERM HUP
-    while [ ! -e ended ] && echo "$QUORATE_TOKEN ${QUORATE_HOLDER##*:} $PPID" >>file; do sleep 0.03; done
+    while [ ! -e ended ] && echo "$QUORATE_TOKEN ${holder##*:} $PPID" >>file; do sleep 0.03; done
 ) &
 set +m
 until [ -e "finish$QUORATE_TOKEN" ] || [ ! -e file ]; do sleep 0.05; done

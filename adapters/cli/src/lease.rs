@@ -3,6 +3,7 @@
 mod holding;
 #[cfg(any(target_os = "linux", target_os = "macos"))]
 mod job;
+mod requests;
 mod watch;
 
 use crate::age::{show_aged, tell_age};
@@ -16,7 +17,7 @@ use crate::verdict::{Failure, Verdict};
 use holding::{Acquisition, Held, Stop};
 use quorate::hlc::Stamp;
 use quorate::id::{GroupId, Index};
-use quorate::lease::{Command, Response, Table, Token, custody, holder};
+use quorate::lease::{Command, Name, Response, Table, Token, custody, holder};
 use quorate::time::Span;
 use quorate_host::council::config::Config;
 use quorate_host::council::{Answered, Asked};
@@ -26,6 +27,7 @@ use quorate_host::lifecycle::uptime;
 use quorate_std::ask::Asker;
 use quorate_std::client::Client;
 use quorate_std::council;
+use requests::Requests;
 use serde::Serialize;
 use std::time::{Duration, SystemTime};
 use watch::watch;
@@ -45,17 +47,14 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
         LeaseCommand::Acquire { scope, holder, duration, wait, clock_drift, group, json } => {
             let config = holder::Config::default().with_drift(clock_drift);
             let wait = wait.map(|limit| limit.unwrap_or(Duration::MAX));
-            acquire(&Acquisition { scope, holder, duration, config, wait, group }, json)
+            acquire(
+                &Acquisition { scope, holder, is_unique: false, duration, config, wait, group },
+                json,
+            )
         }
         LeaseCommand::Renew { scope, token, clock_drift, group, json } => {
             let config = holder::Config::default().with_drift(clock_drift);
-            renew(
-                &mut LeaseClient::connect(&group)?,
-                &scope,
-                Token::new(Index::new(token)),
-                config,
-                json,
-            )
+            renew(&mut Requests::to(&group), &scope, Token::new(Index::new(token)), config, json)
         }
         LeaseCommand::Release { scope, token, group, json } => {
             release(&mut LeaseClient::connect(&group)?, &scope, Token::new(Index::new(token)), json)
@@ -196,7 +195,7 @@ impl LeaseClient {
 
 fn acquire(acquisition: &Acquisition, json: bool) -> Verdict {
     let Acquisition { scope, holder, wait, group, .. } = acquisition;
-    let mut client = LeaseClient::connect(group)?;
+    let mut client = Requests::to(group);
     let waiting = Waiting::show(if wait.is_some() {
         "waiting for the lease"
     } else {
@@ -208,7 +207,7 @@ fn acquire(acquisition: &Acquisition, json: bool) -> Verdict {
 }
 
 fn renew(
-    client: &mut LeaseClient,
+    client: &mut Requests,
     scope: &Given,
     token: Token,
     config: holder::Config,
@@ -217,24 +216,31 @@ fn renew(
     let waiting = Waiting::show("waiting for an answer");
     let held = Held::renew(client, scope, token, config)?
         .map_err(|it| refusal(scope, Some(token), &it))?;
-    // The answer to a renewal does not contain the holder's name, so a query asks for it.
-    let holder_in = |answer| match answer {
-        Answer::Lease(Some(lease)) if lease.token == token => Some(lease.holder),
-        _ => None,
-    };
-    let (query, mut holder) = (Query::One { scope: scope.name }, None);
-    if let LeaseClient::Hybrid(client, unsigned) = client
-        && unsigned.if_needed().is_none()
-    {
-        holder = holder_in(asking::read(client, &query, false)?.answer);
-    }
-    if holder.is_none() {
-        holder = holder_in(client.read(query)?);
-    }
+    let holder = client.make(|client| holder_of(client, scope, token))?;
     let holder = holder.ok_or_else(|| refusal(scope, Some(token), &Response::NotHeld))?;
     let held = held.refreshed(client, scope, &Held::is_worth_reporting)?;
     drop(waiting);
     show_held(scope, &holder.into(), held, json)
+}
+
+/// The holder of the lease with this token. The answer to a renewal does not name it.
+fn holder_of(
+    client: &mut LeaseClient,
+    scope: &Given,
+    token: Token,
+) -> Result<Option<Name>, Failure> {
+    let holder_in = |answer| match answer {
+        Answer::Lease(Some(lease)) if lease.token == token => Some(lease.holder),
+        _ => None,
+    };
+    let query = Query::One { scope: scope.name };
+    if let LeaseClient::Hybrid(client, unsigned) = client
+        && unsigned.if_needed().is_none()
+        && let Some(holder) = holder_in(asking::read(client, &query, false)?.answer)
+    {
+        return Ok(Some(holder));
+    }
+    client.read(query).map(holder_in)
 }
 
 fn release(client: &mut LeaseClient, scope: &Given, token: Token, json: bool) -> Verdict {

@@ -28,7 +28,7 @@ pub(crate) struct Job {
     /// The name of the lease, at most 255 bytes.
     #[arg(value_parser = Given::parse)]
     pub(crate) scope: Given,
-    /// The name of the holder, at most 255 bytes [default: HOST:PID of this process].
+    /// The name of the holder, at most 255 bytes [default: HOST:PID:RANDOM].
     #[arg(long, value_name = "NAME", value_parser = Given::parse)]
     pub(crate) holder: Option<Given>,
     /// How long the lease lasts from each renewal. If this computer fails, the next holder waits that long.

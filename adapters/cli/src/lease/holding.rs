@@ -1,6 +1,7 @@
 //! Obtains a lease with time left to use it, and waits for it if asked to.
 
-use super::{LeaseClient, refusal};
+use super::refusal;
+use super::requests::Requests;
 use crate::arguments::LeaseGroup;
 use crate::names::Given;
 use crate::output::tell;
@@ -20,6 +21,8 @@ const SIGNED_POLL: Duration = Duration::from_secs(1);
 const LATE_ANSWERS: usize = 3;
 /// The longest time for which a client that waits repeats one acquisition. No lease lasts longer.
 const LONGEST_REQUEST: Duration = Duration::from_secs(24 * 3_600);
+/// The same where members sign. They remember only a key's last answer, so a request whose key is shared may never get one.
+const LONGEST_SIGNED_REQUEST: Duration = Duration::from_secs(30);
 /// How often a pause reads the clock. The system's timers stand still while the computer is suspended.
 const TICK: Duration = Duration::from_millis(500);
 
@@ -50,7 +53,7 @@ impl Held {
 
     /// Renews a lease. The inner error is the table's refusal: then the lease is lost.
     pub(super) fn renew(
-        client: &mut LeaseClient,
+        client: &mut Requests,
         scope: &Given,
         token: Token,
         config: holder::Config,
@@ -65,7 +68,7 @@ impl Held {
     /// The same lease with enough time left. Renews it if the answer came too late for that.
     pub(super) fn refreshed(
         mut self,
-        client: &mut LeaseClient,
+        client: &mut Requests,
         scope: &Given,
         is_enough: IsEnough<'_>,
     ) -> Result<Self, Failure> {
@@ -132,6 +135,8 @@ impl Stop {
 pub(super) struct Acquisition {
     pub(super) scope: Given,
     pub(super) holder: Given,
+    /// Whether no other process can have the holder's name.
+    pub(super) is_unique: bool,
     pub(super) duration: Duration,
     pub(super) config: holder::Config,
     /// How long to wait for the lease. None for one attempt.
@@ -160,11 +165,9 @@ impl From<Failure> for Missed {
 
 impl Acquisition {
     /// Acquires the lease.
-    ///
-    /// A client never takes over a lease because that has its holder's name: another process with the same name may be using it.
     pub(super) fn obtain(
         &self,
-        client: &mut LeaseClient,
+        client: &mut Requests,
         is_enough: IsEnough<'_>,
         stop: &Stop,
     ) -> Result<Held, Failure> {
@@ -204,7 +207,7 @@ impl Acquisition {
 /// The attempts at one [`Acquisition`].
 struct Attempts<'a> {
     wanted: &'a Acquisition,
-    client: &'a mut LeaseClient,
+    client: &'a mut Requests,
     is_enough: IsEnough<'a>,
     stop: &'a Stop,
     /// The [`uptime`] at which the wait ends.
@@ -217,7 +220,7 @@ struct Attempts<'a> {
 
 impl Attempts<'_> {
     fn make(&mut self) -> Result<Held, Missed> {
-        let Acquisition { scope, config, wait, .. } = self.wanted;
+        let Acquisition { scope, holder: own, is_unique, config, wait, .. } = self.wanted;
         self.release_unused()?;
         if wait.is_some() {
             self.look()?;
@@ -229,6 +232,11 @@ impl Attempts<'_> {
         let held = match self.acquire()? {
             Response::Granted { token, duration, .. } => {
                 Held { token, duration, sent, config: *config }
+            }
+            // The answer to an earlier attempt was lost. A name that is not unique proves nothing: another process may use that lease.
+            Response::Held { holder, token, .. } if *is_unique && holder == own.name => {
+                let renewed = Held::renew(self.client, scope, token, *config)?;
+                renewed.map_err(|refused| Missed::Taken(refusal(scope, Some(token), &refused)))?
             }
             taken @ (Response::Held { .. } | Response::Expired { .. }) => {
                 return Err(Missed::Taken(refusal(scope, None, &taken)));
@@ -258,7 +266,7 @@ impl Attempts<'_> {
         if self.is_taken && group.council.is_some() {
             return Ok(());
         }
-        match self.client.read(Query::One { scope: scope.name })? {
+        match self.client.make(|it| it.read(Query::One { scope: scope.name }))? {
             // The first acquisition is always sent, so that a wrong one is refused at once. A lease with the holder's own name may
             // have migrated to it, and then an acquisition claims it.
             Answer::Lease(Some(lease)) if self.is_taken && lease.holder != holder.name => {
@@ -282,12 +290,13 @@ impl Attempts<'_> {
             holder: holder.name,
             duration: Span::from(*duration),
         };
-        let timeout = self.until.saturating_sub(uptime()).min(LONGEST_REQUEST);
-        match &mut *self.client {
-            client if timeout <= group.timeout => client.send(command),
-            LeaseClient::Raft(client) => Ok(client.within(timeout).command(command)?),
-            // These clients have one timeout for all their requests.
-            _ => LeaseClient::connect(&LeaseGroup { timeout, ..group.clone() })?.send(command),
-        }
+        let longest = match (&group.council, self.wanted.is_unique) {
+            (None, _) => LONGEST_REQUEST,
+            (Some(_), false) => LONGEST_SIGNED_REQUEST,
+            // The next attempt recognises the grant by the holder's name.
+            (Some(_), true) => group.timeout,
+        };
+        let timeout = self.until.saturating_sub(uptime()).min(longest);
+        self.client.make_within(timeout.max(group.timeout), |it| it.send(command))
     }
 }

@@ -16,7 +16,6 @@ mod timing;
 
 pub(super) use guardian::{exec, guard};
 
-use super::LeaseClient;
 use super::holding::{Acquisition, Held, Stop};
 use crate::arguments::Job;
 use crate::names::Given;
@@ -28,6 +27,7 @@ use processes::{Processes, SIGNALLED, Sent, has_terminal, on_signals, this_progr
 use quorate::lease::holder;
 use quorate::time::Span;
 use quorate_host::lifecycle::uptime;
+use quorate_host::store::random;
 use rustix::process::{Pid, Signal, kill_process};
 use std::ffi::OsString;
 use std::os::fd::OwnedFd;
@@ -54,12 +54,12 @@ enum Event {
 /// Runs the job, and ends this process with its exit code. Returns only if the command was not started.
 pub(super) fn run(job: Job) -> Verdict {
     let Job { scope, holder, duration, grace, wait, clock_drift, group, command } = job;
+    let is_unique = holder.is_none();
     let holder = holder.map_or_else(this_process, Ok)?;
     let config = holder::Config::default().with_drift(clock_drift);
     Timing::check(Span::from(duration), config, grace)?;
-    let client = LeaseClient::connect(&group)?;
     let wait = Some(wait.unwrap_or(Duration::MAX));
-    let wanted = Arc::new(Acquisition { scope, holder, duration, config, wait, group });
+    let wanted = Arc::new(Acquisition { scope, holder, is_unique, duration, config, wait, group });
 
     let (sender, events) = sync_channel(EVENTS);
     let (signals, news, stop) = (sender.clone(), sender.clone(), Arc::new(Stop::default()));
@@ -70,8 +70,7 @@ pub(super) fn run(job: Job) -> Verdict {
     };
     on_signals(move |sent| drop(signals.send(Event::Signal(sent)))).map_err(unable)?;
     let tell_news = move |it| drop(news.send(Event::Keeper(it)));
-    keeper::start(client, Arc::clone(&wanted), grace, Arc::clone(&stop), tell_news)
-        .map_err(unable)?;
+    keeper::start(Arc::clone(&wanted), grace, Arc::clone(&stop), tell_news).map_err(unable)?;
 
     let runner = Runner { wanted, grace, stop, sender, events };
     let code = match runner.await_lease()? {
@@ -83,15 +82,16 @@ pub(super) fn run(job: Job) -> Verdict {
     process::exit(code?)
 }
 
-/// The holder's name if the user gives none.
+/// The holder's name if the user gives none. It ends with a random number, because containers can share a host name and a process id.
 fn this_process() -> Result<Given, Failure> {
     let host = fs::read("/proc/sys/kernel/hostname")
         .or_else(|_| Command::new("uname").arg("-n").output().map(|it| it.stdout))
         .map_err(|error| error.to_string());
-    host.and_then(|it| {
-        Given::parse(&format!("{}:{}", String::from_utf8_lossy(&it).trim(), process::id()))
-    })
-    .map_err(|error| {
+    let named = |host: Vec<u8>| {
+        let host = String::from_utf8_lossy(&host);
+        Given::parse(&format!("{}:{}:{:08x}", host.trim(), process::id(), random() >> 32))
+    };
+    host.and_then(named).map_err(|error| {
         Failure::Usage(format!("the host's name cannot be used: {error}; give --holder"))
     })
 }
@@ -222,10 +222,7 @@ impl Runner {
             }
         };
         if !is_lost {
-            tell(&format!(
-                "the lease of {} was not released, and is left to run out: {why}",
-                self.wanted.scope
-            ));
+            tell(&format!("the lease of {} may be left to run out: {why}", self.wanted.scope));
         }
     }
 }

@@ -62,7 +62,7 @@ fn a_command_gets_its_lease_and_its_input_and_gives_its_exit_code() {
     let [token, "db", holder] = job.first.split_whitespace().collect::<Vec<_>>()[..] else {
         panic!("{:?}", job.end())
     };
-    assert!(holder.ends_with(&format!(":{}", job.runner.id())), "{holder}");
+    assert!(holder.contains(&format!(":{}:", job.runner.id())), "{holder}");
     assert!(group.ask("lease get db").done().contains(&format!(" with token {token} for ")));
     let line = Ran::of(&mut run(&group, "db --wait 300ms", "echo ran")).failed(1);
     assert!(line.starts_with("db is held by "), "{line}");

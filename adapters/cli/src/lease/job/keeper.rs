@@ -2,7 +2,8 @@
 
 use super::timing::Timing;
 use crate::lease::holding::{Acquisition, Held, Stop};
-use crate::lease::{LeaseClient, refusal, released};
+use crate::lease::requests::Requests;
+use crate::lease::{refusal, released};
 use crate::names::Given;
 use crate::threads::boxed;
 use crate::verdict::{Failure, Verdict};
@@ -27,13 +28,13 @@ pub(super) enum News {
 
 /// Starts the thread. It releases the lease only after `stop` was asked.
 pub(super) fn start(
-    mut client: LeaseClient,
     wanted: Arc<Acquisition>,
     grace: Option<Duration>,
     stop: Arc<Stop>,
     tell: impl Fn(News) + Send + 'static,
 ) -> io::Result<()> {
     let work = move || {
+        let mut client = Requests::to(&wanted.group);
         let is_enough = |held| Timing::of(held, grace).allows_start();
         tell(match wanted.obtain(&mut client, &is_enough, &stop) {
             Ok(held) => News::Released(keep(&mut client, &wanted.scope, held, grace, &stop, &tell)),
@@ -45,7 +46,7 @@ pub(super) fn start(
 
 /// Renews the lease until `stop` is asked, and then releases it.
 fn keep(
-    client: &mut LeaseClient,
+    client: &mut Requests,
     scope: &Given,
     mut held: Held,
     grace: Option<Duration>,
@@ -54,6 +55,7 @@ fn keep(
 ) -> Verdict {
     tell(News::Held(held));
     let token = held.token;
+    client.limit_signed(Timing::of(held, grace).period());
     let mut next = Timing::of(held, grace).renew_at();
     while stop.pause_until(next) {
         let news;

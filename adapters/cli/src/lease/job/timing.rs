@@ -65,8 +65,13 @@ impl Timing {
         Deadlines { terminate, kill: terminate + self.grace }
     }
 
+    /// The time from one renewal to the next. Two more fit before SIGTERM.
+    pub(super) fn period(&self) -> Duration {
+        self.work / 3
+    }
+
     pub(super) fn renew_at(&self) -> Duration {
-        self.sent + self.work / 3
+        self.sent + self.period()
     }
 
     /// When a renewal that has failed just now is tried again.
