@@ -3,7 +3,7 @@
 
     tests/terminal.py PROGRAM NODES
 """
-import os, pty, re, select, sys, time
+import os, pty, re, select, subprocess, sys, time
 
 program, nodes = sys.argv[1:]
 JOB = """
@@ -31,13 +31,17 @@ def type_and_expect(keys, pattern):
             sys.exit(f"terminal: after {keys!r}, expected {pattern!r} in {seen!r}")
         seen += os.read(terminal, 4096).decode(errors="replace")
     seen = seen[found.end():]
+    return found
 
 
 run = f'"$Q" lease run terminal --for 1m --nodes {nodes} --'
 type_and_expect("", "ready> ")
-type_and_expect(f'{run} python3 -c "$JOB"\n', r"job \d+")
+job = type_and_expect(f'{run} python3 -c "$JOB"\n', r"job (\d+)\s")[1]
 # Ctrl-Z and `fg` work, the command reads the terminal, and it gets one SIGINT for one Ctrl-C.
 type_and_expect("\x1a", "Stopped.*ready> ")
+# Until the command has stopped too, it could read what is meant for the shell.
+while not subprocess.check_output(["ps", "-o", "stat=", "-p", job]).strip().startswith(b"T"):
+    time.sleep(0.01)
 type_and_expect("fg\n", "lease run")
 type_and_expect("hello\n", "read HELLO")
 type_and_expect("\x03", "ready> ")
