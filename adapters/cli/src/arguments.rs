@@ -77,6 +77,15 @@ impl RulesOption {
     }
 }
 
+/// The operator's word about a data folder that is a copy.
+#[derive(Args, Clone, Copy, Debug)]
+pub(crate) struct CopyOption {
+    /// Use a data folder that was copied or put back as files, because the node has not run since the copy was made; give it for one
+    /// start [default: wait until every other member has accepted the node; refuse if members may lie].
+    #[arg(long)]
+    pub(crate) accept_copy: bool,
+}
+
 #[derive(Subcommand, Debug)]
 pub(crate) enum Command {
     /// Run a node until it gets SIGTERM or SIGINT, or has left its group.
@@ -107,6 +116,8 @@ pub(crate) enum Command {
         json_log: bool,
         #[command(flatten)]
         rules: RulesOption,
+        #[command(flatten)]
+        copy: CopyOption,
         /// For demonstrations: begin to lie after so many packets.
         #[arg(long, value_name = "N", hide = true)]
         lie_after: Option<u32>,
@@ -151,14 +162,14 @@ pub(crate) enum Command {
     },
     /// Save the state of a running group in one file.
     Backup {
-        /// The file; an older one of this name is replaced.
+        /// The file, a named pipe or a device; - for standard output. An older file of this name is replaced.
         file: PathBuf,
         #[command(flatten)]
         group: Group,
     },
-    /// Begin a new group from a backup, on a node with an empty data folder; other nodes join it afterwards.
+    /// Begin a new group from a backup, on one node with an empty data folder; other nodes join it afterwards.
     Restore {
-        /// The file that `quorate backup` has written.
+        /// The file that `quorate backup` has written, of at most 1 GiB, or a pipe; - for standard input.
         file: PathBuf,
         /// The configuration file of the node.
         #[arg(long, value_name = "FILE")]
@@ -170,7 +181,7 @@ pub(crate) enum Command {
         /// The configuration file of the node.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
-        /// Only show what the node has, to compare several that are left.
+        /// Only show what the node has, to compare several that are left; this changes no byte.
         #[arg(long)]
         dry_run: bool,
     },

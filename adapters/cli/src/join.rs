@@ -3,6 +3,7 @@
 
 use crate::log;
 use crate::output::{Waiting, show};
+use crate::recover::in_folder;
 use crate::verdict::{Failure, Verdict};
 use quorate::id::{GroupId, Incarnation};
 use quorate_host::config::Config;
@@ -20,10 +21,20 @@ const ONE: Duration = Duration::from_secs(1);
 
 /// Joins the group, unless the data folder says that the node is a member already.
 pub(crate) fn join(config: &Config, asker: &Asker, nodes: &[String], timeout: Duration) -> Verdict {
-    if let Some(joining) = Joining::open(config)? {
+    if let Some(joining) = open(config)? {
         log::info(request_slot(config, asker, joining, nodes, timeout)?);
     }
     Ok(())
+}
+
+/// Opens the data folder. `None` if the node has joined before.
+fn open(config: &Config) -> Result<Option<Joining>, Failure> {
+    Joining::open(config).map_err(|error| match error {
+        NotJoined::Open(error @ OpenError::Log(_)) => {
+            Failure::Refused(in_folder(&error, &config.node.data))
+        }
+        error => error.into(),
+    })
 }
 
 /// Joins the group with a new incarnation of a node, in place of the incarnation that lost its data.
@@ -39,7 +50,7 @@ pub(crate) fn replace(file: &Path, nodes: &[String], timeout: Duration) -> Verdi
         )));
     }
     let asker = Asker::new(settings.identity);
-    let mut joining = Joining::open(&config)?.ok_or_else(|| {
+    let mut joining = open(&config)?.ok_or_else(|| {
         let (data, node) = (config.node.data.display(), config.node.id);
         let advice = "serve it, or move it away if it is of no use";
         Failure::Usage(format!("{data} contains the data of node {node}; {advice}"))

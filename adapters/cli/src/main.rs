@@ -49,6 +49,7 @@ fn main() -> ExitCode {
             http,
             json_log,
             rules,
+            copy,
             lie_after,
         } => {
             log::start(json_log);
@@ -63,7 +64,7 @@ fn main() -> ExitCode {
                 &config,
                 (record, http),
                 join,
-                (runtime.runtime, rules.policy()),
+                (runtime.runtime, rules.policy(), copy.accept_copy),
                 lie_after,
             ))
         }

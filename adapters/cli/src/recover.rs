@@ -2,21 +2,28 @@
 //! such a state or with what one node still has.
 
 use crate::arguments::Group;
-use crate::output::{Waiting, plain, readable, show};
+use crate::output::{Waiting, plain, readable, show, tell};
 use crate::verdict::{Failure, Verdict};
 use quorate::hlc::Stamp;
 use quorate::id::{EntryId, GroupId, NodeId};
 use quorate::lease::Table;
 use quorate::time::{Now, Wall};
 use quorate_host::backup::{
-    Backup, Begun, Error, Survivor, finish_interrupted, restore as restore_group,
+    Backup, Begun, Error, Survivor, finish_interrupted, limits_of, restore_within,
 };
 use quorate_host::config::Config;
 use quorate_host::data::Beside;
-use quorate_host::lifecycle::Clock;
+use quorate_host::folder::StateLimits;
+use quorate_host::lifecycle::{Clock, StartError};
 use quorate_host::protocol::Service as _;
-use quorate_host::{folder, hybrid, lease, settings};
+use quorate_host::store::OpenError;
+use quorate_host::{folder, groups, hybrid, lease, settings};
 use quorate_std::ask::Asker;
+use std::fmt::Display;
+use std::fs::File;
+use std::io::{self, IsTerminal as _};
+use std::os::fd::AsFd as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::thread;
 use std::time::Duration;
@@ -24,40 +31,87 @@ use std::time::Duration;
 /// How long a member has to answer that it still runs.
 const ONE: Duration = Duration::from_secs(1);
 
+/// The name that stands for standard input or output.
+const STANDARD: &str = "-";
+
 /// Saves the state of a running group in a file.
 pub(crate) fn backup(file: &Path, group: &Group) -> Verdict {
+    let name = if file == Path::new(STANDARD) {
+        "standard output".to_owned()
+    } else {
+        file.display().to_string()
+    };
+    let failed = |error| Failure::Refused(format!("cannot write {name}: {error}"));
+    let output = as_output(file).map_err(failed)?;
+    if output.as_ref().is_some_and(File::is_terminal) {
+        return Err(Failure::Usage(format!(
+            "{name} is a terminal; give a file, or send the output to one"
+        )));
+    }
     let waiting = Waiting::show("fetching the state");
     let backup = group.asker().backup(&group.nodes, GroupId::new(group.number), group.timeout)?;
     drop(waiting);
-    let saved = backup.save(file);
-    saved.map_err(|error| Failure::Refused(format!("cannot write {}: {error}", file.display())))?;
     let (node, bytes) = (backup.node, backup.state.len());
-    let last = written(backup.last, backup.at);
-    show(&format!("{}: {bytes} bytes from node {node}, up to {last}", file.display()))
+    let line = format!(
+        "{name}: {bytes} bytes from node {node}, up to {}",
+        written(backup.last, backup.at)
+    );
+    match output {
+        // A reader that closes the pipe early has no backup, so that is a failure too.
+        Some(output) => backup.write_to(&output).map(|()| tell(&line)).map_err(failed),
+        None => backup.save(file).map_err(failed).and_then(|()| show(&line)),
+    }
+}
+
+/// Standard output, if this is a name for it, as `/dev/stdout` is. Then nothing but the backup may go there.
+fn as_output(file: &Path) -> io::Result<Option<File>> {
+    let output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+    let own = output.metadata()?;
+    let is_same = file.metadata().is_ok_and(|it| (it.dev(), it.ino()) == (own.dev(), own.ino()));
+    Ok((is_same || file == Path::new(STANDARD)).then_some(output))
+}
+
+fn read_backup(file: &Path) -> Result<Backup, Failure> {
+    if file != Path::new(STANDARD) {
+        return Backup::load(file)
+            .map_err(|error| Failure::Usage(format!("{} {error}", file.display())));
+    }
+    let input = io::stdin().as_fd().try_clone_to_owned();
+    let backup = input.and_then(|input| Backup::read_from(&input.into()));
+    backup.map_err(|error| Failure::Usage(format!("standard input {error}")))
 }
 
 /// Begins a new group from such a file, on a node with an empty data folder.
 pub(crate) fn restore(file: &Path, config: &Path) -> Verdict {
-    let (loaded, asker) = load(config)?;
+    let (loaded, limits, asker) = load(config)?;
     refuse_beside(&loaded, &asker, founders(&loaded), None, RESTORE_BESIDE)?;
     finish(&loaded, "move the content of its data folder away first")?;
-    let backup = Backup::load(file);
-    let backup = backup.map_err(|error| Failure::Usage(format!("{} {error}", file.display())))?;
+    let backup = read_backup(file)?;
     let now = Clock::default().now();
-    let begun = restore_group(&loaded, &backup, state(), now)?;
+    let begun = restore_within(&loaded, limits, &backup, state(limits), now)?;
     show(&format!("restored group {} up to {}", backup.group, written(backup.last, backup.at)))?;
-    explain("the backup was written", config, &loaded, &begun)
+    explain("the backup was written", config, (&loaded, limits), &begun)
 }
 
 /// Begins a new group with what a node still has, after a majority of its group is lost for good.
 pub(crate) fn recover(config: &Path, is_trial: bool) -> Verdict {
-    let (loaded, asker) = load(config)?;
+    let (loaded, limits, asker) = load(config)?;
     if !is_trial {
         refuse_beside(&loaded, &asker, founders(&loaded), None, RECOVER_BESIDE)?;
         finish(&loaded, "run this command again to begin another group")?;
     }
-    let now = Clock::default().now();
-    let survivor = Survivor::open(&loaded, state(), now)?;
+    let (now, found) = (Clock::default().now(), limits_of(&loaded));
+    let survivor = Survivor::open(&loaded, state(found), now);
+    let mut survivor = survivor.map_err(|error| match error {
+        Error::Open(error) => Failure::Refused(in_folder(&error, &loaded.node.data)),
+        error => error.into(),
+    })?;
+    if limits != found && limits != StateLimits::default() {
+        let folder = loaded.node.data.display().to_string();
+        return Err(Failure::Usage(
+            folder::Error::OtherLimits { folder, found, wanted: limits }.to_string(),
+        ));
+    }
     refuse_beside(&loaded, &asker, survivor.others(), survivor.identity(), RECOVER_BESIDE)?;
     let (applied, node) = (survivor.replica().applied(), loaded.node.id);
     let figures = survivor.replica().state().figures();
@@ -69,13 +123,37 @@ pub(crate) fn recover(config: &Path, is_trial: bool) -> Verdict {
             "it has also taken changes without a quorum ({changes}), which a new group merges"
         ))?;
     }
+    if limits != found {
+        show(&format!(
+            "the lost group ran {found}; a new group has the usual limits, because the file has none"
+        ))?;
+        survivor = survivor.with_usual_limits();
+    }
     if is_trial {
         return show(
             "nothing was changed; of several nodes that are left, recover the one with the highest term and entry",
         );
     }
     let begun = survivor.begin_group(now)?;
-    explain("this entry was written", config, &loaded, &begun)
+    explain("this entry was written", config, (&loaded, limits), &begun)
+}
+
+/// The text of an error about the data in a folder. It begins with the folder, unless it names it already.
+pub(crate) fn in_folder(error: &dyn Display, data: &Path) -> String {
+    let (line, data) = (error.to_string(), data.display().to_string());
+    let is_named = line.starts_with(&format!("{data} ")) || line.contains(&format!("{data}/"));
+    if is_named { line } else { format!("{data}: {line}") }
+}
+
+/// Why a node did not start, with its data folder if the reason is in there.
+pub(crate) fn naming_folder(error: &StartError, data: &Path) -> String {
+    match error {
+        StartError::Open(OpenError::Folder(_) | OpenError::Address(_) | OpenError::NotJoined) => {
+            error.to_string()
+        }
+        StartError::Open(error) => in_folder(error, data),
+        _ => error.to_string(),
+    }
 }
 
 /// Finishes an interrupted command first. What it has begun may be something else than what is wanted now.
@@ -90,13 +168,13 @@ fn finish(config: &Config, otherwise: &str) -> Verdict {
     )))
 }
 
-fn state() -> Beside<Table> {
-    Beside::new(lease::table())
+fn state(limits: StateLimits) -> Beside<Table> {
+    Beside::new(lease::table_within(limits))
 }
 
-/// The configuration of the node, and what asks others over TLS if the file has a certificate.
-fn load(file: &Path) -> Result<(Config, Asker), Failure> {
-    let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
+/// The configuration of the node, the limits in its file, and what asks others over TLS if the file has a certificate.
+fn load(file: &Path) -> Result<(Config, StateLimits, Asker), Failure> {
+    let usage = |error: &dyn Display| Failure::Usage(error.to_string());
     if hybrid::Config::load(file).map_err(|error| usage(&error))?.is_some() {
         let line = format!(
             "{}: a group with `tolerates = \"byzantine\"` has no backups, because one node may lie about its state",
@@ -104,8 +182,14 @@ fn load(file: &Path) -> Result<(Config, Asker), Failure> {
         );
         return Err(Failure::Usage(line));
     }
+    if groups::config::Config::load(file).map_err(|error| usage(&error))?.is_some() {
+        return Err(Failure::Usage(format!(
+            "{}: a node with [groups] cannot be restored or recovered; if it has lost its data, use `quorate group replace`",
+            file.display()
+        )));
+    }
     let (config, settings) = settings::load(file).map_err(|error| usage(&error))?;
-    Ok((config, Asker::new(settings.identity)))
+    Ok((config, settings.state, Asker::new(settings.identity)))
 }
 
 /// What to do if another member runs.
@@ -171,13 +255,22 @@ fn refuse_beside(
 }
 
 /// Says what may be lost, and what to do next.
-fn explain(since: &str, file: &Path, config: &Config, begun: &Begun) -> Verdict {
+fn explain(
+    since: &str,
+    file: &Path,
+    (config, limits): (&Config, StateLimits),
+    begun: &Begun,
+) -> Verdict {
     let (node, group) = (config.node.id, config.group.id);
     let address = config.node.advertise.as_ref().unwrap_or(&config.node.listen);
     show(&format!(
         "lost: everything that the group acknowledged after {since}; a holder may still use a lease from that time \
          until it runs out, with a lower fencing token than each new one"
     ))?;
+    show(
+        "new fencing tokens begin at the time of this machine's clock; they are higher than all earlier ones only if that clock is \
+         right, and none was ahead at an earlier restore or recovery",
+    )?;
     show(&format!(
         "node {node} is the only member of the new group {group} (identity {:016x}), which refuses all former members",
         begun.identity
@@ -200,12 +293,17 @@ fn explain(since: &str, file: &Path, config: &Config, begun: &Begun) -> Verdict 
         show(&format!("the former data is in {}; remove it when all is well", former.display()))?;
     }
     show(&format!("start it: quorate serve --config {}", file.display()))?;
+    if limits != StateLimits::default() {
+        return show(&format!(
+            "no node can join a group {limits}; for more members, remove these keys from the files and run `quorate recover` here"
+        ));
+    }
     show(&format!(
         "changes that another node has taken without a quorum are only in its data folder; before you empty that: quorate data merge \
          --config FILE --nodes {address}"
     ))?;
     show(&format!(
-        "then start the others with empty data folders: quorate serve --config FILE --join {address}"
+        "restore or recover no other node; start the others with empty data folders: quorate serve --config FILE --join {address}"
     ))
 }
 

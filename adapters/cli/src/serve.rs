@@ -4,6 +4,7 @@ use crate::arguments::Runtime;
 use crate::council::hybrid_liar;
 use crate::join;
 use crate::log;
+use crate::recover::{in_folder, naming_folder};
 use crate::threads::task;
 use crate::verdict::{Failure, Verdict};
 use quorate::StateMachine;
@@ -38,12 +39,13 @@ pub(crate) fn run(
     file: &Path,
     (record, http): (Option<&Path>, Option<&str>),
     (join, timeout): (&[String], Duration),
-    (runtime, rules): (Runtime, Policy),
+    (runtime, rules, accept_copy): (Runtime, Policy, bool),
     lie_after: Option<u32>,
 ) -> Verdict {
     let loaded = settings::load(file).map_err(|error| Failure::Usage(error.to_string()));
     let (config, mut settings) = loaded?;
     settings.rules = rules;
+    settings.accept_copy = accept_copy;
     if rules == Policy::Force && settings.state != StateLimits::default() {
         let line = "a group with `sessions` or `leases` in its configuration keeps rules 1, because of its boards; leave out \
                     --force-rules";
@@ -56,6 +58,7 @@ pub(crate) fn run(
             return Err(Failure::Usage(line.to_owned()));
         }
         config.rules = rules;
+        config.accept_copy = accept_copy;
         return on_groups(&config);
     }
     let asker = Asker::new(settings.identity.clone());
@@ -83,7 +86,8 @@ pub(crate) fn run(
     };
     let stopped = ended.map_err(|error| {
         // The node was perhaps meant to be of another kind.
-        let line = [vec![error.to_string()], unused].concat().join(". Also, ");
+        let line =
+            [vec![naming_folder(&error, &config.node.data)], unused].concat().join(". Also, ");
         if error.is_usage() { Failure::Usage(line) } else { Failure::Refused(line) }
     })?;
     let end = stopped.map_err(log::ended)?;
@@ -125,7 +129,13 @@ fn on_hybrid(
         return Err(Failure::Usage(line.to_owned()));
     }
     let id = config.node.node.id;
-    let refused = |error: &dyn std::fmt::Display| Failure::Refused(error.to_string());
+    let refused = |error: &runtime::StartError| match error {
+        runtime::StartError::Hybrid(error) => Failure::Refused(in_folder(
+            error,
+            config.council.data.parent().unwrap_or(&config.council.data),
+        )),
+        error => Failure::Refused(error.to_string()),
+    };
     loop {
         let logger = runtime::logger(format!("node {id}"));
         let leases = lease::custody(config.holders.iter().copied());
@@ -232,7 +242,7 @@ fn on_groups(config: &groups::config::Config) -> Verdict {
 
 fn run_groups(config: &groups::config::Config) -> Result<Result<(), Stopped>, Failure> {
     let refused = |error: StartError| {
-        let line = error.to_string();
+        let line = naming_folder(&error, &config.node.data);
         if error.is_usage() { Failure::Usage(line) } else { Failure::Refused(line) }
     };
     // This runtime only waits for a signal.

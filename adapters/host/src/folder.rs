@@ -6,6 +6,7 @@
 //!             once it has one, and a checksum
 //! members     the last known addresses of the other members: only hints, losing them does no harm
 //! begun       says that the node has a log
+//! origin      tells the folder from a copy of it
 //! <name>/     one subfolder for each disk that the node uses
 //! ```
 //!
@@ -29,7 +30,7 @@ use crate::log::{self, Absence};
 use crate::passing::repeat;
 use quorate::limits::Limits;
 use std::fmt::{self, Write as _};
-use std::fs::{File, TryLockError};
+use std::fs::{File, OpenOptions, TryLockError};
 use std::path::{Path, PathBuf};
 
 /// The version of the data format, of everything in a new data folder.
@@ -50,7 +51,8 @@ const SNAPSHOTS: &str = "snapshots";
 const MOST_MEMBERS: usize = 64 << 10;
 /// Everything in the folder that belongs to the node, but for the lock and temporary files.
 #[cfg(feature = "node")]
-pub(crate) const OWN: [&str; 7] = [IDENTITY, MEMBERS, BEGUN, "group", "log", SNAPSHOTS, "aside"];
+pub(crate) const OWN: [&str; 8] =
+    [IDENTITY, MEMBERS, BEGUN, "origin", "group", "log", SNAPSHOTS, "aside"];
 /// Subfolders that say that the folder's content is being replaced ([`backup`](crate::backup)).
 pub(crate) const NEXT: &str = "next";
 pub(crate) const ARRIVING: &str = "arriving";
@@ -335,7 +337,7 @@ impl<D: Disk> Folder<D> {
         Self::open_at(PathBuf::from("the data folder"), disk, identity, incarnation)
     }
 
-    fn open_at(
+    pub(crate) fn open_at(
         path: PathBuf,
         disk: D,
         identity: Identity,
@@ -534,9 +536,14 @@ impl Drop for Lock {
 
 /// Locks a folder.
 pub(crate) fn lock(path: &Path, folder: &str) -> Result<Lock, Error> {
+    lock_with(path, folder, File::options().create(true).truncate(false).write(true))
+}
+
+/// Locks a folder with its file opened in this way.
+pub(crate) fn lock_with(path: &Path, folder: &str, options: &OpenOptions) -> Result<Lock, Error> {
     let path = path.join(LOCK);
     let failed = |e| disk::Error::new("lock", path.display().to_string(), e);
-    let file = repeat(|| File::options().create(true).truncate(false).write(true).open(&path));
+    let file = repeat(|| options.open(&path));
     let file = file.map_err(failed)?;
     match file.try_lock() {
         Ok(()) => Ok(Lock(file)),
@@ -549,6 +556,12 @@ pub(crate) fn lock(path: &Path, folder: &str) -> Result<Lock, Error> {
 #[cfg(feature = "node")]
 pub(crate) fn incarnation_in(folder: &Path) -> Option<u64> {
     content_of(folder).map(|content| content.incarnation)
+}
+
+/// The limits of the group's state in a folder's identity, if it has a valid one.
+#[cfg(feature = "node")]
+pub(crate) fn limits_in(folder: &Path) -> Option<StateLimits> {
+    content_of(folder).map(|content| content.limits)
 }
 
 #[cfg(feature = "node")]

@@ -23,8 +23,12 @@
 //! **Ends.** Other words of peers end a node with a log only if they come from a majority of the other
 //! members, or if the node's own log says that it is leaving.
 //!
+//! A node also waits if its data folder is a [`copy`], or if it was restored and may have [`rivals`].
+//!
 //! The record is kept in the file `group` of the data folder. If it is lost, the node learns it again.
 
+mod copy;
+pub(crate) mod rivals;
 pub(crate) mod state_limits;
 
 use crate::book::{Book, Entry};
@@ -110,7 +114,8 @@ struct Kept {
     /// The founders of the group, in rising order.
     founders: Vec<NodeId>,
     peers: BTreeMap<NodeId, Remembered>,
-    /// Set for good once a member has said that this data folder is a copy or was replaced by older data.
+    /// Set for good once a member has said that this data folder is a copy or was replaced by older data, or the node has given
+    /// way to another group.
     outdated: Option<String>,
 }
 
@@ -129,6 +134,8 @@ struct Remembered {
 pub(crate) enum Founding {
     /// It still asks the others.
     Asks,
+    /// It follows a leader. It does not campaign, and votes only for a log with this entry or a newer one.
+    Follows(EntryId),
     /// It takes part.
     TakesPart,
     /// It must end, for this reason.
@@ -144,6 +151,8 @@ pub(crate) struct GroupRecord {
     kept: Kept,
     /// Whether the node still asks whether the group exists.
     asks: Option<Asking>,
+    copied: Option<copy::Copied>,
+    rivals: Option<rivals::Rivals>,
     /// What peers say about the end of this node, and whether they have proved to be of its group.
     ends: BTreeMap<NodeId, (Gone, bool)>,
     /// The last lines that were logged about each peer.
@@ -196,6 +205,8 @@ impl GroupRecord {
             me,
             kept: Kept::default(),
             asks: None,
+            copied: None,
+            rivals: None,
             ends: BTreeMap::new(),
             logged: BTreeMap::new(),
             addresses: BTreeMap::new(),
@@ -238,8 +249,17 @@ impl GroupRecord {
         &self.me
     }
 
+    /// How far a node that has started may take part in its group now. Its log ends with `last`.
+    pub(crate) fn admission(&mut self, now: Instant, book: &Book, last: EntryId) -> Founding {
+        let mut verdict = self.founding(now, book);
+        if verdict == Founding::TakesPart {
+            verdict = self.admit_copy(now, book, last);
+        }
+        if verdict == Founding::TakesPart { self.await_rivals(now) } else { verdict }
+    }
+
     /// Whether a founder may take part in its group now.
-    pub(crate) fn founding(&mut self, now: Instant, book: &Book) -> Founding {
+    fn founding(&mut self, now: Instant, book: &Book) -> Founding {
         let Some(asks) = &mut self.asks else { return Founding::TakesPart };
         if let Some(why) = &asks.refused {
             return Founding::Refused(why.clone());
@@ -411,9 +431,9 @@ impl GroupRecord {
         }
     }
 
-    /// Whether a founder still asks the others.
+    /// Whether a node that starts must wait for its [admission](Self::admission).
     pub(crate) fn asks(&self) -> bool {
-        self.asks.is_some()
+        self.asks.is_some() || self.copied.is_some() || self.rivals.is_some()
     }
 
     /// Whether a peer may be of the same group.
@@ -510,6 +530,9 @@ impl GroupRecord {
     /// What the answer of a member to the introduction means.
     pub(crate) fn hear(&mut self, book: &Book, ends: &Ends, answer: &Answer) -> Result<(), NoLink> {
         let by = &answer.by;
+        if ends.is_inquiry() {
+            return Err(self.hear_inquired(ends, by));
+        }
         self.note_answer(ends.to);
         let Some(refusal) = &answer.refusal else {
             if let Err(refusal) = self.compare(book, Some(by), true) {
@@ -526,7 +549,7 @@ impl GroupRecord {
                 return Err(NoLink::Misfit(why.to_owned()));
             }
             self.learn(by);
-            self.accepted(ends.to);
+            self.accepted(ends.to, by.last);
             return Ok(());
         };
         self.refused(book, ends, Some(by), refusal)
@@ -539,15 +562,21 @@ impl GroupRecord {
         ends: &Ends,
         welcome: &Welcome,
     ) -> Result<(), NoLink> {
+        if ends.is_inquiry() {
+            return Err(NoLink::Silent);
+        }
         self.note_answer(ends.to);
         if matches!(welcome, Welcome::Here { .. }) {
-            self.accepted(ends.to);
+            self.accepted(ends.to, EntryId::ZERO);
             return Ok(());
         }
         self.refused(book, ends, None, &Refusal::Hello(welcome.clone()))
     }
 
-    fn accepted(&mut self, by: NodeId) {
+    fn accepted(&mut self, by: NodeId, last: EntryId) {
+        if let Some(copied) = &mut self.copied {
+            copied.accepted_by(by, last);
+        }
         self.ends.remove(&by);
         if let Some(asks) = self.asks.as_mut().filter(|asks| !asks.accepted.contains(&by)) {
             asks.accepted.push(by);
@@ -747,9 +776,8 @@ impl GroupRecord {
 }
 
 /// Writes the file of a node that begins a new group with this identity.
-pub(crate) fn begin(data: &Path, identity: u64, founder: NodeId) -> Result<(), disk::Error> {
-    let (identity, founders) = (Some(identity), vec![founder]);
-    let kept = Kept { identity, founders, ..Kept::default() };
+pub(crate) fn begin(data: &Path, identity: u64, founders: Vec<NodeId>) -> Result<(), disk::Error> {
+    let kept = Kept { identity: Some(identity), founders, ..Kept::default() };
     let disk = RealDisk::open(data)?;
     let file = disk.create(FILE, 0)?;
     disk.write_at(&file, 0, &encode(&kept))?;

@@ -127,6 +127,8 @@ pub mod log;
 pub mod names;
 #[cfg(feature = "node")]
 pub mod observer;
+#[cfg(feature = "node")]
+mod origin;
 pub mod passing;
 #[cfg(feature = "node")]
 pub mod protocol;

@@ -4,9 +4,11 @@
 use crate::book::{Book, address_of, socket_of};
 use crate::config::Config;
 use crate::connections::{ConnectionTable, Peer};
+use crate::group_record::rivals::Rivals;
 use crate::group_record::state_limits::founder_for;
 use crate::group_record::{DataFolder, GroupRecord};
 use crate::introduction::{Answer, Description, FirstFrame, OldHello, Refusal, Run, stored};
+use crate::origin;
 use crate::protocol::{Hello, Service, Welcome};
 use crate::store::random;
 use crate::work::Gone;
@@ -139,7 +141,13 @@ impl ServerContext {
     #[must_use]
     pub fn of_node<S: Service>(config: &Config, replica: &Replica<S>, book: Book) -> Self {
         let host = Box::new(DataFolder(config.node.data.clone()));
-        Self::of_node_in(host, [random(), random()], config, replica, book)
+        let rivals = Rivals::of(config, replica, &book);
+        let context = Self::of_node_in(host, [random(), random()], config, replica, book);
+        context.book.record().look_for(rivals);
+        if origin::is_copy(&config.node.data) {
+            context.book.record().doubt_folder(config.node.data.clone());
+        }
+        context
     }
 
     /// Like [`of_node`](Self::of_node), for a node that is not a process of its own, such as a simulated one.
@@ -220,7 +228,7 @@ impl ServerContext {
             }
             FirstFrame::Client => (Hello::Client, None),
             FirstFrame::Inquiry => {
-                let answer = Answer { by: record.me().clone(), refusal: None };
+                let answer = Answer { by: record.described(), refusal: None };
                 let answer = FirstAnswer::Answer(answer);
                 return Received { answer, peer: Peer::Stranger, introduced: None };
             }
@@ -266,6 +274,9 @@ impl ServerContext {
         }
         if old.is_needed() {
             return FirstFrame::from(hello);
+        }
+        if ends.is_inquiry() {
+            return FirstFrame::Inquiry;
         }
         FirstFrame::Introduction(hello, record.me().clone())
     }
@@ -363,6 +374,11 @@ pub struct Ends {
 }
 
 impl Ends {
+    /// Whether the other node is no member, and is only asked who it is.
+    pub(crate) const fn is_inquiry(&self) -> bool {
+        matches!(self.hello, Hello::Client)
+    }
+
     /// The addresses to try, in this order: those that the name stands for now, then the one that the member
     /// gave when it last connected to this node. That one is marked, if it is another.
     #[must_use]

@@ -28,6 +28,10 @@ pub struct Settings {
     pub unused: Vec<String>,
     /// Where the node shows that its event loop takes turns. No file says this.
     pub pulse: Option<Pulse>,
+    /// The operator's word that the node has not run since its data folder was copied. Without it, a node whose folder is a copy
+    /// waits until every other member has accepted it, or refuses to start if members may lie. No file says this: set it for
+    /// one start.
+    pub accept_copy: bool,
 }
 
 /// Reads all of a node's configuration file.

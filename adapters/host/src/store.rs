@@ -10,6 +10,7 @@
 //! on it, and there is only one in tens of thousands of entries. Another thread fills the log's next file
 //! with zeros, through [`Store::ahead`], because that would delay writes more often.
 
+use crate::backup::positions;
 use crate::book::{self, Book, Entry, Page};
 use crate::config::{Config, LAN_MS, Member, NodeConfig, Source, unused};
 use crate::console::{Level, Line};
@@ -18,7 +19,8 @@ use crate::disk::{self, Disk, RealDisk};
 use crate::files;
 use crate::folder::{self, Folder, Identity, Membership, StateLimits};
 use crate::log::{self, Log, Options};
-use crate::observer::Durations;
+use crate::observer::{Durations, readable};
+use crate::origin;
 use crate::protocol::{LogWrite, Service};
 use crate::recording::{Head, Recorder};
 use crate::rules;
@@ -36,6 +38,7 @@ use serde::de::DeserializeOwned;
 use std::fmt;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::net::ToSocketAddrs;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Work for the disk.
@@ -97,6 +100,13 @@ pub enum OpenError {
         /// By how much.
         behind: Span,
     },
+    /// The group was restored or recovered by a clock that was ahead of the present one, and has not run yet.
+    Positions {
+        /// The data folder.
+        folder: PathBuf,
+        /// By how much.
+        ahead: Span,
+    },
 }
 
 impl fmt::Display for OpenError {
@@ -126,6 +136,14 @@ impl fmt::Display for OpenError {
                 f,
                 "the clock is {} ms behind the newest entry of the log; set it right and start again",
                 behind.as_millis()
+            ),
+            Self::Positions { folder, ahead } => write!(
+                f,
+                "{} was restored or recovered by a clock that was at least {} ahead of the present one, so a later restore would \
+                 give lower fencing tokens; set the clock right if it is wrong now. Otherwise restore again into an empty folder, or \
+                 recover again with the content of the subfolder before-N",
+                folder.display(),
+                readable(*ahead)
             ),
         }
     }
@@ -225,7 +243,7 @@ pub fn open_recorded<S: Service>(
             Line::new(Level::Warn, line).by(NodeId::new(config.node.id)).log();
         }
     }
-    open_on(config, disks_of(config, None)?, state, now, recorder)
+    open_to_run(config, (disks_of(config, None)?, false), state, now, recorder)
 }
 
 /// Like [`open_recorded`], with the limits of the group's state that the settings have. `state` must have the same.
@@ -239,7 +257,23 @@ pub fn open_with<S: Service>(
     now: Now,
     recorder: Option<&mut Recorder>,
 ) -> Result<(Replica<S>, Store), OpenError> {
-    open_on(config, disks_of(config, Some(settings.state))?, state, now, recorder)
+    let disks = disks_of(config, Some(settings.state))?;
+    open_to_run(config, (disks, settings.accept_copy), state, now, recorder)
+}
+
+/// Like [`open_on`], with the checks that need a real folder and a real clock.
+fn open_to_run<S: Service>(
+    config: &Config,
+    (disks, accept_copy): (Disks<RealDisk>, bool),
+    state: S,
+    now: Now,
+    recorder: Option<&mut Recorder>,
+) -> Result<(Replica<S>, Store), OpenError> {
+    let (replica, store) = open_on(config, disks, state, now, recorder)?;
+    positions::check(&replica, now, &config.node.data)?;
+    // A copy opens. `ServerContext::of_node` keeps its node from voting.
+    origin::check(&config.node.data, accept_copy);
+    Ok((replica, store))
 }
 
 /// The disks of a node's data folder. Without `limits`, those count with which the node has begun.
@@ -345,8 +379,10 @@ pub(crate) fn open_among_liars<S: Service>(
     });
     contents.snapshot = match base {
         Some(snapshot) => {
-            let bytes =
-                store.snapshots.load(files::key_of(&snapshot)).map_err(OpenError::Snapshot)?;
+            let bytes = store
+                .snapshots
+                .load(files::key_of(&snapshot))
+                .map_err(|it| in_snapshots(store.folder.path(), it))?;
             Some((snapshot, bytes))
         }
         None => None,
@@ -382,9 +418,26 @@ pub(crate) fn open_log<W: DeserializeOwned, D: Disk>(
             }
         }
     })
-    .map_err(OpenError::Log)?;
+    .map_err(|error| OpenError::Log(in_log(&folder.path().join("log"), error)))?;
     folder.record_log().map_err(OpenError::Folder)?;
     Ok((log, writes?))
+}
+
+/// The error with the path of its file, of which a log knows only the name.
+pub(crate) fn in_log(log: &Path, mut error: log::Error) -> log::Error {
+    if let log::Error::Corrupt { file, .. } | log::Error::Missing { file: Some(file) } = &mut error
+    {
+        *file = log.join(&file).display().to_string();
+    }
+    error
+}
+
+/// The same for the snapshots of a data folder.
+fn in_snapshots(data: &Path, mut error: snapshot::Error) -> OpenError {
+    if let snapshot::Error::Corrupt { file, .. } = &mut error {
+        *file = data.join("snapshots").join(&file).display().to_string();
+    }
+    OpenError::Snapshot(error)
 }
 
 /// The node's membership in its group. That of a founder is written into its data folder at the first start:
@@ -571,7 +624,7 @@ impl<D: Disk> Store<D> {
         let kept = if is_new { None } else { folder.members() };
         let book = book_of(config, &folder, membership, address, kept);
         let snapshots = Snapshots::open(snapshots).map_err(OpenError::Snapshot)?;
-        let newest = snapshots.newest().map_err(OpenError::Snapshot)?;
+        let newest = snapshots.newest().map_err(|error| in_snapshots(folder.path(), error))?;
         let snapshot = newest.map(|(key, bytes)| (files::name_of(&key, &bytes), bytes));
         let contents = Contents { boot: log.boots(), snapshot, writes };
         let syncs = Arc::default();
@@ -641,11 +694,6 @@ impl<D: Disk> Store<D> {
 }
 
 impl Store {
-    /// The incarnation of the node.
-    pub(crate) fn incarnation(&self) -> u64 {
-        self.folder.incarnation()
-    }
-
     /// What another thread needs to prepare the log's next file: see [`Ahead`].
     ///
     /// # Errors

@@ -8,11 +8,12 @@ use crate::group_record::Founding;
 use crate::health::Pulse;
 use crate::lifecycle::Stopped;
 use crate::observer::{Durations, Observed};
-use crate::protocol::Service;
+use crate::protocol::{Hello, Service};
 use crate::server::{Ends, ServerContext};
 use crate::store::{DiskFailed, Done, Task};
 use quorate::id::{EntryId, Incarnation, NodeId, Slot};
 use quorate::membership::roster::MemberId;
+use quorate::raft::Message;
 use quorate::replica::{Output, Replica};
 use quorate::time::{Instant, Now, Span};
 use std::collections::BTreeMap;
@@ -89,9 +90,11 @@ pub struct Wires {
 pub struct Work<S: Service, M = Replica<S>> {
     driver: Driver<S, M>,
     out: Out,
-    /// Set while a founder asks the others whether the group exists: when to check their answers. Until then
+    /// Set while the node waits for the answers of others, as a founder does: when to check them. Until then
     /// the replica receives no tick and no message, so it votes for no member and elects none.
     asks: Option<Instant>,
+    /// Set if the replica receives messages meanwhile, but no request for a vote from a log that is older than this entry.
+    follows: Option<EntryId>,
     /// Until when the replica receives no messages because not all members have answered this node's introduction:
     /// one of them may remember that its data is older than it was, and then it must not vote. Set in the first
     /// turn.
@@ -106,6 +109,8 @@ struct Out {
     wires: Wires,
     /// The channel to each other member, and the address book's entry for which it was opened.
     links: BTreeMap<Slot, (Entry, Link)>,
+    /// The channels to nodes that are only asked who they are.
+    inquiries: BTreeMap<NodeId, Link>,
     /// Whether a link could not be started.
     lacks_links: bool,
     /// The channel for the replies to each client.
@@ -169,6 +174,22 @@ impl Io for Out {
             }
         }
         self.wires.house.door.close_removed(book);
+        self.inquire(book);
+    }
+}
+
+impl Out {
+    /// Opens a channel to each node that the record wants to hear from, and closes the others.
+    fn inquire(&mut self, book: &Book) {
+        let wanted = self.wires.house.book.record().inquiries(book);
+        let mut open = std::mem::take(&mut self.inquiries);
+        for (to, address) in wanted {
+            let ends = Ends { group: self.wires.house.group, hello: Hello::Client, to, address };
+            match open.remove(&to).or_else(|| (self.wires.link)(ends)) {
+                Some(link) => drop(self.inquiries.insert(to, link)),
+                None => self.lacks_links = true,
+            }
+        }
     }
 }
 
@@ -177,13 +198,13 @@ impl<S: Service, M: Core<S>> Work<S, M> {
     #[must_use]
     pub fn new(mut driver: Driver<S, M>, wires: Wires) -> Self {
         driver.show_connections(Arc::clone(&wires.house.door));
-        let (links, clients) = (BTreeMap::new(), BTreeMap::new());
+        let (links, inquiries, clients) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let (lacks_links, disk_is_gone) = (false, false);
-        let mut out = Out { wires, links, lacks_links, clients, disk_is_gone };
+        let mut out = Out { wires, links, inquiries, lacks_links, clients, disk_is_gone };
         out.members(driver.book());
         let asks = out.wires.house.book.record().asks().then_some(Instant::ORIGIN);
         let (record_at, relink_at) = (Instant::ORIGIN, Instant::ORIGIN);
-        Self { driver, out, asks, introduces: Some(None), record_at, relink_at }
+        Self { driver, out, asks, follows: None, introduces: Some(None), record_at, relink_at }
     }
 
     /// The replica.
@@ -321,17 +342,31 @@ impl<S: Service, M: Core<S>> Work<S, M> {
                 self.introduces = None;
             }
         }
-        self.asks.is_none() && self.introduces.is_none()
+        (self.asks.is_none() || self.follows.is_some()) && self.introduces.is_none()
     }
 
-    /// Checks whether a founder may take part in elections.
+    /// Whether this event would let the replica campaign or vote before it may.
+    fn is_too_early(&self, event: &driver::Event<S>) -> bool {
+        match (event, self.follows) {
+            (driver::Event::Tick, _) => self.asks.is_some(),
+            (driver::Event::Member(_, it), Some(newest)) => matches!(
+                it.header.message,
+                Message::PreVote { last, .. } | Message::Vote { last, .. } if last < newest
+            ),
+            _ => false,
+        }
+    }
+
+    /// Checks whether a node that waits may take part in elections.
     fn found(&mut self, now: Now) -> Result<(), Stopped> {
         if self.asks.is_some() {
             let house = &self.out.wires.house;
-            let founding = house.book.record().founding(now.mono, self.driver.book());
-            self.asks = match founding {
-                Founding::Asks => Some(now.mono.after(CHECK)),
-                Founding::TakesPart => None,
+            let last = self.driver.replica().raft().log().last();
+            let admission = house.book.record().admission(now.mono, self.driver.book(), last);
+            (self.asks, self.follows) = match admission {
+                Founding::Asks => (Some(now.mono.after(CHECK)), None),
+                Founding::Follows(newest) => (Some(now.mono.after(CHECK)), Some(newest)),
+                Founding::TakesPart => (None, None),
                 Founding::Refused(why) => return Err(Stopped(why)),
             };
         }
@@ -374,6 +409,7 @@ impl<S: Service, M: Core<S>> Work<S, M> {
             is_idle = false;
             match event {
                 Event::Driver(event) if !may_listen && event.is_message() => {}
+                Event::Driver(event) if self.is_too_early(&event) => {}
                 Event::Driver(event) => events.push(event),
                 Event::Opened(connection, replies) => {
                     self.out.clients.insert(connection, replies);
@@ -418,7 +454,6 @@ mod tests {
     use crate::protocol::MemberMessage;
     use crate::store;
     use quorate::id::{GroupId, Slot, Term};
-    use quorate::raft::Message;
     use quorate::replica::Header;
     use quorate::time::Wall;
     use std::sync::atomic::{AtomicUsize, Ordering};

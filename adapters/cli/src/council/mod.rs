@@ -10,9 +10,10 @@ pub(crate) mod members;
 mod status;
 pub(crate) mod unsigned;
 
-use crate::arguments::{RulesOption, address, duration, identity};
+use crate::arguments::{CopyOption, RulesOption, address, duration, identity};
 use crate::http::ForMember;
 use crate::log;
+use crate::recover::in_folder;
 use crate::verdict::{Failure, Verdict};
 use clap::Subcommand;
 use quorate_host::council::config::Config;
@@ -42,6 +43,8 @@ pub(crate) enum Council {
         http: Option<String>,
         #[command(flatten)]
         rules: RulesOption,
+        #[command(flatten)]
+        copy: CopyOption,
         /// For demonstrations: after this many correct votes send two contradictory ones, then nothing more.
         #[arg(long, value_name = "N", hide = true)]
         lie_after: Option<u32>,
@@ -96,9 +99,10 @@ pub(crate) enum Council {
 
 pub(crate) fn run(command: Council) -> Verdict {
     match command {
-        Council::Serve { config, identity, http, rules, lie_after } => {
+        Council::Serve { config, identity, http, rules, copy, lie_after } => {
             let mut settings = Settings::default();
             (settings.identity, settings.rules) = (identity, rules.policy());
+            settings.accept_copy = copy.accept_copy;
             serve(&config, &settings, http.as_deref(), lie_after)
         }
         Council::Status { config, key, identity, timeout, json } => {
@@ -129,7 +133,9 @@ fn serve(file: &Path, settings: &Settings, http: Option<&str>, lie_after: Option
     let http = http.map(ForMember::listen).transpose()?;
     let node = Node::start_with(&config, settings, leases::Leases::new(), liar, logger);
     let node = node.map_err(|error| match error {
-        StartError::Open(error) => Failure::Usage(format!("{}: {error}", file.display())),
+        StartError::Open(error) => {
+            Failure::Usage(format!("{}: {}", file.display(), in_folder(&error, &config.data)))
+        }
         error => Failure::Refused(error.to_string()),
     })?;
     log::info(format!("member {me} of group {} listens on {}", config.group, node.address()));

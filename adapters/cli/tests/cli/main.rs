@@ -2,6 +2,7 @@
 //! line, and groups of real nodes, each in its own process.
 
 mod certificates;
+mod copies;
 mod council;
 mod describe;
 mod environment;
@@ -26,6 +27,7 @@ mod recordings;
 mod recovery;
 mod refusals;
 mod retired;
+mod restores;
 mod rules;
 mod scripts;
 mod simulations;

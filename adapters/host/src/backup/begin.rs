@@ -1,17 +1,20 @@
 //! Begins a new group on the disk of one node: from a backup, or from what the node still has.
 
 use super::file::Backup;
+use super::overlay::Overlay;
 use super::replacing::{finish, replace};
-use crate::book::{Entry, Page, written};
+use crate::book::{Book, Entry, Page, written};
 use crate::config::Config;
 use crate::degraded::{self, Changes};
 use crate::files::keep;
-use crate::folder::{self, Folder, Identity, Membership};
-use crate::group_record;
+use crate::folder::{self, Folder, Identity, LOCK, Lock, Membership, StateLimits};
+use crate::group_record::{self, state_limits::founder_for};
 use crate::log::Options;
 use crate::protocol::{LogWrite, Service};
 use crate::snapshot::Snapshots;
-use crate::store::{self, OpenError, address_of, bytes_of_page, open_log, random, replica_config};
+use crate::store::{
+    self, Disks, OpenError, address_of, bytes_of_page, open_log, random, replica_config,
+};
 use quorate::crdt::Document;
 use quorate::group::Mergeable;
 use quorate::hlc;
@@ -21,6 +24,7 @@ use quorate::raft::Write;
 use quorate::replica::{Replica, base_of};
 use quorate::time::{Now, Wall};
 use std::fmt;
+use std::fs::File;
 use std::path::PathBuf;
 
 /// The slot of the member with which a group begins.
@@ -83,7 +87,7 @@ impl fmt::Display for Error {
                 write!(f, "the backup is of a group that replicates {found:?}, and this program replicates {wanted:?}")
             }
             Self::State => {
-                f.write_str("the state cannot be read, or is too large; use the program that wrote it")
+                f.write_str("the state cannot be read, or is too large; use the program that wrote it, and the group's `sessions` and `leases`")
             }
             Self::Retired { values, folder } => {
                 write!(f, "{}; they stay in {}", degraded::kept::words(*values), folder.display())
@@ -136,19 +140,30 @@ pub fn finish_interrupted(config: &Config) -> Result<bool, Error> {
     finish(&config.node.data)
 }
 
-/// A node with data, whose group has lost its majority for good. Its data folder stays locked.
+/// The limits of the group's state with which a node has begun. The usual ones if its data folder does not say.
+#[must_use]
+pub fn limits_of(config: &Config) -> StateLimits {
+    folder::limits_in(&config.node.data).unwrap_or_default()
+}
+
+/// A node with data, whose group has lost its majority for good. Its data folder stays locked, and no byte in it changes before
+/// [`begin_group`](Self::begin_group).
 #[derive(Debug)]
 pub struct Survivor<S: Service + Mergeable> {
     config: Config,
     replica: Replica<S>,
     /// The changes that the node has taken without a quorum.
     aside: Option<Document<S::Place, S::Data>>,
-    store: store::Store,
+    book: Book,
+    /// The limits of the new group.
+    limits: StateLimits,
+    /// None if the folder has no file for the lock. Then no node uses it.
+    lock: Option<Lock>,
 }
 
 impl<S: Service + Mergeable> Survivor<S> {
     /// Opens the data folder of a node that does not run, and applies everything in its log, whether it was committed or
-    /// not. `state` is the empty state of a new group.
+    /// not. `state` is the empty state of a new group, with the [limits](limits_of) of the lost one.
     ///
     /// # Errors
     /// [`Error`].
@@ -158,14 +173,42 @@ impl<S: Service + Mergeable> Survivor<S> {
         if folder::check_empty(data).is_ok() {
             return Err(is_empty());
         }
-        let disks = store::disks_of(config, None)?;
+        let lock =
+            || folder::lock_with(data, &data.display().to_string(), File::options().read(true));
+        let lock = data.join(LOCK).exists().then(lock).transpose()?;
+        let identity = Identity { group: config.group.id, node: config.node.id };
+        let folder = Folder::open_at(data.clone(), Overlay::of(data)?, identity, 0)?;
+        let (log, snapshots) =
+            (Overlay::of(&data.join("log"))?, Overlay::of(&data.join("snapshots"))?);
+        let (limits, options) = (folder.limits(), Options::default());
+        let disks = Disks {
+            folder,
+            log,
+            snapshots,
+            options,
+            limits: limits.and(Limits::default()),
+            seed: 0,
+        };
         let (mut replica, store) = store::open_on(config, disks, state, now, None)?;
         replica.apply_whole_log();
         if replica.applied().entry.index == Index::ZERO {
             return Err(is_empty());
         }
         let aside = degraded::disk::read(data).map_err(OpenError::Aside)?;
-        Ok(Self { config: config.clone(), replica, aside, store })
+        Ok(Self {
+            config: config.clone(),
+            replica,
+            aside,
+            book: store.book().clone(),
+            limits,
+            lock,
+        })
+    }
+
+    /// Gives the new group the usual limits of the state, in place of those of the lost group. Only then can nodes join it.
+    #[must_use]
+    pub fn with_usual_limits(self) -> Self {
+        Self { limits: StateLimits::default(), ..self }
     }
 
     /// The replica, with everything applied that was in its log.
@@ -188,7 +231,7 @@ impl<S: Service + Mergeable> Survivor<S> {
 
     /// The other members, with each address at which they may be.
     pub fn others(&self) -> impl Iterator<Item = (NodeId, String)> {
-        let book = self.store.book();
+        let book = &self.book;
         book.others().flat_map(|(_, entry)| {
             let moved = book.roster_address(entry.node).map(written);
             let moved = moved.filter(|address| *address != entry.address);
@@ -203,10 +246,9 @@ impl<S: Service + Mergeable> Survivor<S> {
     /// [`Error`].
     pub fn begin_group(self, now: Now) -> Result<Begun, Error> {
         let mut unmerged = self.unmerged();
-        let Self { config, replica, aside, store } = self;
-        let former = store.incarnation();
-        // Frees the lock on the folder.
-        drop(store);
+        let Self { config, replica, aside, book, limits, lock } = self;
+        let former = book.me().incarnation.number();
+        drop(lock);
         let merge = |state: &mut S| {
             let mut merged = state.document().clone();
             if let Some(aside) = aside.filter(|aside| merged.catch_up(aside).is_ok()) {
@@ -215,7 +257,7 @@ impl<S: Service + Mergeable> Survivor<S> {
             }
             Ok(())
         };
-        let begun = begin(&config, replica, merge, former, now)?;
+        let begun = begin(&config, limits, replica, merge, former, now)?;
         Ok(Begun { unmerged, ..begun })
     }
 }
@@ -230,13 +272,28 @@ pub fn restore<S: Service>(
     state: S,
     now: Now,
 ) -> Result<Begun, Error> {
+    restore_within(config, StateLimits::default(), backup, state, now)
+}
+
+/// Like [`restore`], for a node whose [settings](crate::settings::Settings::state) have these limits. `state` must have the same.
+///
+/// # Errors
+/// [`Error`].
+pub fn restore_within<S: Service>(
+    config: &Config,
+    limits: StateLimits,
+    backup: &Backup,
+    state: S,
+    now: Now,
+) -> Result<Begun, Error> {
     folder::check_empty(&config.node.data)?;
-    begin(config, replica_of(config, backup, state)?, |_| Ok(()), 0, now)
+    begin(config, limits, replica_of(config, limits, backup, state)?, |_| Ok(()), 0, now)
 }
 
 /// A replica with the state in a backup.
 pub(crate) fn replica_of<S: Service>(
     config: &Config,
+    limits: StateLimits,
     backup: &Backup,
     state: S,
 ) -> Result<Replica<S>, Error> {
@@ -245,7 +302,7 @@ pub(crate) fn replica_of<S: Service>(
     }
     let base = base_of(&backup.state).map_err(|_| Error::State)?;
     let membership = first_member(backup.replication_factor, backup.election_timeout_ms);
-    let setup = replica_config(config, membership, Limits::default(), 0);
+    let setup = replica_config(config, membership, limits.and(Limits::default()), 0);
     let replica = Replica::recover(setup, state, Some((base.snapshot, &backup.state)));
     replica.map_err(|_| Error::State)
 }
@@ -266,6 +323,7 @@ fn first_member(replication_factor: u32, heartbeat_timeout_ms: u64) -> Membershi
 /// last incarnation of the node.
 fn begin<S: Service>(
     config: &Config,
+    limits: StateLimits,
     mut replica: Replica<S>,
     prepare: impl FnOnce(&mut S) -> Result<(), Error>,
     former: u64,
@@ -289,6 +347,7 @@ fn begin<S: Service>(
         let of = Identity { group: config.group.id, node: config.node.id };
         let mut folder = Folder::open(path, of)?;
         folder.raise_incarnation(former)?;
+        folder.expect_limits(limits)?;
         write_state(&mut folder, &state)?;
         let me = Entry {
             node: NodeId::new(config.node.id),
@@ -300,7 +359,9 @@ fn begin<S: Service>(
         let members = [(FIRST, me)].into();
         let page = Page { as_of: Index::ZERO, belong: Members::first(1), members };
         folder.keep_members(&bytes_of_page(&page))?;
-        group_record::begin(path, identity, NodeId::new(config.node.id))?;
+        let founders =
+            [Some(NodeId::new(config.node.id)), founder_for(&limits.and(Limits::default()))];
+        group_record::begin(path, identity, founders.into_iter().flatten().collect())?;
         let timeout = replica.raft().config().election_timeout.as_millis();
         let voters = replica.roster_config().replication_factor;
         Ok(folder.set_membership(first_member(voters, timeout))?)

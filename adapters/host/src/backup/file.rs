@@ -21,7 +21,8 @@ use quorate::id::EntryId;
 use quorate::replica::Replica;
 use std::fmt;
 use std::fs::{self, File};
-use std::io::{self, Read, Write};
+use std::io::{self, IsTerminal as _, Read, Write};
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::Path;
 
 /// The first line of a file, without the number of the format.
@@ -30,7 +31,7 @@ const TITLE: &str = "quorate backup ";
 const FORMAT: u64 = 1;
 /// The most bytes in the lines.
 const MOST_TEXT: usize = 512;
-/// The largest file that is read: more than the largest state.
+/// The largest file that is read, in bytes: more than the largest state.
 const MOST: u64 = 1 << 30;
 
 /// The state of a group at one position of its log.
@@ -71,6 +72,8 @@ pub enum Damaged {
     OtherFormat(u64),
     /// It is shorter or longer than it says, or its checksum is wrong.
     Changed,
+    /// It has more than 1 GiB, or says so.
+    TooLarge,
 }
 
 impl fmt::Display for Damaged {
@@ -86,11 +89,54 @@ impl fmt::Display for Damaged {
             Self::Changed => {
                 f.write_str("was cut off or changed since it was written; use another copy")
             }
+            Self::TooLarge => write!(
+                f,
+                "has more than {} MiB, the limit of a backup; give a file that `quorate backup` has written",
+                MOST >> 20
+            ),
         }
     }
 }
 
 impl std::error::Error for Damaged {}
+
+/// What the lines of a file say.
+struct Head {
+    kind: String,
+    from: (u64, u64),
+    settings: (u32, u64),
+    size: u64,
+    sum: String,
+}
+
+impl Head {
+    /// Takes the lines from the beginning of a file.
+    fn read(rest: &mut &[u8]) -> Result<Self, Damaged> {
+        let mut next = |label: &str| {
+            let end = rest.iter().take(MOST_TEXT).position(|&byte| byte == b'\n')?;
+            let (line, after) = rest.split_at_checked(end)?;
+            *rest = after.get(1..)?;
+            str::from_utf8(line).ok()?.strip_prefix(label).map(str::to_owned)
+        };
+        let format = next(TITLE).and_then(|text| text.parse().ok()).ok_or(Damaged::NoBackup)?;
+        if format != FORMAT {
+            return Err(Damaged::OtherFormat(format));
+        }
+        let mut read = || {
+            let kind = next("kind ")?;
+            let from = (next("group ")?.parse().ok()?, next("node ")?.parse().ok()?);
+            let voters = next("replication_factor ")?.parse().ok()?;
+            let settings = (voters, next("election_timeout_ms ")?.parse().ok()?);
+            let size = next("bytes ")?.parse().ok()?;
+            Some(Self { kind, from, settings, size, sum: next("checksum ")? })
+        };
+        read().ok_or(Damaged::Changed)
+    }
+}
+
+fn invalid(why: Damaged) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, why)
+}
 
 impl Backup {
     /// A backup of a replica's present state. None if the state is not valid, which cannot happen with a replica.
@@ -144,43 +190,42 @@ impl Backup {
     /// [`Damaged`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, Damaged> {
         let mut rest = bytes;
-        let mut next = |label: &str| {
-            let end = rest.iter().take(MOST_TEXT).position(|&byte| byte == b'\n')?;
-            let (line, after) = rest.split_at_checked(end)?;
-            rest = after.get(1..)?;
-            str::from_utf8(line).ok()?.strip_prefix(label).map(str::to_owned)
-        };
-        let format = next(TITLE).and_then(|text| text.parse().ok()).ok_or(Damaged::NoBackup)?;
-        if format != FORMAT {
-            return Err(Damaged::OtherFormat(format));
-        }
-        let mut read = || {
-            let kind = next("kind ")?;
-            let (group, node) = (next("group ")?.parse().ok()?, next("node ")?.parse().ok()?);
-            let voters = next("replication_factor ")?.parse().ok()?;
-            let timeout = next("election_timeout_ms ")?.parse().ok()?;
-            let size: usize = next("bytes ")?.parse().ok()?;
-            let sum = next("checksum ")?;
-            Some((kind, (group, node), (voters, timeout), size, sum))
-        };
-        let (kind, from, settings, size, sum) = read().ok_or(Damaged::Changed)?;
-        let whole = Some(rest).filter(|rest| rest.len() == size).ok_or(Damaged::Changed)?;
+        let Head { kind, from, settings, size, sum } = Head::read(&mut rest)?;
+        let whole = Some(rest).filter(|rest| rest.len() as u64 == size).ok_or(Damaged::Changed)?;
         let backup =
             Self::from_state(kind, from, settings, whole.to_vec()).ok_or(Damaged::Changed)?;
         let known = crc32c::crc32c_append(crc32c::crc32c(backup.lines().as_bytes()), whole);
         if sum == format!("{known:08x}") { Ok(backup) } else { Err(Damaged::Changed) }
     }
 
-    /// Writes the file. An existing file of this name is replaced only once the new one is on the disk.
+    /// Writes the content of the file to a pipe, a device or a file that is open, and syncs it if that is possible.
+    ///
+    /// # Errors
+    /// The operating system's error. A terminal is refused.
+    pub fn write_to(&self, mut file: &File) -> io::Result<()> {
+        if file.is_terminal() {
+            let why = "it is a terminal; give a file, or send the output to one";
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+        }
+        file.write_all(&self.to_bytes())?;
+        let kind = file.metadata()?.file_type();
+        if kind.is_file() || kind.is_block_device() { file.sync_all() } else { Ok(()) }
+    }
+
+    /// Writes the file. An existing file of this name is replaced only once the new one is on the disk. A pipe or a device is
+    /// written to, and a link is followed.
     ///
     /// # Errors
     /// The operating system's error. Then an existing file is unchanged.
     pub fn save(&self, path: &Path) -> io::Result<()> {
+        if fs::metadata(path).is_ok_and(|it| !it.is_file()) {
+            return self.write_to(&File::options().write(true).open(path)?);
+        }
+        let path = &fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         let mut name = path.file_name().unwrap_or_default().to_owned();
         name.push(".part");
         let part = path.with_file_name(name);
-        let written = File::create(&part)
-            .and_then(|mut file| file.write_all(&self.to_bytes()).and_then(|()| file.sync_all()));
+        let written = File::create(&part).and_then(|file| self.write_to(&file));
         let saved = written.and_then(|()| fs::rename(&part, path));
         if saved.is_err() {
             let _ = fs::remove_file(&part);
@@ -195,9 +240,37 @@ impl Backup {
     /// # Errors
     /// The operating system's error, or [`Damaged`] as an error of the kind `InvalidData`.
     pub fn load(path: &Path) -> io::Result<Self> {
+        Self::read_from(&File::open(path)?)
+    }
+
+    /// Reads a pipe, a device or a file that is open. The size is checked before the state is read.
+    ///
+    /// # Errors
+    /// As [`load`](Self::load). A terminal is refused.
+    pub fn read_from(file: &File) -> io::Result<Self> {
+        if file.is_terminal() {
+            let why = "is a terminal; give a file, or a pipe that has the backup";
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+        }
+        let about = file.metadata()?;
+        if about.len() > MOST {
+            return Err(invalid(Damaged::TooLarge));
+        }
         let mut bytes = Vec::new();
-        File::open(path)?.take(MOST).read_to_end(&mut bytes)?;
-        Self::from_bytes(&bytes).map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))
+        file.take(MOST_TEXT as u64).read_to_end(&mut bytes)?;
+        let mut rest = &bytes[..];
+        let size = Head::read(&mut rest).map_err(invalid)?.size;
+        let length = size.saturating_add((bytes.len() - rest.len()) as u64);
+        if length > MOST {
+            return Err(invalid(Damaged::TooLarge));
+        }
+        // One more byte shows a file that is too long.
+        file.take((length + 1).saturating_sub(bytes.len() as u64)).read_to_end(&mut bytes)?;
+        if about.file_type().is_block_device() {
+            // A disk goes on after the backup.
+            bytes.truncate(length as usize);
+        }
+        Self::from_bytes(&bytes).map_err(invalid)
     }
 }
 

@@ -11,14 +11,21 @@
 //!
 //! Log positions of the new group begin at the present time, in microseconds since 1970. So they are higher than those
 //! of the former group, and no fencing token is given twice, also if one backup is restored several times. (A group
-//! would have to commit more than a million entries a second for years to overtake the clock.)
+//! would have to commit more than a million entries a second for years to overtake the clock.) A clock that is behind
+//! the data is refused, and so is a first start with positions that are ahead of the clock.
+//!
+//! Begin the new group on one node only. Until another member has joined, that node asks the other nodes of its configuration file,
+//! and ends for good if one of them has begun a group too.
 
 mod begin;
 mod file;
+pub(crate) mod overlay;
+pub(crate) mod positions;
 mod replacing;
 pub(crate) mod transfer;
 
 pub(crate) use begin::replica_of;
-pub use begin::{Begun, Error, Survivor, finish_interrupted, restore};
+pub use begin::{Begun, Error, Survivor, finish_interrupted, limits_of, restore, restore_within};
 pub use file::{Backup, Damaged};
+pub(crate) use positions::is_from_clock;
 pub use transfer::Download;

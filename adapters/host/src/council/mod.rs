@@ -35,7 +35,7 @@ pub(crate) use new_mark::NewMark;
 pub type Seat<S> = Member<S>;
 pub use status::{MemberStatus, MemberSummary, StatusQuestion};
 pub(crate) use store::{Beginning, open_after, state_in};
-pub use store::{OpenError, Store, Task, open, open_on, open_with_segments};
+pub use store::{OpenError, Store, Task, open, open_on, open_with, open_with_segments};
 pub use wire::{Heard, Packet, Payload, Understood, check};
 
 use serde::de::DeserializeOwned;

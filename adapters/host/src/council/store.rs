@@ -7,9 +7,11 @@ use crate::disk::{self, Disk, RealDisk};
 use crate::folder::Lock;
 use crate::log::{self, Log, Options};
 use crate::observer::Durations;
+use crate::origin::{self, IF_NEWEST};
 use crate::passing::repeat;
 use crate::protocol::Service;
 use crate::rules;
+use crate::settings::Settings;
 use crate::signing::evidence::EvidenceFolder;
 use crate::signing::{
     Certificate, FormerKeys, Keys, KeysError, NotMine, PublicKey, Rejected, RollError,
@@ -27,6 +29,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{File, TryLockError};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The length of a log segment. Short, because each stable checkpoint begins the log again.
@@ -122,6 +125,8 @@ pub enum OpenError {
     State(snapshot::Error),
     /// A record or a state is undamaged but cannot be decoded: another program wrote it.
     Record,
+    /// This folder is a copy, and [`Settings::accept_copy`] is not set.
+    Copied(PathBuf),
 }
 
 impl fmt::Display for OpenError {
@@ -136,6 +141,12 @@ impl fmt::Display for OpenError {
             Self::Log(error) => error.fmt(f),
             Self::State(error) => error.fmt(f),
             Self::Record => f.write_str("the log holds records of another program or version"),
+            Self::Copied(folder) => write!(
+                f,
+                "{} is a copy, so this member may have forgotten its votes; {IF_NEWEST}. Otherwise replace it as a member that \
+                 has lost its data",
+                folder.display()
+            ),
         }
     }
 }
@@ -231,16 +242,33 @@ pub(crate) fn state_in<S: Service + Clone>(
 /// # Errors
 /// [`OpenError`]. The member's votes and certificates are still on the disk.
 pub fn open<S: Service>(config: &Config, state: S) -> Result<(Member<S>, Store), OpenError> {
-    open_after(config, Beginning::default(), state)
+    open_with(config, &Settings::default(), state)
+}
+
+/// Like [`open`], with [`Settings::accept_copy`].
+///
+/// # Errors
+/// As [`open`].
+pub fn open_with<S: Service>(
+    config: &Config,
+    settings: &Settings,
+    state: S,
+) -> Result<(Member<S>, Store), OpenError> {
+    open_after(config, Beginning::default(), settings.accept_copy, state)
 }
 
 /// Like [`open`], for a council that continues another one.
 pub(crate) fn open_after<S: Service>(
     config: &Config,
     beginning: Beginning,
+    accept_copy: bool,
     state: S,
 ) -> Result<(Member<S>, Store), OpenError> {
     let lock = lock(config)?;
+    // Members that may lie cannot vouch for a copy.
+    if origin::check(&config.data, accept_copy) {
+        return Err(OpenError::Copied(config.data.clone()));
+    }
     let keys = Keys::open(&config.data.join("key")).map_err(OpenError::Keys)?;
     let folder = match beginning.generation {
         0 => config.data.clone(),

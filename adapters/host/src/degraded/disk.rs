@@ -6,10 +6,11 @@
 //! An empty document says that the group has all changes. With rules 3 a record stands in its place that says since which entry.
 
 use super::kept;
+use crate::backup::overlay::Overlay;
 use crate::console::tell;
-use crate::disk::{self, RealDisk};
+use crate::disk::{self, Disk, RealDisk};
 use crate::log::{self, Log, Options, Record};
-use crate::store::random;
+use crate::store::{in_log, random};
 use quorate::codec::{Codec, decode_all};
 use quorate::crdt::{Delta, Document};
 use quorate::id::EntryId;
@@ -185,7 +186,8 @@ where
     T: Codec + Clone,
 {
     let folder = data.join(FOLDER);
-    if folder.exists() { Ok(open(&folder)?.1.document) } else { Ok(None) }
+    let disk = Overlay::of(&folder).map_err(log::Error::from)?;
+    Ok(open_on(&folder, disk)?.1.document)
 }
 
 /// Opens the log in the folder.
@@ -194,9 +196,16 @@ where
     K: Codec + Ord + Clone,
     T: Codec + Clone,
 {
+    open_on(folder, RealDisk::open(folder).map_err(log::Error::from)?)
+}
+
+fn open_on<K, T, D: Disk>(folder: &Path, disk: D) -> Result<(Log<D>, Found<K, T>), OpenError>
+where
+    K: Codec + Ord + Clone,
+    T: Codec + Clone,
+{
     let options = Options { segment_bytes: SEGMENT, salt: random() };
     let (mut document, mut merged_at, mut is_sound) = (None, None, true);
-    let disk = RealDisk::open(folder).map_err(log::Error::from)?;
     let (log, _) = Log::open(disk, options, |record| match record {
         Record::Base([]) => (document, merged_at) = (None, None),
         Record::Base(bytes) => {
@@ -209,7 +218,8 @@ where
             let joined = document.as_mut().zip(change).map(|(document, it)| document.join(&it));
             is_sound &= joined.is_some_and(|it| it.is_ok());
         }
-    })?;
+    })
+    .map_err(|error| in_log(folder, error))?;
     if is_sound { Ok((log, Found { document, merged_at })) } else { Err(OpenError::Record) }
 }
 

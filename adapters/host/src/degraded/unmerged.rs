@@ -5,7 +5,7 @@ use super::{disk, kept};
 use crate::backup::{self, Backup, Error};
 use crate::book::Page;
 use crate::config::Config;
-use crate::folder::{Folder, Identity};
+use crate::folder::{Folder, Identity, StateLimits};
 use crate::protocol::Service;
 use crate::store::OpenError;
 use quorate::codec::Codec;
@@ -154,7 +154,7 @@ impl<S: Service + Mergeable> Unmerged<S> {
     /// # Errors
     /// [`Error`] if the backup cannot be read, or if the only changes that are left are of [actors](Actor) that have retired.
     pub fn commands(&self, backup: &Backup, state: S) -> Result<Option<Merge<S::Command>>, Error> {
-        let replica = backup::replica_of(&self.config, backup, state)?;
+        let replica = backup::replica_of(&self.config, StateLimits::default(), backup, state)?;
         let group = replica.state().document();
         for (_, own) in &self.documents {
             if let Some(changes) = Changes::between(group, own) {
@@ -170,7 +170,7 @@ impl<S: Service + Mergeable> Unmerged<S> {
     /// # Errors
     /// As `commands`, for actors that had retired before.
     pub fn is_merged(&self, before: &Backup, after: &Backup, state: S) -> Result<bool, Error> {
-        let after = backup::replica_of(&self.config, after, state.clone())?;
+        let after = backup::replica_of(&self.config, StateLimits::default(), after, state.clone())?;
         if self
             .documents
             .iter()
@@ -178,7 +178,7 @@ impl<S: Service + Mergeable> Unmerged<S> {
         {
             return Ok(false);
         }
-        let before = backup::replica_of(&self.config, before, state)?;
+        let before = backup::replica_of(&self.config, StateLimits::default(), before, state)?;
         self.check_actors(before.state().document()).map(|()| true)
     }
 

@@ -325,3 +325,22 @@ fn a_lagging_member_accepts_one_that_joined_later_if_it_is_of_the_same_group() {
     newer.record.me.identity = Some(11);
     assert!(connect(&mut newer, &mut node(1, &ALL, Some(7), 7, 10)).is_err(), "another group");
 }
+
+#[test]
+fn a_copy_needs_every_member_and_then_the_newest_entry_that_one_of_them_had() {
+    let [mut a, mut b, mut c] = [1, 2, 3].map(|id| node(id, &ALL, Some(7), 7, 50));
+    let (own, newest) = (a.record.me.last, EntryId::new(Term::new(1), Index::new(12)));
+    (b.record.me.last, c.record.me.last) = (newest, stored(Term::new(5), own));
+    let folder = tempfile::tempdir().unwrap();
+    a.record.doubt_folder(folder.path().into());
+    connect(&mut a, &mut b).unwrap();
+    assert_eq!(a.record.admission(at(0), &a.book, newest), Founding::Asks);
+    assert_eq!(
+        a.record.admission(at(900), &a.book, newest),
+        Founding::Asks,
+        "a majority is not enough"
+    );
+    connect(&mut a, &mut c).unwrap();
+    assert_eq!(a.record.admission(at(901), &a.book, own), Founding::Follows(newest));
+    assert_eq!(a.record.admission(at(902), &a.book, newest), Founding::TakesPart);
+}

@@ -1,9 +1,11 @@
 //! When a node that starts may take part in its groups: see [`known`](super::known).
 
 use super::known::Known;
+use crate::origin;
 use quorate::id::NodeId;
 use quorate::time::{Instant, Span};
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 /// How long a node that has taken part before waits for the answers of the others.
 const PATIENCE: Span = Span::millis(500);
@@ -14,6 +16,8 @@ pub struct Admission {
     /// The nodes that have not answered yet.
     missing: BTreeSet<NodeId>,
     is_first: bool,
+    /// The data folder, if it is a copy. Then this start counts as the first.
+    copy: Option<PathBuf>,
     until: Option<Instant>,
     is_over: bool,
 }
@@ -23,7 +27,8 @@ impl Admission {
     #[must_use]
     pub fn new(known: &Known, others: impl Iterator<Item = NodeId>) -> Self {
         let missing = others.collect();
-        Self { missing, is_first: !known.takes_part, until: None, is_over: false }
+        let (is_first, copy) = (!known.takes_part || known.copy.is_some(), known.copy.clone());
+        Self { missing, is_first, copy, until: None, is_over: false }
     }
 
     /// Another node has accepted this one.
@@ -46,6 +51,9 @@ impl Admission {
     pub fn is_over(&mut self, now: Instant) -> bool {
         let until = *self.until.get_or_insert(now.after(PATIENCE));
         self.is_over |= self.missing.is_empty() || !self.is_first && now >= until;
+        if let Some(data) = self.copy.take_if(|_| self.is_over) {
+            origin::accept(&data);
+        }
         self.is_over
     }
 }

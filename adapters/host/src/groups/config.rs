@@ -48,6 +48,8 @@ pub struct Config {
     /// The keys of the file that have no effect on such a node, in lines that say why. The node logs them, and shows them in
     /// its status.
     pub unused: Vec<String>,
+    /// As [`Settings::accept_copy`](crate::settings::Settings::accept_copy).
+    pub accept_copy: bool,
 }
 
 impl Config {
@@ -101,7 +103,14 @@ fn read(config: config::Config, tables: &File) -> Result<Option<Config>, Wrong> 
     nodes.sort_by_key(|it| it.node);
     let election_timeout = Span::millis(timeout.unwrap_or(TIMEOUT_MS));
     let (rules, unused) = (Policy::default(), unused::in_many_groups(tables));
-    Ok(Some(Config { node: config.node, nodes, election_timeout, rules, unused }))
+    Ok(Some(Config {
+        node: config.node,
+        nodes,
+        election_timeout,
+        rules,
+        unused,
+        accept_copy: false,
+    }))
 }
 
 #[cfg(test)]

@@ -8,7 +8,8 @@
 //! - Each start of a node is a [`Run`], and a later one is greater. A node also remembers how much log the other one
 //!   had. Less than that is an older copy.
 //! - A node with an empty folder takes part in no group until *every* other node has accepted it. Only then is it
-//!   certain that none of them remembers an earlier incarnation. So the first start needs all nodes, once.
+//!   certain that none of them remembers an earlier incarnation. So the first start needs all nodes, once. So does
+//!   a start with a folder that is noticed to be a copy.
 //!
 //! After a later start, a node waits for the answers of all others, but only for a moment: some of them may be down.
 
@@ -17,6 +18,7 @@ use crate::introduction::Run;
 use quorate::id::{Incarnation, NodeId, Slot};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 /// The version of the messages between nodes with many groups.
 pub const FORMAT: u32 = 1;
@@ -177,6 +179,9 @@ pub struct Known {
     pub replaced: Vec<NodeId>,
     /// The other nodes.
     pub nodes: BTreeMap<NodeId, Life>,
+    /// The data folder, if it was a [copy](crate::origin) at this start.
+    #[serde(skip)]
+    pub(super) copy: Option<PathBuf>,
 }
 
 impl Known {

@@ -13,9 +13,10 @@ use crate::disk::{Disk, RealDisk};
 use crate::folder::{self, Folder, Identity};
 use crate::introduction::Run;
 use crate::log::{self, Options};
+use crate::origin::{self, IF_NEWEST};
 use crate::protocol::{LogWrite, Service};
 use crate::rules;
-use crate::store::{OpenError, random};
+use crate::store::{OpenError, in_log, random};
 use quorate::hlc;
 use quorate::id::{GroupId, Incarnation, Index, Members, NodeId, Slot};
 use quorate::limits::Limits;
@@ -179,7 +180,17 @@ pub fn open<S: Service>(
         error => OpenError::Folder(error),
     })?;
     let disk = folder.disk("log").map_err(|error| OpenError::Folder(error.into()))?;
-    open_on(config, (folder, disk, options()), now, state)
+    let mut opened = open_on(config, (folder, disk, options()), now, state)?;
+    let data = &config.node.data;
+    if origin::check(data, config.accept_copy) {
+        let line = format!(
+            "{} is a copy, so this node takes part only after every other node has accepted it; {IF_NEWEST}",
+            data.display()
+        );
+        Line::new(Level::Warn, line).by(NodeId::new(config.node.id)).log();
+        opened.known.copy = Some(data.clone());
+    }
+    Ok(opened)
 }
 
 /// Like [`open`], on disks of the caller: the folder, and the disk with its log.
@@ -199,9 +210,9 @@ pub fn open_on<S: Service, D: Disk>(
         }
         error => OpenError::Folder(error),
     })?;
-    let (log, contents) = SharedLog::open(disk, options).map_err(|error| match &error {
+    let (log, contents) = SharedLog::open(disk, options).map_err(|error| match error {
         OpenError::Log(why @ (log::Error::Missing { .. } | log::Error::Corrupt { .. })) => {
-            lost(why)
+            lost(&in_log(&folder.path().join("log"), why))
         }
         _ => error,
     })?;

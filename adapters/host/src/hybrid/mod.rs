@@ -43,6 +43,7 @@ pub use rules::{Decided, Epoch, Rules};
 use crate::book::{Book, Entry, Page};
 use crate::council;
 use crate::protocol::Service;
+use crate::settings::Settings;
 use crate::snapshot;
 use crate::store::{self, AmongLiars, OpenError, Store};
 use generation::Generations;
@@ -202,6 +203,19 @@ pub fn open<S: Service<Command: Codec>>(
     state: S,
     now: Now,
 ) -> Result<Opened<S>, StartError> {
+    open_with(config, &Settings::default(), state, now)
+}
+
+/// Like [`open`], with [`Settings::accept_copy`].
+///
+/// # Errors
+/// As [`open`].
+pub fn open_with<S: Service<Command: Codec>>(
+    config: &Config,
+    settings: &Settings,
+    state: S,
+    now: Now,
+) -> Result<Opened<S>, StartError> {
     let mark = history::check(config)?;
     let AmongLiars { replica, store, newest } =
         store::open_among_liars(&config.node, state, now).map_err(StartError::Node)?;
@@ -229,7 +243,8 @@ pub fn open<S: Service<Command: Codec>>(
             names.of(slot)
         )
     }));
-    let council = council::open_after(&config.council, generation.beginning(), rules);
+    let council =
+        council::open_after(&config.council, generation.beginning(), settings.accept_copy, rules);
     let mut council = council.map_err(StartError::Council)?;
     let listed = council.0.council().state().charter().clients();
     holders::check(&config, listed, group.replica().raft().log().start())?;

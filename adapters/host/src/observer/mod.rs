@@ -340,7 +340,7 @@ fn members_of(book: &Book) -> BTreeMap<Slot, MemberId> {
 }
 
 /// A span of time in a unit that suits its size.
-fn readable(span: Span) -> String {
+pub(crate) fn readable(span: Span) -> String {
     match span.as_millis() {
         millis @ 0..10_000 => format!("{millis} ms"),
         millis => format!("{} s", millis / 1_000),

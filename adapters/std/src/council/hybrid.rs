@@ -23,7 +23,7 @@ use quorate_host::driver;
 use quorate_host::frame::Kind;
 use quorate_host::hybrid::{
     self, Channels, Config, Event, EventLoop, GroupCore, GroupHolder, Opened, Packet, Rules,
-    Search, open,
+    Search, open_with,
 };
 use quorate_host::lifecycle::{Clock, Stopped};
 use quorate_host::protocol::Service;
@@ -141,7 +141,7 @@ impl Node {
     /// Starts a node whose machine `core` makes of the group, and of a function that makes the event loop take a turn.
     fn start_core<S: Service<Command: Codec>, M: GroupHolder<S> + 'static>(
         config: &Config,
-        Settings { identity, rules, pulse, .. }: Settings,
+        settings: Settings,
         state: S,
         rewriter: Option<PacketRewriter<S::Command>>,
         logger: Logger,
@@ -149,7 +149,8 @@ impl Node {
     ) -> Result<Self, StartError> {
         let clock = Clock::default();
         let Opened { core, store, book, council, config, generation, .. } =
-            open(config, state, clock.now()).map_err(StartError::Hybrid)?;
+            open_with(config, &settings, state, clock.now()).map_err(StartError::Hybrid)?;
+        let Settings { identity, rules, pulse, .. } = settings;
         let config = &config;
         let (council, council_store) = (council.0.with_rules_policy(rules), council.1);
         let listen = &config.node.node.listen;

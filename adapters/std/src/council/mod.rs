@@ -25,7 +25,7 @@ use quorate_host::council::runtime::{
     self, Checking, Clients, LOST_DISK, Monitor, Reservation, SendQueue, TakeStatus, Valid,
     checking, line_of,
 };
-use quorate_host::council::{Done, Effect, Member, Packet, Task, open};
+use quorate_host::council::{Done, Effect, Member, Packet, Task, open_with};
 use quorate_host::frame::Kind;
 use quorate_host::lifecycle::{Clock, Stopped};
 use quorate_host::observer::EventLog;
@@ -129,8 +129,8 @@ impl Node {
         Self::start_with(config, &settings, state, rewriter, logger)
     }
 
-    /// Starts a member as [`start`](Self::start) does, with the identity and the policy for the rules number that the settings
-    /// have. The other settings have no meaning for a council.
+    /// Starts a member as [`start`](Self::start) does, with the identity, the policy for the rules number and `accept_copy` that the
+    /// settings have. The other settings have no meaning for a council.
     ///
     /// # Errors
     /// As [`start`](Self::start).
@@ -141,7 +141,7 @@ impl Node {
         rewriter: Option<PacketRewriter>,
         logger: Logger,
     ) -> Result<Self, StartError> {
-        let (member, store) = open(config, state).map_err(StartError::Open)?;
+        let (member, store) = open_with(config, settings, state).map_err(StartError::Open)?;
         let (member, identity) =
             (member.with_rules_policy(settings.rules), settings.identity.as_ref());
         identity.inspect(|it| it.watch(config.group, None));

@@ -60,7 +60,7 @@ use quorate_host::council::{self, Done};
 use quorate_host::degraded::{Aside, DegradedCore};
 use quorate_host::driver;
 use quorate_host::hybrid::{
-    self, Channels, Event, EventLoop, GroupCore, GroupHolder, Opened, Rules, Search, open,
+    self, Channels, Event, EventLoop, GroupCore, GroupHolder, Opened, Rules, Search, open_with,
 };
 use quorate_host::lifecycle::{Clock, Stopped};
 use quorate_host::protocol::Service;
@@ -150,14 +150,16 @@ impl<S: Service<Command: Codec>> Node<S> {
     /// Starts a node whose machine `make` makes of the group, and of a function that makes the event loop take a turn.
     async fn start_core<M: GroupHolder<S> + 'static>(
         config: &Config,
-        Settings { identity, rules, pulse, .. }: Settings,
+        settings: Settings,
         state: S,
         rewriter: Option<PacketRewriter<S::Command>>,
         logger: Logger,
         make: impl FnOnce(GroupCore<S>, Box<dyn Fn() + Send>) -> Result<M, OpenError>,
     ) -> Result<Self, StartError> {
         let (clock, opened_with) = (Clock::default(), config.clone());
-        let opening = spawn_blocking(move || open(&opened_with, state, clock.now()));
+        let Settings { identity, rules, pulse, .. } = settings.clone();
+        let opening =
+            spawn_blocking(move || open_with(&opened_with, &settings, state, clock.now()));
         let opened = opening.await.map_err(|error| StartError::Threads(error.into()))?;
         let Opened { core, store, book, council, config, generation, .. } =
             opened.map_err(StartError::Hybrid)?;

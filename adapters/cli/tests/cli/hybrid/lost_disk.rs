@@ -115,3 +115,19 @@ fn a_new_node_whose_first_writes_were_lost_takes_part() {
     nodes.start(14, "--keep-rules");
     nodes.decide("lease acquire db --holder ann --for 10m").done();
 }
+
+#[test]
+fn a_node_whose_folder_is_a_copy_starts_only_at_the_word_of_the_operator() {
+    let mut nodes = Nodes::new(4, BYZANTINE, "both");
+    for id in [13, 14] {
+        nodes.start(id, "");
+        nodes.await_line(id, "listens on");
+        nodes.kill(id);
+        crate::copies::put_back(&nodes.path(&format!("data{id}")));
+        nodes.start(id, "");
+        let line = nodes.await_end(id);
+        assert!(line.contains(&format!("data{id}/council is a copy")), "{line}");
+        nodes.start(id, "--accept-copy");
+        nodes.await_line(id, "listens on");
+    }
+}

@@ -1,0 +1,165 @@
+//! Restores and recoveries as operators get them wrong: on every node, with a wrong clock, and through pipes.
+
+use crate::copies::{await_line, copy};
+use crate::group::Group;
+use crate::program::{Ran, await_some, command, quorate};
+use quorate::time::Wall;
+use quorate_host::backup::{Backup, restore};
+use quorate_host::config::Config;
+use quorate_host::data::Beside;
+use quorate_host::lease;
+use quorate_host::lifecycle::Clock;
+use std::fs::{self, File};
+use std::os::unix::fs::FileTypeExt as _;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::thread;
+
+fn on(group: &Group, node: usize, arguments: &str) -> Ran {
+    quorate(&format!("{arguments} --config {}", group.config(node).display()))
+}
+
+/// Takes a backup, and then all nodes lose their data.
+fn lose_all(group: &mut Group, nodes: usize) -> PathBuf {
+    let file = group.config(1).with_extension("backup");
+    group.ask(&format!("backup {}", file.display())).done();
+    for node in 1..=nodes {
+        group.kill(node);
+        fs::remove_dir_all(group.data(node)).unwrap();
+    }
+    file
+}
+
+fn assert_gives_way(group: &mut Group, node: usize) {
+    assert!(!await_some("the end of the node", || group.has_ended(node)));
+    let log = group.log(node);
+    assert!(log.lines().last().unwrap().contains("both would grant the same leases"), "{log}");
+}
+
+#[test]
+fn of_nodes_that_were_each_restored_one_goes_on() {
+    let mut group = Group::start(3, "std");
+    let file = lose_all(&mut group, 3);
+    for node in 1..=3 {
+        on(&group, node, &format!("restore {}", file.display())).done();
+    }
+    // Node 3 has the highest tokens, so no node that starts with it or after it goes on.
+    group.spawn(3);
+    await_some("node 3", || (group.log(3).matches("listens on").count() == 2).then_some(()));
+    [1, 2].into_iter().for_each(|node| group.spawn(node));
+    [1, 2].into_iter().for_each(|node| assert_gives_way(&mut group, node));
+    group.ask("lease acquire door --holder ann --for 1h").done();
+}
+
+#[test]
+fn a_recovered_node_that_starts_later_ends_for_good() {
+    let mut group = Group::start_secured(2, "tokio");
+    group.ask("lease acquire db --holder ann --for 1h").done();
+    (1..=2).for_each(|node| group.kill(node));
+    (1..=2).for_each(|node| drop(on(&group, node, "recover").done()));
+    group.spawn(1);
+    group.ask("lease acquire door --holder ann --for 1h").done();
+    group.spawn(2);
+    assert_gives_way(&mut group, 2);
+    assert_eq!(group.has_ended(1), None);
+    group.kill(1);
+    group.spawn(2);
+    assert_gives_way(&mut group, 2);
+}
+
+#[test]
+fn of_two_nodes_that_have_run_alone_the_one_with_lower_tokens_ends() {
+    let mut group = Group::start(2, "std");
+    let file = lose_all(&mut group, 2);
+    for node in 1..=2 {
+        on(&group, node, &format!("restore {}", file.display())).done();
+        group.spawn(node);
+        group.await_leader();
+        group.ask(&format!("lease acquire of-{node} --holder ann --for 1h")).done();
+        group.kill(node);
+    }
+    (1..=2).for_each(|node| group.spawn(node));
+    assert_gives_way(&mut group, 1);
+    assert!(group.ask("lease list").done().contains("of-2"));
+}
+
+#[test]
+fn a_restore_with_a_clock_that_was_ahead_gives_no_token() {
+    let mut group = Group::start(1, "std");
+    let backup = Backup::load(&lose_all(&mut group, 1)).unwrap();
+    let mut now = Clock::default().now();
+    now.wall = now.wall.map(|it| Wall::from_micros(it.as_micros() + 7_200_000_000));
+    restore(&Config::load(&group.config(1)).unwrap(), &backup, Beside::new(lease::table()), now)
+        .unwrap();
+    group.spawn(1);
+    await_line(&group, 1, "a later restore would give lower fencing tokens");
+    assert!(!await_some("the end of the node", || group.has_ended(1)));
+}
+
+#[test]
+fn the_limits_of_a_group_survive_and_a_dry_run_changes_no_byte() {
+    let of_file = ("sessions = 64\nleases = 100", &[][..], "leases 1 of 100;");
+    let of_state =
+        ("", &["lease limit 77", "data limit 70000"][..], "of 70000 bytes; leases 1 of 77;");
+    for (settings, commands, shown) in [of_file, of_state] {
+        let mut group = Group::start_with(1, settings, "std", false);
+        group.ask("lease acquire db --holder ann --for 1h").done();
+        for command in commands {
+            await_some("the rules for the command", || {
+                (group.ask(command).code == Some(0)).then_some(())
+            });
+        }
+        let file = lose_all(&mut group, 1);
+        for command in [&format!("restore {}", file.display()), "recover"] {
+            on(&group, 1, command).done();
+            group.spawn(1);
+            group.ask("lease list").done();
+            let status = group.ask("status").done().replace('\n', ";");
+            assert!(status.contains(shown), "{status}");
+            group.kill(1);
+        }
+        let (data, before) = (group.data(1), file.with_extension("before"));
+        copy(&data, &before);
+        assert!(on(&group, 1, "recover --dry-run").done().contains("1 leases"));
+        assert!(Command::new("diff").arg("-r").args([data, before]).status().unwrap().success());
+    }
+}
+
+#[test]
+fn a_backup_goes_through_pipes() {
+    let mut group = Group::start(1, "std");
+    group.ask("lease acquire db --holder ann --for 1h").done();
+    let pipe = group.config(1).with_extension("pipe");
+    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    let reading = thread::spawn({
+        let pipe = pipe.clone();
+        move || Backup::load(&pipe)
+    });
+    group.ask(&format!("backup {}", pipe.display())).done();
+    assert!(pipe.metadata().unwrap().file_type().is_fifo());
+    reading.join().unwrap().unwrap();
+
+    let backup = |to| command(&format!("backup {to} --timeout 40s --nodes {}", group.address(1)));
+    Backup::from_bytes(&backup("/dev/stdout").output().unwrap().stdout).unwrap();
+    let (closed, open) = std::io::pipe().unwrap();
+    drop(closed);
+    assert_eq!(backup("-").stdout(open).output().unwrap().status.code(), Some(1));
+
+    let other = pipe.with_extension("other");
+    fs::write(&other, "[node]\nid = 1\nlisten = \"127.0.0.1:1\"\ndata = \"other\"\n").unwrap();
+    let mut writer = backup("-").stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    let restore = format!("restore - --config {}", other.display());
+    Ran::of(command(&restore).stdin(writer.stdout.take().unwrap())).done();
+    assert!(writer.wait().unwrap().success());
+    assert!(
+        quorate(&format!("recover --dry-run --config {}", other.display()))
+            .done()
+            .contains("1 leases")
+    );
+
+    let file = lose_all(&mut group, 1);
+    File::options().write(true).open(&file).unwrap().set_len((1 << 30) + 1).unwrap();
+    let line = on(&group, 1, &format!("restore {}", file.display())).failed(2);
+    assert!(line.contains("more than 1024 MiB"), "{line}");
+    assert!(on(&group, 1, "restore /dev/zero").failed(2).contains("is no backup"));
+}
