@@ -102,10 +102,11 @@ fn remarks(rows: &[Row]) -> Vec<String> {
         let leases = usage(rows, "leases", "leases_limit");
         let leases = leases.map_or_else(String::new, |leases| format!("; leases {leases}"));
         let rules = rules::summary(rows.iter().map(|row| Rules::of(&row.figures)), "node");
-        lines.push(format!(
-            "{count} of {all} nodes answer; {}{data}{leases}; {rules}",
-            leading(rows)
-        ));
+        // A group with `sessions` or `leases` never changes its rules, and its nodes do not name them.
+        let has_rules = rows.iter().any(|row| row.figures.contains_key("rules"));
+        let rules = if has_rules { format!("; {rules}") } else { String::new() };
+        lines
+            .push(format!("{count} of {all} nodes answer; {}{data}{leases}{rules}", leading(rows)));
     }
     lines
 }
