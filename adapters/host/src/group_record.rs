@@ -562,7 +562,8 @@ impl GroupRecord {
         ends: &Ends,
         welcome: &Welcome,
     ) -> Result<(), NoLink> {
-        if ends.is_inquiry() {
+        if ends.is_inquiry() && self.rivals.is_some() {
+            // The old hello does not tell who the other node is.
             return Err(NoLink::Silent);
         }
         self.note_answer(ends.to);
