@@ -59,6 +59,7 @@ pub(crate) fn start(
     let shown = shown(identity);
     let group = GroupId::new(config.group.id);
     let gateway = Gateway::secured(&nodes, group, PATIENCE, identity.cloned());
+    let gateway = gateway.map(Gateway::bound_to_first_node);
     let routes = gateway.map_err(|error| refused(&error))?.with_pulse(pulse.clone()).routes();
     let own = OWN * nodes.len();
     let connections = reserve_files(CONNECTIONS + own).saturating_sub(own).max(16);

@@ -2,18 +2,26 @@
 //!
 //! [`quorate::client`] decides which node to ask, and when to ask again. This module knows the addresses of
 //! the nodes, encodes requests, and explains errors. The host connects, writes, reads and waits, as [`Next`]
-//! says.
+//! says. The client stays with [the group that it began with](KnownGroup).
 
 mod anyway;
 mod keyed;
+mod known_group;
+mod nodes;
+pub(crate) mod report;
+
+pub use known_group::{Admitted, KnownGroup};
 
 use crate::frame;
 use crate::passing::is_passing;
 use crate::protocol::{self, Ask, ReplyBody, Service, Status, Welcome};
 use crate::store::random;
+use crate::trouble::IDENTITY;
 use anyway::Accepting;
+use nodes::{Node, START_AGAIN};
 use quorate::client::{self, Input, Kind, Outcome, Output, What};
-use quorate::id::{ClientId, GroupId, Members, NodeId};
+use quorate::codec::digest;
+use quorate::id::{ClientId, GroupId, NodeId};
 use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, replica};
 use std::fmt;
@@ -224,29 +232,6 @@ pub enum Heard<T> {
     Nothing,
 }
 
-/// A node as the client knows it.
-#[derive(Debug)]
-struct Node {
-    address: String,
-    /// The node's number, once this node or another has told it.
-    id: Option<NodeId>,
-    /// What happened when it was last asked.
-    why: String,
-    /// Whether it belongs to another group, so that asking again is useless.
-    is_misfit: bool,
-    /// When it last replied. `None` if it has not replied to the last request that it was sent.
-    heard_at: Option<Instant>,
-    /// Whether a hasty attempt to connect to it has taken too long.
-    is_slow: bool,
-}
-
-impl Node {
-    fn new(address: String, id: Option<NodeId>) -> Self {
-        let why = "was not asked".to_owned();
-        Self { address, id, why, is_misfit: false, heard_at: None, is_slow: false }
-    }
-}
-
 /// A client of a group. It has one session and sends one request at a time.
 pub struct Asking<S: Service> {
     machine: client::Client<WorkOf<S>, SaidOf<S>>,
@@ -259,7 +244,12 @@ pub struct Asking<S: Service> {
     next_timeout: Option<Duration>,
     /// The timeout of the present request.
     timeout: Duration,
+    known_group: KnownGroup,
+    /// The round of the known group in which the last frame was given to the host.
+    round: u64,
     nodes: Vec<Node>,
+    /// How many of the nodes were given.
+    given: usize,
     /// How many of the nodes the machine knows.
     known: usize,
     /// The node that was asked last, and the number of the attempt.
@@ -314,6 +304,9 @@ impl<S: Service> Asking<S> {
             usual: timeout,
             next_timeout: None,
             timeout,
+            known_group: KnownGroup::default(),
+            round: 0,
+            given: known.len(),
             known: known.len(),
             nodes: known,
             asked: (0, 0),
@@ -346,8 +339,8 @@ impl<S: Service> Asking<S> {
         self.group
     }
 
-    /// The addresses of all known nodes: first those that were given, then those that were learned. The order
-    /// never changes.
+    /// The addresses of all known nodes: first those that were given, then those that were learned. A learned
+    /// address that cannot be reached and is no member's any more gives its place to a new one.
     pub fn addresses(&self) -> impl Iterator<Item = &str> {
         self.nodes.iter().map(|node| node.address.as_str())
     }
@@ -362,13 +355,6 @@ impl<S: Service> Asking<S> {
     #[must_use]
     pub fn deadline(&self) -> Instant {
         self.detour_ends().or(self.machine.deadline()).unwrap_or(Instant::ORIGIN)
-    }
-
-    /// Records the number of a node that has accepted this client.
-    pub fn reached(&mut self, node: u8, id: NodeId) {
-        if let Some(node) = self.nodes.get_mut(usize::from(node)) {
-            (node.id, node.is_misfit) = (Some(id), false);
-        }
     }
 
     /// Begins a request. Only one may be under way: begin the next after [`Next::Done`].
@@ -408,13 +394,12 @@ impl<S: Service> Asking<S> {
 
     /// Continues the request with what was received from a node.
     pub fn hear(&mut self, now: Now, node: u8, heard: Heard<ReplyOf<S>>) -> Next<SaidOf<S>> {
-        if let Some(it) = self.nodes.get_mut(usize::from(node)) {
-            match heard {
-                Heard::Reply(_) => it.heard_at = Some(now.mono),
-                Heard::NotReached(_) | Heard::Lost(_) => it.heard_at = None,
-                Heard::Nothing => {}
-            }
+        if let Heard::Reply(protocol::Reply { number: IDENTITY, body }) = &heard {
+            // If the node is refused, the host must ask it again before the next request.
+            let _ = self.identified(now, node, body);
+            return Next::Hear { node };
         }
+        self.note_presence(now, node, &heard);
         match self.accepting {
             Some(_) => self.hear_anyway(now, node, heard),
             None => self.hear_group(now, node, heard),
@@ -498,7 +483,7 @@ impl<S: Service> Asking<S> {
         if let Some(accepting) = &mut self.accepting {
             accepting.sends_change = is_change;
         }
-        Next::Send { node, frame }
+        Next::Send { node, frame: self.with_question(now, node, frame) }
     }
 
     /// Encodes the current request.
@@ -552,7 +537,7 @@ impl<S: Service> Asking<S> {
             }
             (ReplyBody::NotLeader { leader: Some((id, address)) }, _) => {
                 why = format!("says that node {id} leads");
-                Reply::NotLeader { leader: self.place_of(id, address) }
+                Reply::NotLeader { leader: self.place_of(id, address, place) }
             }
             (ReplyBody::Busy(text), _) => {
                 why = format!("is busy: {text}");
@@ -583,22 +568,6 @@ impl<S: Service> Asking<S> {
         Some(reply)
     }
 
-    /// The place of a node that another node has named. Adds the node if it is unknown. The number decides: a
-    /// node may be known under different addresses.
-    fn place_of(&mut self, id: NodeId, address: String) -> Option<u8> {
-        let by_id = self.nodes.iter().position(|node| node.id == Some(id));
-        let known = by_id.or_else(|| self.nodes.iter().position(|node| node.address == address));
-        let place = match known {
-            Some(place) => place,
-            None if self.nodes.len() < Members::MOST => {
-                self.nodes.push(Node::new(address, Some(id)));
-                self.nodes.len().saturating_sub(1)
-            }
-            None => return None,
-        };
-        u8::try_from(place).ok()
-    }
-
     fn conclude(&self, outcome: Outcome<SaidOf<S>>) -> Result<SaidOf<S>, Failure> {
         let within = self.timeout;
         match outcome {
@@ -611,12 +580,21 @@ impl<S: Service> Asking<S> {
 
     fn no_answer(&self, within: Duration) -> Failure {
         let nodes = self.nodes.iter().map(|node| (node.address.clone(), node.why.clone()));
-        Failure::NoAnswer { within, nodes: nodes.collect() }
+        let mut nodes: Vec<_> = nodes.collect();
+        let foreign = self.nodes.iter().rposition(Node::is_foreign);
+        if let Some((_, why)) = foreign.and_then(|place| nodes.get_mut(place)) {
+            *why = format!("{why}: {START_AGAIN}");
+        }
+        Failure::NoAnswer { within, nodes }
     }
 
     fn what_nodes_did(&self) -> String {
         let each = self.nodes.iter().map(|node| format!("{} {}", node.address, node.why));
-        format!("{}; ask a node of group {}", each.collect::<Vec<_>>().join(", "), self.group)
+        let each = each.collect::<Vec<_>>().join(", ");
+        if self.nodes.iter().any(Node::is_foreign) {
+            return format!("{each}; {START_AGAIN}");
+        }
+        format!("{each}; ask a node of group {}", self.group)
     }
 }
 

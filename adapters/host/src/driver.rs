@@ -102,6 +102,10 @@ pub trait Io {
     fn warn(&mut self, _: &str) {}
     /// Logs any other line about what happened.
     fn log(&mut self, _: &Line) {}
+    /// The address at which the runtime reaches a member, if that is not the one in the book.
+    fn moved_to(&self, _: NodeId) -> Option<String> {
+        None
+    }
 }
 
 /// Something that a machine wants beside the outputs of its replica.
@@ -1135,9 +1139,10 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         &self,
         connection: u64,
         number: u64,
-        body: ReplyBody<S::Response, S::Answer>,
+        mut body: ReplyBody<S::Response, S::Answer>,
         io: &mut impl Io,
     ) {
+        crate::asking::report::readdress(&mut body, |node| io.moved_to(node));
         let reply = Reply { number, body };
         let frame = frame::encode(Kind::Reply, self.group, &reply).or_else(|_| {
             // The reply is too large to be sent.

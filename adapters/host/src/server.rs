@@ -19,6 +19,7 @@ use quorate::membership::roster::MemberId;
 use quorate::replica::Replica;
 use serde::{Serialize, Serializer};
 use socket2::{SockRef, TcpKeepalive};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
@@ -62,11 +63,14 @@ pub struct SharedBook {
     book: Arc<RwLock<Book>>,
     /// Locked after the book.
     record: Arc<Mutex<GroupRecord>>,
+    /// The members that this node last reached at another address than the book has. Locked last.
+    moved: Arc<Mutex<BTreeMap<NodeId, SocketAddr>>>,
 }
 
 impl SharedBook {
     fn new(book: Book, record: GroupRecord) -> Self {
-        Self { book: Arc::new(RwLock::new(book)), record: Arc::new(Mutex::new(record)) }
+        let (book, record) = (Arc::new(RwLock::new(book)), Arc::new(Mutex::new(record)));
+        Self { book, record, moved: Arc::default() }
     }
 
     /// The book.
@@ -76,6 +80,16 @@ impl SharedBook {
 
     pub(crate) fn replace(&self, book: &Book) {
         self.book.write().unwrap_or_else(PoisonError::into_inner).clone_from(book);
+        self.moved().retain(|node, _| book.others().any(|(_, entry)| entry.node == *node));
+    }
+
+    /// The address at which this node reaches a member, if that is not the one in the book.
+    pub(crate) fn moved_to(&self, node: NodeId) -> Option<String> {
+        self.moved().get(&node).map(SocketAddr::to_string)
+    }
+
+    fn moved(&self) -> MutexGuard<'_, BTreeMap<NodeId, SocketAddr>> {
+        self.moved.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// What the node knows of its group. Do not lock the book while this is locked.
@@ -286,6 +300,7 @@ impl ServerContext {
     /// # Errors
     /// [`NoLink`], if the member refused the connection.
     pub fn answered(&self, ends: &Ends, answer: &Answer) -> Result<(), NoLink> {
+        self.book.moved().remove(&ends.to);
         let book = self.book.read();
         self.book.record().hear(&book, ends, answer)
     }
@@ -296,13 +311,15 @@ impl ServerContext {
     /// # Errors
     /// As [`answered`](Self::answered).
     pub fn welcomed(&self, ends: &Ends, welcome: &Welcome) -> Result<(), NoLink> {
+        self.book.moved().remove(&ends.to);
         let book = self.book.read();
         self.book.record().hear_old(&book, ends, welcome)
     }
 
     /// Logs, once, that a member was reached at another address than this node's configuration file or the
-    /// roster has.
+    /// roster has. Clients are sent there, until the member answers on another connection.
     pub fn log_move(&self, ends: &Ends, address: SocketAddr) {
+        self.book.moved().insert(ends.to, address);
         let line =
             format!("node {} is reached at {address}, no longer at {}", ends.to, ends.address);
         self.book.record().log(ends.to, line);

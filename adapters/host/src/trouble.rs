@@ -50,6 +50,10 @@ pub const READY: u64 = u64::MAX - 1_100;
 /// The first of the 64 numbers, downwards, of requests to [hand leadership over](crate::transfer).
 pub(crate) const TRANSFER: u64 = u64::MAX - 2_000;
 
+/// The number of the request for the identity of a node's group, and for its members. [`KnownGroup`](crate::asking::KnownGroup)
+/// reads the answer.
+pub const IDENTITY: u64 = u64::MAX - 1_101;
+
 /// The number of the request for a [backup](crate::backup). The further parts have the numbers below it.
 pub const BACKUP: u64 = u64::MAX - 10_000;
 

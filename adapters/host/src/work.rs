@@ -1,6 +1,9 @@
 //! The event loop of a node, without its IO: passes events to the driver, and the driver's outputs to the
 //! runtime's channels, and decides when the node ends.
 
+mod reporting;
+
+use crate::asking::report::KeyHashes;
 use crate::book::{Book, Entry};
 use crate::console::{Level, Line};
 use crate::driver::{self, Core, Driver, Io};
@@ -103,6 +106,7 @@ pub struct Work<S: Service, M = Replica<S>> {
     record_at: Instant,
     /// When missing links are next started.
     relink_at: Instant,
+    keys: KeyHashes,
 }
 
 struct Out {
@@ -155,6 +159,10 @@ impl Io for Out {
         self.wires.house.book.record().put(line);
     }
 
+    fn moved_to(&self, node: NodeId) -> Option<String> {
+        self.wires.house.book.moved_to(node)
+    }
+
     /// Opens a channel to each member that was added or has moved, and closes those to removed members.
     fn members(&mut self, book: &Book) {
         self.wires.house.book.replace(book);
@@ -204,7 +212,8 @@ impl<S: Service, M: Core<S>> Work<S, M> {
         out.members(driver.book());
         let asks = out.wires.house.book.record().asks().then_some(Instant::ORIGIN);
         let (record_at, relink_at) = (Instant::ORIGIN, Instant::ORIGIN);
-        Self { driver, out, asks, follows: None, introduces: Some(None), record_at, relink_at }
+        let keys = KeyHashes::new();
+        Self { driver, out, asks, follows: None, introduces: Some(None), record_at, relink_at, keys }
     }
 
     /// The replica.
@@ -410,7 +419,7 @@ impl<S: Service, M: Core<S>> Work<S, M> {
             match event {
                 Event::Driver(event) if !may_listen && event.is_message() => {}
                 Event::Driver(event) if self.is_too_early(&event) => {}
-                Event::Driver(event) => events.push(event),
+                Event::Driver(event) => events.extend(self.report_or_pass(event)),
                 Event::Opened(connection, replies) => {
                     self.out.clients.insert(connection, replies);
                 }

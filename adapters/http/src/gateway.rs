@@ -17,6 +17,7 @@ use axum::routing::{get, post, put};
 use futures_util::StreamExt as _;
 use quorate::id::GroupId;
 use quorate::lease::Table;
+use quorate_host::asking::KnownGroup;
 use quorate_host::data::Beside;
 use quorate_host::tls::{Guest, Identity, Role};
 use quorate_tokio::{Asker, Failure, Handle};
@@ -150,11 +151,12 @@ impl Gateway {
         within: Duration,
         identity: Option<Identity>,
     ) -> Result<Self, Failure> {
+        let known = KnownGroup::default();
         Ok(Self {
-            leases: Handle::secured(nodes, group, within, identity.clone())?,
-            data: Handle::secured(nodes, group, within, identity.clone())?,
-            watching: Handle::secured(nodes, group, within, identity.clone())?,
-            asker: Asker::new(identity),
+            leases: Handle::sharing(nodes, group, within, identity.clone(), known.clone())?,
+            data: Handle::sharing(nodes, group, within, identity.clone(), known.clone())?,
+            watching: Handle::sharing(nodes, group, within, identity.clone(), known.clone())?,
+            asker: Asker::new(identity).sharing(known),
             turns: Turns::new(),
             health: health::Health::default(),
             waiters: Arc::new(Waiters::new()),
@@ -164,6 +166,14 @@ impl Gateway {
             nodes: nodes.into(),
             watches: Arc::new(Semaphore::new(WATCHES)),
         })
+    }
+
+    /// Serves only the group of the first node, and so nothing until that node has said which group it belongs to. Without this,
+    /// the gateway stays with the group of the first node that answers.
+    #[must_use]
+    pub fn bound_to_first_node(self) -> Self {
+        self.leases.known_group().learn_only_from(&self.node);
+        self
     }
 
     /// Waits for one of these places, as long as the request's own timeout or else the gateway's.

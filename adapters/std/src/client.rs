@@ -9,7 +9,7 @@ use crate::stream::Stream;
 use quorate::id::{GroupId, NodeId};
 use quorate::time::Span;
 use quorate_host::asking::{Asking, Heard, Next, ReplyOf, SaidOf, Trouble, Work, WorkOf, welcomed};
-use quorate_host::asking::{answer_to, request};
+use quorate_host::asking::{KnownGroup, answer_to, request};
 use quorate_host::backup::{Backup, Download};
 use quorate_host::frame;
 use quorate_host::inbox::Inbox;
@@ -18,6 +18,7 @@ use quorate_host::lifecycle::Clock;
 use quorate_host::passing::{PAUSE, is_passing};
 use quorate_host::protocol::{Ask, Hello, Reply, ReplyBody, Service, Welcome};
 use quorate_host::tls::{Identity, any_node};
+use quorate_host::trouble::{IDENTITY, request_under};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -32,7 +33,7 @@ pub use quorate_host::asking::Failure;
 /// How often a connection is read to find out whether it has ended.
 const LOOKS: usize = 4;
 
-/// A client of a group.
+/// A client of a group. It stays with [the group that it began with](KnownGroup).
 pub struct Client<S: Service> {
     asking: Asking<S>,
     connections: BTreeMap<u8, Connection>,
@@ -120,6 +121,12 @@ impl<S: Service> Client<S> {
         self.asking.addresses()
     }
 
+    /// What this client knows of its group.
+    #[must_use]
+    pub const fn known_group(&self) -> &KnownGroup {
+        self.asking.known_group()
+    }
+
     fn ask(&mut self, work: &WorkOf<S>) -> Result<SaidOf<S>, Failure> {
         let next = self.asking.begin(self.clock.now(), work);
         self.finish(next)
@@ -158,6 +165,14 @@ impl<S: Service> Client<S> {
             }
         }
         let Some(connection) = self.connections.get_mut(&node) else { return Heard::Nothing };
+        if self.asking.must_identify(node)
+            && let Err(trouble) = connection
+                .identify(self.asking.group(), until)
+                .and_then(|answer| self.asking.identified(self.clock.now(), node, &answer))
+        {
+            self.connections.remove(&node);
+            return Heard::NotReached(trouble);
+        }
         match connection.write(frame, until) {
             Ok(()) => self.hear(node),
             Err(error) => self.lose(node, &error),
@@ -304,6 +319,22 @@ impl Connection {
         self.stream.tcp().set_nodelay(true)?;
         self.write(&frame::encode(frame::Kind::Hello, group, &Hello::Client)?, until)?;
         self.read(frame::Kind::Hello, group, until)
+    }
+
+    /// Asks the node for the identity of its group. Late replies to earlier attempts are dropped.
+    fn identify<R: DeserializeOwned, A: DeserializeOwned>(
+        &mut self,
+        group: GroupId,
+        until: Instant,
+    ) -> Result<ReplyBody<R, A>, Trouble> {
+        let lost = |error| Trouble::lost(&error);
+        self.write(&request_under(IDENTITY, group).map_err(lost)?, until).map_err(lost)?;
+        loop {
+            let reply = self.read(frame::Kind::Reply, group, until).map_err(lost)?;
+            if let Reply { number: IDENTITY, body } = reply.ok_or_else(Trouble::silence)? {
+                return Ok(body);
+            }
+        }
     }
 
     /// Whether the node has closed the connection. The outcome of a request that is sent on it would be unknown. Does not wait.

@@ -3,7 +3,7 @@
 use crate::stream::{Connection, connect, greet};
 use quorate::id::GroupId;
 use quorate_host::admin::{AdminRequest, Next};
-use quorate_host::asking::{Failure, Heard, Trouble, answer_to, request, status_in};
+use quorate_host::asking::{Failure, Heard, KnownGroup, Trouble, answer_to, request, status_in};
 use quorate_host::config::Config;
 use quorate_host::inbox::Inbox;
 use quorate_host::introduction::{Answer, Description, FirstFrame};
@@ -19,13 +19,21 @@ use tokio::time::{Instant, sleep, timeout};
 #[derive(Clone, Debug, Default)]
 pub struct Asker {
     identity: Option<Identity>,
+    /// The group whose nodes it asks. `None`: any node.
+    known: Option<KnownGroup>,
 }
 
 impl Asker {
     /// Reaches the nodes over TLS, and shows them this identity. Without one, the connections are plain.
     #[must_use]
     pub const fn new(identity: Option<Identity>) -> Self {
-        Self { identity }
+        Self { identity, known: None }
+    }
+
+    /// Asks only nodes of this group.
+    #[must_use]
+    pub fn sharing(self, group: KnownGroup) -> Self {
+        Self { known: Some(group), ..self }
     }
 
     /// Asks one node for its status. It answers whether it is the leader or not.
@@ -135,6 +143,10 @@ impl Asker {
                 Connection::open(address, group, until, self.identity.as_ref())
                     .await
                     .map_err(Heard::NotReached)?;
+            if let Some(known) = &self.known {
+                let answer = connection.identify::<(), ()>(until).await;
+                answer.and_then(|it| known.admit(address, &it)).map_err(Heard::NotReached)?;
+            }
             let lost = |error| Heard::Lost(Trouble::lost(&error));
             connection.write(&request.map_err(lost)?, until).await.map_err(lost)?;
             connection.reply(until).await.map_err(lost)?.map(Heard::Reply).ok_or(Heard::Nothing)

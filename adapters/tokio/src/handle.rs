@@ -6,7 +6,7 @@ use quorate::id::{GroupId, NodeId};
 use quorate::lease::holder;
 use quorate::time::Span;
 use quorate_host::admin::{self, left_in, members_in};
-use quorate_host::asking::{Failure, SaidOf, Work, WorkOf};
+use quorate_host::asking::{Failure, KnownGroup, SaidOf, Work, WorkOf};
 use quorate_host::config::Config;
 use quorate_host::degraded::client::Aged;
 use quorate_host::joining::NotJoined;
@@ -26,7 +26,8 @@ use tokio::time::{Instant, timeout};
 /// behind requests that wait for a quorum.
 pub const SESSIONS: usize = 16;
 
-/// Sends requests to a group, and finds its leader. Clones share sessions and connections.
+/// Sends requests to a group, and finds its leader. Clones share sessions and connections, and stay with
+/// [the group that the first of them began with](KnownGroup).
 ///
 /// A request takes a session from a pool. A separate task completes the request and returns the session. So
 /// the caller may drop the future at any time. If the request was still waiting for a session, it has no
@@ -44,6 +45,7 @@ struct Pool<S: Service> {
     group: GroupId,
     within: Duration,
     identity: Option<Identity>,
+    known: KnownGroup,
     /// The places of requests that need a quorum, of changes that do not, and of reads that do not.
     turns: [Arc<Semaphore>; 3],
     /// The sessions that are not in use. The one used last is used next, so that a handle with few requests
@@ -84,10 +86,24 @@ impl<S: Service> Handle<S> {
         within: Duration,
         identity: Option<Identity>,
     ) -> Result<Self, Failure> {
-        let first = Session::new(nodes, group, within, identity.clone())?;
+        Self::sharing(nodes, group, within, identity, KnownGroup::default())
+    }
+
+    /// A handle like [`secured`](Self::secured) that stays with the same group as the other clients that have `known`.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn sharing(
+        nodes: &[String],
+        group: GroupId,
+        within: Duration,
+        identity: Option<Identity>,
+        known: KnownGroup,
+    ) -> Result<Self, Failure> {
+        let first = Session::new(nodes, group, within, identity.clone(), known.clone())?;
         let turns = [(); 3].map(|()| Arc::new(Semaphore::new(SESSIONS)));
         let idle = Mutex::new(vec![first]);
-        let pool = Pool { nodes: nodes.to_vec(), group, within, identity, turns, idle };
+        let pool = Pool { nodes: nodes.to_vec(), group, within, identity, known, turns, idle };
         Ok(Self { pool: Arc::new(pool), holder: holder::Config::default(), within: None })
     }
 
@@ -103,7 +119,18 @@ impl<S: Service> Handle<S> {
     }
 
     fn asker(&self) -> Asker {
-        Asker::new(self.pool.identity.clone())
+        Asker::new(self.pool.identity.clone()).sharing(self.pool.known.clone())
+    }
+
+    /// What this handle knows of its group.
+    #[must_use]
+    pub fn known_group(&self) -> &KnownGroup {
+        &self.pool.known
+    }
+
+    /// The nodes that were given, and then the other members.
+    fn addresses(&self) -> Vec<String> {
+        self.pool.known.addresses_after(&self.pool.nodes)
     }
 
     /// Sends a command, which the group applies at most once, and returns the response.
@@ -185,7 +212,7 @@ impl<S: Service> Handle<S> {
     /// # Errors
     /// [`Failure`].
     pub async fn members(&self) -> Result<Vec<Member>, Failure> {
-        let asked = admin::members(&self.pool.nodes, self.timeout());
+        let asked = admin::members(&self.addresses(), self.timeout());
         members_in(self.asker().run(asked, self.pool.group).await?)
     }
 
@@ -195,7 +222,7 @@ impl<S: Service> Handle<S> {
     /// # Errors
     /// [`NotJoined`].
     pub async fn join(&self, node: &Config) -> Result<(), NotJoined> {
-        self.asker().join(node, &self.pool.nodes, self.timeout()).await
+        self.asker().join(node, &self.addresses(), self.timeout()).await
     }
 
     /// Tells the group to remove a node, and waits until the node has left. On that node
@@ -205,7 +232,7 @@ impl<S: Service> Handle<S> {
     /// # Errors
     /// [`Failure`]. [`Failure::Unknown`] if the group took the request, but the node has not left in time.
     pub async fn leave(&self, node: NodeId) -> Result<(), Failure> {
-        let leaving = admin::leave(&self.pool.nodes, node, self.timeout());
+        let leaving = admin::leave(&self.addresses(), node, self.timeout());
         left_in(&self.asker().run(leaving, self.pool.group).await?)
     }
 
@@ -260,6 +287,12 @@ impl<S: Service> Pool<S> {
     }
 
     fn new_session(&self) -> Result<Session<S>, Failure> {
-        Session::new(&self.nodes, self.group, self.within, self.identity.clone())
+        Session::new(
+            &self.nodes,
+            self.group,
+            self.within,
+            self.identity.clone(),
+            self.known.clone(),
+        )
     }
 }

@@ -8,6 +8,7 @@ use crate::task::boxed;
 use quorate::group::Mergeable;
 use quorate::id::GroupId;
 use quorate::replica::Replica;
+use quorate_host::asking::KnownGroup;
 use quorate_host::book::{Book, written};
 use quorate_host::config::Config;
 use quorate_host::degraded::{Aside, DegradedCore};
@@ -157,6 +158,7 @@ impl<S: Service> Node<S> {
         };
         let (stay, asked) = oneshot::channel();
         let (ending, accepted) = oneshot::channel();
+        let known = KnownGroup::of_node(&server);
         let shared = Arc::new(Shared { server, identity: identity.clone(), events });
         let accepting = tokio::spawn(boxed(accept::run(shared, listener, accepted)));
         let driver = Driver::new(config, core, book).recorded_by(recorder).with_syncs(syncs);
@@ -170,7 +172,7 @@ impl<S: Service> Node<S> {
             disk.end().await;
             end.send_replace(Some(outcome));
         }));
-        let handle = Handle::secured(&nodes, group, WITHIN, identity);
+        let handle = Handle::sharing(&nodes, group, WITHIN, identity, known);
         let handle = handle.map_err(|error| StartError::Threads(io::Error::other(error)))?;
         Ok(Self { address, handle, ended, stay })
     }

@@ -3,6 +3,7 @@
 
 use crate::stream::Connection;
 use quorate::id::GroupId;
+use quorate_host::asking::KnownGroup;
 use quorate_host::asking::{Asking, Failure, Heard, Next, ReplyOf, SaidOf, Trouble, WorkOf};
 use quorate_host::degraded::client::Aged;
 use quorate_host::frame;
@@ -27,8 +28,9 @@ impl<S: Service> Session<S> {
         group: GroupId,
         within: Duration,
         identity: Option<Identity>,
+        known: KnownGroup,
     ) -> Result<Self, Failure> {
-        let asking = Asking::new(nodes, group, within)?;
+        let asking = Asking::new(nodes, group, within)?.sharing(known);
         Ok(Self { asking, connections: BTreeMap::new(), clock: Clock::default(), identity })
     }
 
@@ -90,6 +92,15 @@ impl<S: Service> Session<S> {
             }
         }
         let Some(connection) = self.connections.get_mut(&node) else { return Heard::Nothing };
+        if self.asking.must_identify(node)
+            && let Err(trouble) = connection
+                .identify(until)
+                .await
+                .and_then(|answer| self.asking.identified(self.clock.now(), node, &answer))
+        {
+            self.connections.remove(&node);
+            return Heard::NotReached(trouble);
+        }
         match connection.write(frame, until).await {
             Ok(()) => self.hear(node).await,
             Err(error) => self.lose(node, &error),

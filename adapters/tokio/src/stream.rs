@@ -6,8 +6,9 @@ use quorate_host::asking::{Trouble, welcomed};
 use quorate_host::frame::{self, Kind};
 use quorate_host::inbox::Inbox;
 use quorate_host::passing::{PAUSE, is_passing};
-use quorate_host::protocol::{Hello, Welcome};
+use quorate_host::protocol::{Hello, Reply, ReplyBody, Welcome};
 use quorate_host::tls::{Identity, any_node};
+use quorate_host::trouble::{IDENTITY, request_under};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::io;
@@ -160,6 +161,22 @@ impl Connection {
         let welcome = greeted.await.map_err(|_| Trouble::silence())?;
         let welcome: Welcome = welcome.map_err(|error| Trouble::unwelcomed(&error, group))?;
         Ok((Self { stream, inbox, group }, welcomed(&welcome)?))
+    }
+
+    /// Asks the node for the identity of its group. Late replies to earlier attempts are dropped.
+    pub(crate) async fn identify<R: DeserializeOwned, A: DeserializeOwned>(
+        &mut self,
+        until: Instant,
+    ) -> Result<ReplyBody<R, A>, Trouble> {
+        let lost = |error| Trouble::lost(&error);
+        let question = request_under(IDENTITY, self.group).map_err(lost)?;
+        self.write(&question, until).await.map_err(lost)?;
+        loop {
+            let reply = self.reply(until).await.map_err(lost)?;
+            if let Reply { number: IDENTITY, body } = reply.ok_or_else(Trouble::silence)? {
+                return Ok(body);
+            }
+        }
     }
 
     /// Whether the node has closed the connection. The outcome of a request that is sent on it would be unknown. Does not wait.

@@ -149,7 +149,7 @@ impl<S: Service> Asking<S> {
     }
 
     /// Records whether a node may still answer the request.
-    fn note_hope(&mut self, node: u8, has_hope: bool) {
+    pub(super) fn note_hope(&mut self, node: u8, has_hope: bool) {
         if let Some(Accepting { hopeless, .. }) = &mut self.accepting {
             let node = Slot::new(node);
             *hopeless = if has_hope { hopeless.without(node) } else { hopeless.with(node) };

@@ -123,7 +123,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
         let names = Names(config.node.member_ids());
         driver.observer_mut().set_council(names.clone());
         driver.observer_mut().note_unused(&config.unused);
-        let node = Work::new(driver, wires);
+        let node = Work::new(driver, wires).identified_by_keys(config);
         let evidence = EvidenceFolder::new(&config.council.data, council.verifier());
         let evidence = evidence.with_names(names.clone());
         Self {

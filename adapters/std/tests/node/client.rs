@@ -6,6 +6,7 @@ use quorate::id::{GroupId, NodeId};
 use quorate::{Position, StateMachine};
 use quorate_host::frame::{self, Kind};
 use quorate_host::protocol::{Ask, Hello, Reply, ReplyBody, Request, Service, Welcome};
+use quorate_host::trouble::IDENTITY;
 use quorate_std::ask::status;
 use quorate_std::client::{Client, Failure};
 use std::io::Write as _;
@@ -71,7 +72,9 @@ fn converse(mut stream: TcpStream, id: u64, script: &Script) -> Result<(), frame
     stream.write_all(&frame::encode(Kind::Hello, GROUP, &welcome)?)?;
     loop {
         let Request { number, ask } = frame::read(&mut stream, &mut buffer, Kind::Request, GROUP)?;
-        if let Some(body) = script(ask) {
+        // The scripts are nodes that cannot say their identity.
+        let body = if number == IDENTITY { Some(ReplyBody::Unknown) } else { script(ask) };
+        if let Some(body) = body {
             stream.write_all(&frame::encode(Kind::Reply, GROUP, &Reply { number, body })?)?;
         }
     }
@@ -214,9 +217,10 @@ fn an_answer_that_arrives_byte_by_byte_is_read() {
             }
         };
         send(frame::encode(Kind::Hello, GROUP, &welcome).unwrap());
-        let reply = Reply::<u64, u64> { number: 1, body: ReplyBody::Answer(9) };
-        send(frame::encode(Kind::Reply, GROUP, &reply).unwrap());
-        let _ = std::io::Read::read(&mut stream, &mut [0; 64]);
+        for (number, body) in [(IDENTITY, ReplyBody::Unknown), (1, ReplyBody::Answer(9))] {
+            send(frame::encode(Kind::Reply, GROUP, &Reply::<u64, u64> { number, body }).unwrap());
+        }
+        let _ = std::io::Read::read_to_end(&mut stream, &mut Vec::new());
     });
     let mut client = Client::<Sum>::new(&[address], GROUP, LONG).unwrap();
     assert_eq!(client.query(()), Ok(9));
