@@ -115,7 +115,7 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
         ),
         LeaseCommand::Limit { leases, group, json } => data::resize(group, leases, json),
         LeaseCommand::Watch { after, for_events, group, json } => {
-            watch(&mut LeaseClient::connect(&group)?, Index::new(after), for_events, json)
+            watch(&mut LeaseClient::connect(&group)?, after, for_events, json)
         }
     }
 }

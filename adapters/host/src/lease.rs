@@ -1,5 +1,11 @@
 //! The lease table as a service: its queries, their answers, and errors for clients.
 
+mod cursor;
+mod following;
+
+pub use cursor::{Cursor, NoCursor};
+pub use following::Following;
+
 use crate::asking::Failure;
 use crate::folder::StateLimits;
 use crate::protocol::Service;
@@ -11,7 +17,6 @@ use quorate::limits::Limits;
 use quorate::rules::RulesNumber;
 use quorate::time::Span;
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
 use std::fmt;
 
 /// The empty table of a new group. All nodes must begin with the same configuration, or they would answer
@@ -191,53 +196,9 @@ impl std::error::Error for NotHeld {}
 pub enum Watched {
     /// A change of a lease.
     Event(Event),
-    /// The table no longer remembers all changes. The watch continues from here.
+    /// Changes are missing: list the leases again. The table no longer remembers them, or the watch was at a place of another
+    /// group. It continues after the floor.
     Forgotten(Compacted),
-}
-
-/// The state of a watch: how far it has come, and what it has not returned yet.
-#[derive(Clone, Debug)]
-pub struct Following {
-    after: Index,
-    heard: VecDeque<Watched>,
-}
-
-impl Following {
-    /// A watch of the changes after this log index.
-    #[must_use]
-    pub const fn new(after: Index) -> Self {
-        Self { after, heard: VecDeque::new() }
-    }
-
-    /// The next change that was received.
-    pub fn pop(&mut self) -> Option<Watched> {
-        self.heard.pop_front()
-    }
-
-    /// The query to send when [`pop`](Self::pop) returns nothing.
-    #[must_use]
-    pub const fn query(&self) -> Query {
-        Query::Watch { after: self.after }
-    }
-
-    /// Handles the answer to that query. Returns whether there were changes.
-    ///
-    /// # Errors
-    /// [`Failure::Refused`], if this is no answer to the query.
-    pub fn hear(&mut self, answer: Answer) -> Result<bool, Failure> {
-        match answer {
-            Answer::Events(events) => {
-                self.after = events.last().map_or(self.after, |event| event.index);
-                self.heard.extend(events.into_iter().map(Watched::Event));
-            }
-            Answer::Forgotten(compacted) => {
-                self.after = compacted.floor;
-                self.heard.push_back(Watched::Forgotten(compacted));
-            }
-            Answer::Leases(_) | Answer::Lease(_) => return Err(Failure::nonsense()),
-        }
-        Ok(!self.heard.is_empty())
-    }
 }
 
 #[cfg(test)]

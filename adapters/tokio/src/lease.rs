@@ -10,7 +10,7 @@ use quorate::lease::holder::{Config, Holder, Input, Output, Request};
 use quorate::lease::{Command, Name, Response, Table, Token};
 use quorate::time::{Instant, Span};
 use quorate_host::asking::Failure;
-use quorate_host::lease::{Following, NotHeld, Watched};
+use quorate_host::lease::{Cursor, Following, NotHeld, Watched};
 use quorate_host::lifecycle::Wakeful;
 use std::future::pending;
 use std::sync::Arc;
@@ -91,7 +91,16 @@ impl Handle<Table> {
     /// the group still has.
     #[must_use]
     pub fn watch(&self, after: Index) -> Watch {
-        Watch { handle: self.clone(), following: Following::new(after) }
+        self.resume_watch(Cursor::after(after))
+    }
+
+    /// The changes of leases after the [place](Watch::cursor) that an earlier watch has reached. If that place is not one of this
+    /// group, the watch begins with [`Watched::Forgotten`].
+    #[must_use]
+    pub fn resume_watch(&self, after: Cursor) -> Watch {
+        // The place is compared with the present end of the log.
+        self.known_group().ask_again();
+        Watch { handle: self.clone(), following: Following::resume(after) }
     }
 }
 
@@ -265,15 +274,23 @@ impl Watch {
     /// Waits for the next change. If the future is dropped, no change is lost.
     ///
     /// # Errors
-    /// [`Failure`]. The caller may call this again.
+    /// [`Failure`], if the group does not answer, or its nodes have another identity now. The caller may call this again.
     pub async fn next(&mut self) -> Result<Watched, Failure> {
         loop {
             if let Some(watched) = self.following.pop() {
                 return Ok(watched);
             }
-            if !self.following.hear(self.handle.read(self.following.query()).await?)? {
+            let answer = self.handle.read(self.following.query()).await?;
+            if !self.following.hear_from(answer, self.handle.known_group())? {
                 sleep(POLL).await;
             }
         }
+    }
+
+    /// The place after what [`next`](Self::next) has returned. Store it to [resume](Handle::resume_watch) later. The index of an
+    /// event is not enough for that, because one entry can make several changes.
+    #[must_use]
+    pub const fn cursor(&self) -> Cursor {
+        self.following.cursor()
     }
 }

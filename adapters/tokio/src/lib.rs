@@ -67,6 +67,6 @@ pub use quorate_host::asking::Failure;
 pub use quorate_host::codec::Serde;
 pub use quorate_host::config::Config;
 pub use quorate_host::joining::NotJoined;
-pub use quorate_host::lease::{NotHeld, Watched};
+pub use quorate_host::lease::{Cursor, NotHeld, Watched};
 pub use quorate_host::lifecycle::{StartError, Stopped};
 pub use quorate_host::protocol::Service;

@@ -4,6 +4,7 @@ use super::{Group, LeaseGroup, drift, duration, identity, number};
 use crate::names::Given;
 use clap::{Args, Subcommand};
 use quorate::limits::LEASES;
+use quorate_host::lease::Cursor;
 use quorate_host::tls::Identity;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -199,11 +200,11 @@ pub(crate) enum Lease {
     },
     /// Print each change of a lease: granted, renewed, released or expired.
     Watch {
-        /// Print only changes after this log index; 0 starts with the oldest change that the group still
-        /// has.
-        #[arg(long, value_name = "N", default_value = "0", value_parser = number)]
-        after: u64,
-        /// Exit after this many changes [default: run until interrupted].
+        /// Print only changes after this log index, or after the `cursor` of a change that --json printed; 0 starts
+        /// with the oldest change that the group still has.
+        #[arg(long, value_name = "CURSOR", default_value = "0")]
+        after: Cursor,
+        /// Exit after this many changes, and the other changes of the same log entry [default: run until interrupted].
         #[arg(long, value_name = "N", value_parser = number)]
         for_events: Option<u64>,
         #[command(flatten)]

@@ -18,6 +18,7 @@ mod hybrid;
 mod init;
 #[cfg(target_os = "linux")]
 mod jobs;
+mod identities;
 mod leases;
 mod members;
 mod node_log;
@@ -35,6 +36,7 @@ mod status;
 mod tls;
 mod top;
 mod transfer;
+mod watches;
 mod without_quorum;
 mod wrong_input;
 

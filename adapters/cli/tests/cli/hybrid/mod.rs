@@ -2,6 +2,7 @@
 
 mod clients;
 mod leases;
+mod identities;
 mod lost_disk;
 mod nodes;
 mod reads;
