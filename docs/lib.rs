@@ -8,6 +8,10 @@ use std::path::{Path, PathBuf};
 pub mod readme {}
 #[doc = include_str!("state-machine.md")]
 pub mod state_machine {}
+#[doc = include_str!("leases.md")]
+pub mod leases {}
+#[doc = include_str!("watches.md")]
+pub mod watches {}
 #[doc = include_str!("simulator.md")]
 pub mod simulator {}
 #[doc = include_str!("boards.md")]

@@ -20,7 +20,6 @@ use crate::trouble::IDENTITY;
 use anyway::Accepting;
 use nodes::{Node, START_AGAIN};
 use quorate::client::{self, Input, Kind, Outcome, Output, What};
-use quorate::codec::digest;
 use quorate::id::{ClientId, GroupId, NodeId};
 use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, replica};

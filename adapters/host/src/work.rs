@@ -213,7 +213,16 @@ impl<S: Service, M: Core<S>> Work<S, M> {
         let asks = out.wires.house.book.record().asks().then_some(Instant::ORIGIN);
         let (record_at, relink_at) = (Instant::ORIGIN, Instant::ORIGIN);
         let keys = KeyHashes::new();
-        Self { driver, out, asks, follows: None, introduces: Some(None), record_at, relink_at, keys }
+        Self {
+            driver,
+            out,
+            asks,
+            follows: None,
+            introduces: Some(None),
+            record_at,
+            relink_at,
+            keys,
+        }
     }
 
     /// The replica.
