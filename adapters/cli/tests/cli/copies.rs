@@ -16,6 +16,8 @@ pub(crate) fn copy(from: &Path, to: &Path) {
 pub(crate) fn put_back(data: &Path) {
     let saved = data.with_extension("saved");
     copy(data, &saved);
+    // While a record is open, its copy cannot get the same inode, which would pass for the original.
+    let _records = ["origin", "council/origin"].map(|it| fs::File::open(data.join(it)));
     fs::remove_dir_all(data).unwrap();
     copy(&saved, data);
     fs::remove_dir_all(saved).unwrap();

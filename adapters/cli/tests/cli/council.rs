@@ -326,14 +326,13 @@ fn an_error_in_a_configuration_is_reported_in_one_line() {
             ),
             "line 24: client 7 is listed twice; remove one",
         ),
-        (
-            text.replacen(&mine, &key(folder, "elsewhere/key"), 1),
-            "the key in this node's folder is not the one that its group knows it by",
-        ),
     ];
     for (text, expected) in cases {
         assert_eq!(refused(folder, &text), expected);
     }
+    let line = refused(folder, &text.replacen(&mine, &key(folder, "elsewhere/key"), 1));
+    let words = "the key in this node's folder is not the one that its group knows it by";
+    assert_eq!(line, format!("{}: {words}", folder.join("data0").display()));
     let line = refused(folder, &text.replacen("slot = 0", "slot = 0\ncolour = 3", 1));
     assert!(line.starts_with("line 3: unknown field `colour`"), "{line}");
     assert!(refused(folder, &text.replacen("[node]", "[node", 1)).starts_with("line 1: "));

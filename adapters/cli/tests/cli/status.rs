@@ -71,7 +71,8 @@ fn two_groups_with_one_number_are_a_fault() {
     for json in ["", " --json"] {
         let ran = quorate(&format!("status{json} --nodes {one},{other}"));
         assert_eq!((ran.code, ran.err.lines().count()), (Some(1), 1), "{ran:?}");
-        assert!(ran.err.starts_with("quorate: fault: node 1 at 127.0.0.1:"), "{ran:?}");
+        assert!(ran.err.contains("fault: node 1 at 127.0.0.1:"), "{ran:?}");
+        assert_eq!(ran.err.starts_with("quorate: "), json.is_empty(), "{ran:?}");
         assert!(ran.err.contains(" lead two groups with one number; "), "{ran:?}");
     }
 }
