@@ -72,7 +72,7 @@ fn a_node_with_a_hung_disk_and_a_crowd_at_its_port_is_alive_and_not_ready() {
     let mut serve = command_with_files(256, &format!("serve --config 1.toml --http {}", free[1]));
     let _node = Process(serve.current_dir(folder.path()).stderr(Stdio::null()).spawn().unwrap());
     await_ready(port, 200, "ok");
-    // Whoever opens a pipe to write waits for a reader.
+    // The node waits for a reader when it opens a pipe to write.
     let probe = folder.path().join("data/probe");
     assert!(Command::new("mkfifo").arg(probe).status().unwrap().success());
     let hung = "the disk has not finished a write in ";

@@ -87,7 +87,7 @@ impl Health {
 }
 
 impl<S: Service, M: Core<S>> Driver<S, M> {
-    /// Shows the turns of the event loop to whoever has a clone of the pulse.
+    /// The driver marks each turn of its event loop in this pulse, which `/livez` reads.
     pub(crate) fn show_pulse(&mut self, pulse: Option<Pulse>) {
         self.health.pulse = pulse;
     }

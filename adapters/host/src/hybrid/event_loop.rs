@@ -154,7 +154,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
         self
     }
 
-    /// Shows the turns of the event loop to whoever has a clone of the [pulse](crate::settings::Settings::pulse).
+    /// The event loop marks each turn in this [pulse](crate::settings::Settings::pulse), which `/livez` reads.
     #[must_use]
     pub fn with_pulse(mut self, pulse: Option<Pulse>) -> Self {
         self.member.show_pulse(pulse);
