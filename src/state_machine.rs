@@ -52,7 +52,8 @@ pub trait StateMachine {
     ///
     /// If so, a civil clock that is set forward must not make the time between two entries seem longer. While
     /// [`due`](Self::due) returns a command, timestamps then advance no faster than monotonic time, and follow
-    /// civil time afterwards. Leave it false for a state that needs the time of day.
+    /// civil time afterwards. A [`Council`](crate::council::Council) always follows civil time, and keeps a lying primary from
+    /// dating commands back or ahead. Leave it false for a state that needs the time of day.
     const MEASURES_TIME: bool = false;
 
     /// Whether the state never looks at timestamps. A [`Council`](crate::council::Council) then goes on while the civil clocks are behind

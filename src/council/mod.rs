@@ -15,6 +15,7 @@
 //! - A request takes effect once, even if it is ordered several times. See `session`.
 //! - Stamps rise from one command to the next, whatever the primary proposes. See
 //!   `Council::execute_one`.
+//! - If the state measures time, no stamp is long before its request was sent, or ahead of its commit. See `pbft::stamps`.
 //! - Before each request, the state machine executes what has come due, such as the expiry of a
 //!   lease. No client has to request this. See `Council::execute_one`.
 //! - The host is asked for a snapshot exactly at checkpoint positions. See `Council::execute`.
@@ -41,7 +42,8 @@ use crate::id::{ClientId, Digest, EntryId, Index, Slot};
 use crate::limits::{Limit, REQUESTS, SLOTS};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::pbft::{
-    self, Checkpoint, Message, NewView, Pbft, Phase, Receipt, Stable, Value, Verified, ViewChange,
+    self, Checkpoint, Known, Message, NewView, Pbft, Phase, Receipt, Stable, Value, Verified,
+    ViewChange, Vote,
 };
 use crate::state_machine::{Position, StateMachine};
 use crate::time::{Instant, Now, Span, Wall};
@@ -205,6 +207,10 @@ impl<S: StateMachine> Council<S> {
     /// [`pbft::ConfigError`] if the configuration is invalid.
     pub fn new(config: Config, machine: S) -> Result<Self, pbft::ConfigError> {
         let floor = config.pbft.floor;
+        let mut pbft = Pbft::new(config.pbft)?;
+        if S::MEASURES_TIME {
+            pbft.measure_time();
+        }
         Ok(Self {
             now: Instant::ORIGIN,
             clock: Clock::new(config.clock),
@@ -224,7 +230,7 @@ impl<S: StateMachine> Council<S> {
             fetching: None,
             diverged_at: None,
             has_more: false,
-            pbft: Pbft::new(config.pbft)?,
+            pbft,
         })
     }
 
@@ -479,12 +485,13 @@ impl<S: StateMachine> Council<S> {
         input: pbft::Input<'_>,
         out: &mut X,
     ) -> Result<(), Refused> {
+        let known = self.known(now.mono, &input);
         let from = self.fetching.map_or(self.executed, |it| it.checkpoint.index);
         let Self { pbft, committed, diverged_at, .. } = self;
         let most = pbft.config().slots as usize;
         let mut outbox =
             ProtocolOutbox { out, committed, diverged_at, from, most, has_advanced: false };
-        pbft.step(now, input, &mut outbox)?;
+        pbft.step_knowing(now, input, known, &mut outbox)?;
         let has_advanced = outbox.has_advanced;
         if has_advanced {
             let (pbft, committed) = (&self.pbft, &self.committed);
@@ -492,6 +499,31 @@ impl<S: StateMachine> Council<S> {
             self.payloads.keep_only(|it| pbft.works_on(it) || is_committed(it));
         }
         Ok(())
+    }
+
+    /// If an input brings a proposal and its payload together: since when this member knows the requests that would be executed.
+    fn known(&self, now: Instant, input: &pbft::Input<'_>) -> Option<Known> {
+        let digest = match input {
+            _ if !S::MEASURES_TIME => return None,
+            pbft::Input::Available(digest) => *digest,
+            pbft::Input::Message { message, .. } => match message.message() {
+                Message::Vote(vote) if self.is_proposal(message.from(), vote) => vote.value.digest,
+                _ => return None,
+            },
+            _ => return None,
+        };
+        let batch = self.payloads.get(digest)?;
+        let new = batch.iter().filter(|it| self.answers.is_new(it.client, it.sequence));
+        let since = new.map(|it| self.pool.since(it).unwrap_or(now)).max();
+        Some(Known { digest, since: since.unwrap_or(Instant::ORIGIN) })
+    }
+
+    /// Whether a vote is a proposal that the protocol may accept.
+    fn is_proposal(&self, from: Slot, vote: &Vote) -> bool {
+        vote.phase == Phase::Prepare
+            && vote.view == self.pbft.view()
+            && from == self.pbft.primary()
+            && self.pbft.is_in_window(vote.index)
     }
 
     fn on_message<X: Outbox<Output> + ?Sized>(
@@ -505,10 +537,7 @@ impl<S: StateMachine> Council<S> {
             return self.step_pbft(now, pbft::Input::Message { message, is_here: false }, out);
         };
         let digest = vote.value.digest;
-        let is_proposal = vote.phase == Phase::Prepare
-            && vote.view == self.pbft.view()
-            && message.from() == self.pbft.primary()
-            && self.pbft.is_in_window(vote.index);
+        let is_proposal = self.is_proposal(message.from(), &vote);
         let is_here = match payload.filter(|_| is_proposal) {
             Some(requests) => self.payloads.keep(digest, requests),
             None => self.payloads.get(digest).is_some(),
@@ -542,7 +571,7 @@ impl<S: StateMachine> Council<S> {
             }
             return Ok(());
         }
-        match self.pool.admit(digest, request) {
+        match self.pool.admit(digest, request, now.mono) {
             Admitted::New(replaced) => {
                 let forgotten = replaced.as_slice();
                 self.step_pbft(now, pbft::Input::Executed(forgotten), out)?;
@@ -581,7 +610,9 @@ impl<S: StateMachine> Council<S> {
         }
         let not_executed = MOST_STAMPS.saturating_mul(last.above(self.executed));
         clock.raise(self.pbft.stamped().max(self.at.stamp).plus(not_executed));
-        let stamp = clock.clone().stamps(now, count).map_err(Refused::Clock)?;
+        let lead = self.pbft.lead().as_micros();
+        let wall = now.wall.map(|it| Wall::from_micros(it.as_micros().saturating_add(lead)));
+        let stamp = clock.clone().stamps(Now { wall, ..now }, count).map_err(Refused::Clock)?;
         let value = Value { digest, stamp };
         if !self.payloads.keep(digest, requests) {
             return Err(Refused::Full(Limit::Slots));

@@ -3,6 +3,7 @@
 use crate::bounded::List;
 use crate::id::{ClientId, Digest, View};
 use crate::limits::{MOST, REQUESTS};
+use crate::time::Instant;
 
 /// What a request does.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -37,6 +38,8 @@ pub type Batch<C> = List<Request<C>, { MOST.batch }>;
 pub(super) struct Waiting<C> {
     pub(super) digest: Digest,
     pub(super) request: Request<C>,
+    /// Since when this member knows it.
+    since: Instant,
     /// The newest view in which this member proposed it as primary.
     pub(super) proposed: Option<View>,
 }
@@ -67,11 +70,15 @@ impl<C: Clone + PartialEq> Pool<C> {
         self.waiting.iter()
     }
 
-    pub(super) fn admit(&mut self, digest: Digest, request: &Request<C>) -> Admitted {
-        let waiting = Waiting { digest, request: request.clone(), proposed: None };
+    pub(super) fn admit(&mut self, digest: Digest, request: &Request<C>, now: Instant) -> Admitted {
+        let waiting = Waiting { digest, request: request.clone(), since: now, proposed: None };
         let known = self.waiting.iter().position(|it| it.request.client == request.client);
         let is_newer = |it: &Waiting<C>| it.request.sequence < request.sequence;
-        if known.and_then(|at| self.waiting.get(at)).is_some_and(|it| !is_newer(it)) {
+        if let Some(it) = known.and_then(|at| self.waiting.get_mut(at)).filter(|it| !is_newer(it)) {
+            if it.digest != digest && it.request == *request {
+                // Two programs with one key have sent the same. A batch does not say whose request it holds, so the later one counts.
+                it.since = now;
+            }
             return Admitted::Known;
         }
         // A replaced request moves to the end of the queue. Otherwise a client that sends requests
@@ -81,6 +88,11 @@ impl<C: Clone + PartialEq> Pool<C> {
             Ok(()) => Admitted::New(replaced),
             Err(_) => Admitted::Full,
         }
+    }
+
+    /// Since when this member knows a request, if it waits.
+    pub(super) fn since(&self, request: &Request<C>) -> Option<Instant> {
+        self.waiting.iter().find(|it| it.request == *request).map(|it| it.since)
     }
 
     /// Removes a client's request if one with this sequence number or a higher one was executed.

@@ -3,6 +3,8 @@
 
 #![allow(clippy::arithmetic_side_effects, reason = "a test that overflows has failed")]
 
+mod stamps;
+
 use super::*;
 use crate::hlc;
 use crate::id::{Members, View};
@@ -16,17 +18,20 @@ type Bytes = List<u8, 4_096>;
 
 /// Adds numbers, and keeps a digest of all of them with their log positions.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-struct Sum<const IGNORES_TIME: bool = false> {
+struct Sum<const IGNORES_TIME: bool = false, const MEASURES_TIME: bool = false> {
     total: u64,
     history: u64,
     at: Stamp,
 }
 
-impl<const IGNORES_TIME: bool> StateMachine for Sum<IGNORES_TIME> {
+impl<const IGNORES_TIME: bool, const MEASURES_TIME: bool> StateMachine
+    for Sum<IGNORES_TIME, MEASURES_TIME>
+{
     type Command = u64;
     type Response = u64;
 
     const IGNORES_TIME: bool = IGNORES_TIME;
+    const MEASURES_TIME: bool = MEASURES_TIME;
 
     fn apply(&mut self, at: Position, command: &u64) -> u64 {
         assert!(at.stamp > self.at, "time goes back");
@@ -67,8 +72,8 @@ enum Packet {
     Request(TestRequest),
 }
 
-struct Group<const IGNORES_TIME: bool = false> {
-    members: Vec<Council<Sum<IGNORES_TIME>>>,
+struct Group<const IGNORES_TIME: bool = false, const MEASURES_TIME: bool = false> {
+    members: Vec<Council<Sum<IGNORES_TIME, MEASURES_TIME>>>,
     network: VecDeque<(Slot, Slot, Packet)>,
     begun: BTreeMap<View, Vec<(Slot, ViewChange)>>,
     payloads: BTreeMap<Digest, Vec<TestRequest>>,
@@ -86,7 +91,7 @@ struct Group<const IGNORES_TIME: bool = false> {
     /// How far the civil clocks were set back, in microseconds.
     set_back: u64,
     /// How far the civil clock of the first member is ahead, in microseconds.
-    first_ahead: u64,
+    first_ahead: i64,
 }
 
 fn name(bytes: &[u8]) -> Digest {
@@ -120,7 +125,7 @@ impl Group {
     }
 }
 
-impl<const IGNORES_TIME: bool> Group<IGNORES_TIME> {
+impl<const IGNORES_TIME: bool, const MEASURES_TIME: bool> Group<IGNORES_TIME, MEASURES_TIME> {
     fn start() -> Self {
         let members = (0..4).map(|slot| Council::new(config(slot), Sum::default()).unwrap());
         let mut group = Self {
@@ -143,8 +148,13 @@ impl<const IGNORES_TIME: bool> Group<IGNORES_TIME> {
         group
     }
 
-    fn member(&self, slot: u8) -> &Council<Sum<IGNORES_TIME>> {
+    fn member(&self, slot: u8) -> &Council<Sum<IGNORES_TIME, MEASURES_TIME>> {
         &self.members[usize::from(slot)]
+    }
+
+    /// The civil time of the members whose clocks are right.
+    fn wall(&self) -> Wall {
+        Wall::from_micros(1_790_000_000_000_000 + self.now - self.set_back)
     }
 
     fn replies(&self, slot: u8, client: u64) -> usize {
@@ -154,11 +164,20 @@ impl<const IGNORES_TIME: bool> Group<IGNORES_TIME> {
 
     fn step(&mut self, slot: u8, input: Input<'_, u64>) -> Result<(), Refused> {
         let ahead = if slot == 0 { self.first_ahead } else { 0 };
-        let wall = Wall::from_micros(1_790_000_000_000_000 + self.now + ahead - self.set_back);
+        let wall = Wall::from_micros(self.wall().as_micros().saturating_add_signed(ahead));
         let wall = Some(wall).filter(|_| !self.without_clock.contains(Slot::new(slot)));
         let now = Now { mono: Instant::from_micros(self.now), wall };
         let mut out = Vec::new();
         let done = self.members[usize::from(slot)].step(now, input, &mut out);
+        for output in &out {
+            if let Output::Pbft(pbft::Output::Persist { write, .. }) = *output
+                && let pbft::Write::Entered { view, .. } = write
+                && self.member(slot).pbft().leads()
+            {
+                let chosen = self.member(slot).pbft().chosen().cloned().collect();
+                self.begun.insert(view, chosen);
+            }
+        }
         for output in out {
             self.perform(slot, output);
         }
@@ -189,13 +208,7 @@ impl<const IGNORES_TIME: bool> Group<IGNORES_TIME> {
         let me = Members::only(Slot::new(slot));
         self.outputs[usize::from(slot)].push(output);
         match output {
-            Output::Pbft(pbft::Output::Persist { receipt, write }) => {
-                if let pbft::Write::Entered { view, .. } = write
-                    && self.member(slot).pbft().leads()
-                {
-                    let chosen = self.member(slot).pbft().chosen().cloned().collect();
-                    self.begun.insert(view, chosen);
-                }
+            Output::Pbft(pbft::Output::Persist { receipt, .. }) => {
                 self.step(slot, Input::Persisted(receipt)).unwrap();
             }
             Output::Pbft(pbft::Output::Send { to, message }) => {
@@ -355,7 +368,7 @@ fn a_request_is_executed_once_at_all_members_and_answered() {
 fn a_client_that_replaces_its_request_moves_to_the_end_of_the_queue() {
     let mut pool = Pool::new();
     for asked in [add(1, 1, 0), add(2, 1, 0), add(1, 2, 0), add(1, 1, 0), add(2, 1, 0)] {
-        let _ = pool.admit(name(&asked.client.number().to_le_bytes()), &asked);
+        let _ = pool.admit(name(&asked.client.number().to_le_bytes()), &asked, Instant::ORIGIN);
     }
     let order: Vec<_> = pool.iter().map(|it| (it.request.client, it.request.sequence)).collect();
     assert_eq!(order, [(ClientId::new(2), 1), (ClientId::new(1), 2)]);

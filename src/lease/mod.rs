@@ -27,7 +27,11 @@
 //! grace period after a change of leaders only makes a lease longer in the table, and the holder
 //! does not rely on it.
 //!
-//! If civil clocks are set forward, even all at once, stamps do not follow while a lease is held
+//! In a [`Council`](crate::council::Council) the primary may lie, so the members check both ends. A grant's stamp is at most `m` before
+//! its request was sent, by the clock of one correct member. A later stamp is committed only when the clock of a correct member has
+//! reached it. These two clocks differ by at most `m`, so the sum is again `2m`.
+//!
+//! In a group with Raft, if civil clocks are set forward, even all at once, stamps do not follow while a lease is held
 //! ([`StateMachine::MEASURES_TIME`](crate::StateMachine::MEASURES_TIME)). They gain at most one part
 //! in 4000 on the monotonic clocks, which is part of the drift that holders assume.
 //!

@@ -23,7 +23,7 @@
 //! - The primary's `Prepare` vote is its proposal (the paper's pre-prepare). So each member has one
 //!   vote for each position and phase. See `ordering::on_vote`.
 //! - A member votes in order of positions. It votes only for a payload that it has stored and a
-//!   stamp that its clock allows. See `ordering::vote`.
+//!   stamp that its clock allows. See `ordering::vote`, `stamps`.
 //! - A value is prepared when a quorum has sent `Prepare` votes for it in one view. See
 //!   `ordering::prepare`.
 //! - A value is committed when a quorum has sent `Commit` votes for it in one view. See
@@ -58,6 +58,7 @@ mod new_view;
 mod ordering;
 mod output;
 mod requests;
+mod stamps;
 pub mod statement;
 mod status;
 mod view_change;
@@ -74,6 +75,7 @@ pub use message::{
 };
 pub use new_view::{Beginning, select};
 pub use output::Output;
+pub(crate) use stamps::Known;
 pub use statement::{CLIENT, Scope, Statement};
 
 use crate::bounded::List;
@@ -124,6 +126,8 @@ pub struct Pbft {
     config: Config,
     now: Instant,
     wall: Option<Wall>,
+    /// Whether the state measures time by the stamps. See `stamps`.
+    measures_time: bool,
     view: View,
     view_state: ViewState,
     /// The number of the write that left for or entered the present view.
@@ -184,6 +188,7 @@ impl Pbft {
         Ok(Self {
             now: Instant::ORIGIN,
             wall: None,
+            measures_time: false,
             view: View::ZERO,
             view_state: ViewState::Active,
             view_write: 0,
@@ -450,6 +455,38 @@ impl Machine for Pbft {
         input: Input<'_>,
         out: &mut X,
     ) -> Result<(), Refused> {
+        self.step_knowing(now, input, None, out)
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        if self.stopped.is_some() {
+            return None;
+        }
+        let resend = self.resend_at.unwrap_or(Instant::ORIGIN);
+        let request = self.requests.deadline(self.timeout()).filter(|_| self.is_active());
+        let others = [self.new_view_due, self.turn_ends, request, self.stamp_due()];
+        Some(others.into_iter().flatten().fold(resend, Instant::min))
+    }
+
+    fn max_outputs(&self) -> usize {
+        // For each position: two writes, two votes, one commit. Then: leaving and entering a view,
+        // a checkpoint with its write and its effects, retransmitted votes, and a forwarded message
+        // for each request.
+        (self.config.slots as usize)
+            .saturating_mul(5)
+            .saturating_add(REQUESTS + status::BURST * 2 + 24)
+    }
+}
+
+impl Pbft {
+    /// A step in which this member also learns since when it knows the requests of a payload.
+    pub(crate) fn step_knowing<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        input: Input<'_>,
+        known: Option<Known>,
+        out: &mut X,
+    ) -> Result<(), Refused> {
         check_outbox(out, self.max_outputs())?;
         self.check(&input)?;
         self.note_time(now, out);
@@ -471,6 +508,9 @@ impl Machine for Pbft {
             Input::PersistFailed => self.stop(Stopped::WriteFailed, out),
             Input::Suspect(slot) => self.suspect(slot, out),
         }
+        if let Some(known) = known {
+            self.note_known(known);
+        }
         self.settle(out);
         if self.progress() != before {
             self.send_status_soon();
@@ -478,27 +518,6 @@ impl Machine for Pbft {
         Ok(())
     }
 
-    fn deadline(&self) -> Option<Instant> {
-        if self.stopped.is_some() {
-            return None;
-        }
-        let resend = self.resend_at.unwrap_or(Instant::ORIGIN);
-        let request = self.requests.deadline(self.timeout()).filter(|_| self.is_active());
-        let others = [self.new_view_due, self.turn_ends, request];
-        Some(others.into_iter().flatten().fold(resend, Instant::min))
-    }
-
-    fn max_outputs(&self) -> usize {
-        // For each position: two writes, two votes, one commit. Then: leaving and entering a view,
-        // a checkpoint with its write and its effects, retransmitted votes, and a forwarded message
-        // for each request.
-        (self.config.slots as usize)
-            .saturating_mul(5)
-            .saturating_add(REQUESTS + status::BURST * 2 + 24)
-    }
-}
-
-impl Pbft {
     /// Refuses an invalid input before anything changes.
     fn check(&self, input: &Input<'_>) -> Result<(), Refused> {
         let reason = match input {

@@ -6,7 +6,6 @@
 use super::message::{Message, Phase, Prepared, Value, Vote, is_quorum};
 use super::{Output, Pbft, Write};
 use crate::event::{Event, Ignored, ViewLeft};
-use crate::hlc::Stamp;
 use crate::id::{Digest, Index, Slot};
 use crate::machine::Outbox;
 
@@ -70,7 +69,7 @@ impl Pbft {
 
     /// Marks a payload as available.
     pub(super) fn on_available(&mut self, digest: Digest) {
-        self.window.payload_arrived(digest);
+        self.window.proposals_of(digest).for_each(|it| it.has_payload = true);
     }
 
     /// Votes for the proposals in order of positions, and sends the votes that are durable.
@@ -125,43 +124,25 @@ impl Pbft {
         is_allowed.then_some((index, value))
     }
 
-    /// Whether a new proposal may have this stamp: it must be above all stamps before it, and near
-    /// this member's clock. A member without a clock waits for the votes of `f + 1` others. At
-    /// least one of these is correct, and the first correct member that voted either has a clock or
-    /// chose the stamp as primary.
-    fn allows_stamp(&self, index: Index, stamp: Stamp) -> bool {
-        if self.primary() == self.config.me {
-            return true;
-        }
-        if stamp <= self.stamped {
-            return false;
-        }
-        let Some(wall) = self.wall else {
-            let voters = self.window.at(index).map(|it| it.votes.of(Phase::Prepare));
-            return voters.is_some_and(|it| it.len() >= self.config.weak_quorum());
-        };
-        let now = Stamp::at_millis(wall.as_millis());
-        let (ahead, behind) = (stamp.since(now), now.since(stamp));
-        let most = self.config.max_offset;
-        ahead <= most && behind <= most.plus(self.timeout())
-    }
-
     /// Stores prepared certificates in order of positions, and sends `Commit` votes for those that
     /// are durable.
     pub(super) fn prepare<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         while self.prepared < self.voted {
             let index = self.prepared.next();
-            let Some(instance) = self.window.at_mut(index) else { break };
+            let Some(instance) = self.window.at(index) else { break };
             let signers = instance.votes.of(Phase::Prepare);
             let Some(value) = instance.proposal else { break };
             if !is_quorum(signers, self.config.members) {
                 break;
             }
-            instance.certificate = Some((self.view, value, signers));
+            if self.wait_for(index, value.stamp).is_some() {
+                break;
+            }
             self.prepared = index;
             let claim = Prepared { view: self.view, index, value, signers };
             let number = self.write(Write::Prepared(claim), out);
             if let Some(instance) = self.window.at_mut(index) {
+                instance.certificate = Some((claim.view, value, signers));
                 instance.prepared_at = number;
             }
         }

@@ -15,6 +15,8 @@ pub(super) struct Instance {
     pub(super) proposal: Option<Value>,
     /// Whether the payload is stored here, valid and durable.
     pub(super) has_payload: bool,
+    /// Whether this member knows that the proposal is not dated before its requests. See `stamps`.
+    pub(super) is_timely: bool,
     /// The votes of the present view.
     pub(super) votes: Votes,
     /// The newest prepared certificate for this position: the view, the value, and the members that
@@ -31,7 +33,7 @@ impl Instance {
     /// Discards the proposal and the votes when another view begins. The prepared certificate and
     /// the committed value stay.
     pub(super) fn clear(&mut self) {
-        (self.proposal, self.has_payload) = (None, false);
+        (self.proposal, self.has_payload, self.is_timely) = (None, false, false);
         (self.voted_at, self.prepared_at) = (0, 0);
         self.votes.clear();
     }
@@ -116,10 +118,11 @@ impl Window {
         self.low = self.low.max(low);
     }
 
-    /// Marks a payload as available at all positions where it is proposed.
-    pub(super) fn payload_arrived(&mut self, digest: Digest) {
-        let needs_it = |it: &&mut Instance| it.proposal.is_some_and(|it| it.digest == digest);
-        self.instances.iter_mut().filter(needs_it).for_each(|it| it.has_payload = true);
+    /// The positions where a payload is proposed.
+    pub(super) fn proposals_of(&mut self, digest: Digest) -> impl Iterator<Item = &mut Instance> {
+        self.instances
+            .iter_mut()
+            .filter(move |it| it.proposal.is_some_and(|it| it.digest == digest))
     }
 
     /// Discards the proposals and votes of all positions when another view begins.

@@ -11,7 +11,7 @@ use crate::council::{Answered, Asked};
 use crate::protocol::Service;
 use crate::rules::is_too_new;
 use crate::signing::{Kept, Reply, payload_digest};
-use quorate::council::{Input, Work};
+use quorate::council::{Input, Request, Work};
 use quorate::id::{ClientId, Digest, Index, Members, Slot};
 use quorate::limits::MOST;
 use quorate::pbft::{self, Message, Phase, Vote};
@@ -150,7 +150,7 @@ impl<S: Service> Member<S> {
             return;
         };
         let Payload { digest, bytes, requests, .. } = payload;
-        let requests: Vec<_> = requests.into_iter().map(|it| it.request).collect();
+        let requests = self.for_machine(now, requests, effects);
         let is_new = self.hold(digest, at, &bytes, effects);
         let mark = effects.len();
         // Only a machine that has stopped refuses this input.
@@ -182,8 +182,34 @@ impl<S: Service> Member<S> {
             let write = self.write_payload(at, bytes);
             effects.push(write);
         }
-        let requests: Vec<_> = requests.into_iter().map(|it| it.request).collect();
+        let requests = self.for_machine(now, requests, effects);
         self.feed(now, Input::Payload { digest, requests: &requests }, effects);
+    }
+
+    /// The requests of a payload, in the form that has no names. The machine first learns of each whose number a waiting request of
+    /// another name has. It would take the two for one, and accept a stamp from before the later one was sent.
+    fn for_machine(
+        &mut self,
+        now: Now,
+        requests: Vec<Understood<S>>,
+        effects: &mut Vec<Effect>,
+    ) -> Vec<Request<S::Command>> {
+        for it in requests.iter().filter(|_| S::MEASURES_TIME) {
+            let is_twin = self.requests.get(&it.request.client).is_some_and(|(name, signed)| {
+                signed.sequence == it.request.sequence
+                    && *name != it.name
+                    && self.council.is_waiting(*name)
+            });
+            if is_twin {
+                // Only a machine that has stopped refuses this input.
+                let _ = self.step(
+                    now,
+                    Input::Request { digest: it.name, request: &it.request },
+                    effects,
+                );
+            }
+        }
+        requests.into_iter().map(|it| it.request).collect()
     }
 
     /// Stores a payload that the machine is about to use. Returns whether it is new.
@@ -437,7 +463,7 @@ impl<S: Service> Member<S> {
             self.missing.insert(digest);
             return self.request_missing(now, effects);
         };
-        let requests: Vec<_> = payload.requests.into_iter().map(|it| it.request).collect();
+        let requests = self.for_machine(now, payload.requests, effects);
         // Refused only by a machine that has stopped.
         let _ = self.step(now, Input::Payload { digest, requests: &requests }, effects);
     }

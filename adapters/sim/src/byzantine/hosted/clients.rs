@@ -4,8 +4,8 @@
 use super::super::SECOND;
 use super::super::options::Lie;
 use super::super::oracle::{Verdict, broken};
-use super::group::HostedGroup;
-use super::oracle::command;
+use super::group::{EPOCH, HostedGroup};
+use super::oracle::{Oracle, command};
 use crate::swarm::hash::fold;
 use quorate::Machine;
 use quorate::client::broadcast::{self, Kind, Outcome};
@@ -32,6 +32,8 @@ pub(super) struct Client {
     left: u64,
     /// The kind of its current request, and how many commands were answered before it.
     asked: Option<(Kind, u64)>,
+    /// When it first sent that request.
+    sent_at: u64,
 }
 
 pub(super) fn client_keys(client: u64) -> Keys {
@@ -52,6 +54,7 @@ pub(super) fn clients(members: Members) -> Vec<Client> {
         next_at: SECOND,
         left: u64::MAX,
         asked: None,
+        sent_at: 0,
     };
     (0..CLIENTS).map(client).collect()
 }
@@ -86,7 +89,7 @@ impl HostedGroup {
         let kind = if self.rng.below(4) == 0 { Kind::Read } else { Kind::Command };
         let client = &mut self.clients[at];
         (client.number, client.left) = (client.number + 1, client.left - 1);
-        client.asked = Some((kind, self.answered));
+        (client.asked, client.sent_at) = (Some((kind, self.answered)), self.now);
         let work = client.number;
         self.step_client(at, broadcast::Input::Ask { work, kind })
     }
@@ -161,6 +164,8 @@ impl HostedGroup {
         let Outcome::Done(answer) = outcome else {
             return broken("H7", format!("{what:x} was not answered"));
         };
+        let max_offset = self.configs[0].machine(0).max_offset.as_micros();
+        Oracle::dates(answer.at.stamp, EPOCH + client.sent_at - max_offset..=EPOCH + self.now)?;
         self.hash = fold(self.hash, &(self.now, at, &answer.answer));
         match (Answered::<u64, u64>::from_bytes(&answer.answer), asked) {
             (Some(Answered::Done(position)), Some((Kind::Command, _))) => {

@@ -24,7 +24,9 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 /// The wall-clock time when a run begins: an arbitrary day in 2026.
-const EPOCH: u64 = 1_790_000_000 * SECOND;
+pub(super) const EPOCH: u64 = 1_790_000_000 * SECOND;
+/// By how many microseconds the clocks of lying primaries are wrong. Each run has one of these.
+const MISDATINGS: [i64; 5] = [0, -1_100_000, 240_000, -300_000, 0];
 /// The length of a log segment.
 const SEGMENT: u64 = 32 << 10;
 
@@ -71,6 +73,7 @@ pub(super) struct HostedGroup {
     pub(super) signatures: Signatures,
     /// The members to which liars send the second version of a message.
     pub(super) fooled: Members,
+    misdating: i64,
     pub(super) dead: Option<Slot>,
     pub(super) island: Members,
     flights: BTreeMap<(u64, u64), Flight>,
@@ -134,6 +137,7 @@ impl HostedGroup {
             overheard: Overheard::default(),
             signatures: Signatures::default(),
             fooled: Members::from_bits(rng.draw() as u32),
+            misdating: MISDATINGS[(seed % MISDATINGS.len() as u64) as usize],
             dead: None,
             island: members,
             flights: BTreeMap::new(),
@@ -236,8 +240,12 @@ impl HostedGroup {
         f: impl FnOnce(&mut Member<Journal>, Now, &mut Vec<Effect>),
     ) -> Verdict {
         self.events += 1;
-        let (now, is_correct) = (self.time(), self.is_correct(at));
+        let (mut now, is_correct) = (self.time(), self.is_correct(at));
         let Some(host) = self.processes[at].host.as_mut() else { return Ok(()) };
+        if !is_correct && host.member.council().pbft().leads() {
+            now.wall =
+                Some(Wall::from_micros((EPOCH + self.now).saturating_add_signed(self.misdating)));
+        }
         let mut effects = Vec::new();
         f(&mut host.member, now, &mut effects);
         let slot = self.processes[at].slot;

@@ -13,6 +13,8 @@ impl StateMachine for Journal {
     type Command = u64;
     type Response = u64;
 
+    const MEASURES_TIME: bool = true;
+
     fn apply(&mut self, _: Position, command: &u64) -> u64 {
         self.0.push(*command);
         self.0.len() as u64

@@ -1,10 +1,12 @@
 //! Checks the guarantees that clients and operators can observe.
 
 use super::super::oracle::{Verdict, broken};
+use quorate::hlc::Stamp;
 use quorate::id::{Index, Members, Slot, View};
 use quorate::pbft::Checkpoint;
 use quorate_host::signing::{Accusation, Verifier};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 /// The record of everything that was observed.
 #[derive(Debug, Default)]
@@ -85,6 +87,18 @@ impl Oracle {
         broken("H2", format!("read {read} of {}, after {before} were answered", self.order.len()))
     }
 
+    /// H9: checks the stamp of an answer against the times that it may have, in microseconds.
+    pub(super) fn dates(stamp: Stamp, allowed: RangeInclusive<u64>) -> Verdict {
+        let (least, most) = (allowed.start() / 1_000, allowed.end() / 1_000);
+        if (least..=most).contains(&stamp.millis()) {
+            return Ok(());
+        }
+        broken(
+            "H9",
+            format!("a request has the stamp {} ms, not {least} to {most}", stamp.millis()),
+        )
+    }
+
     /// H4: checks that a correct member has reported every contradiction that it has detected, with
     /// proof.
     pub(super) fn proves(by: Slot, seen: usize, told: usize) -> Verdict {
@@ -126,7 +140,6 @@ impl Oracle {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate::hlc::Stamp;
     use quorate::id::Digest;
 
     const BY: Slot = Slot::new(1);
@@ -174,6 +187,10 @@ mod tests {
         );
         assert_eq!((oracle().reads(1, 1), violated(oracle().reads(0, 1))), (Ok(()), "H2"));
         assert_eq!(violated(oracle().reads(2, 1)), "H2", "there is only one");
+
+        let dates = |millis| Oracle::dates(Stamp::at_millis(millis), 5_000..=6_999);
+        assert_eq!((violated(dates(4)), dates(5), dates(6)), ("H9", Ok(()), Ok(())));
+        assert_eq!(violated(dates(7)), "H9");
 
         assert_eq!((Oracle::proves(BY, 1, 1), violated(Oracle::proves(BY, 1, 0))), (Ok(()), "H4"));
         let holds = |states| Oracle::holds(BY, [(9, 9), (0, 4), (states, 9)]);
