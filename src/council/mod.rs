@@ -42,8 +42,8 @@ use crate::id::{ClientId, Digest, EntryId, Index, Slot};
 use crate::limits::{Limit, REQUESTS, SLOTS};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::pbft::{
-    self, Checkpoint, Known, Message, NewView, Pbft, Phase, Receipt, Stable, Value, Verified,
-    ViewChange, Vote,
+    self, Checkpoint, Known, MOST_STAMPS, Message, NewView, Pbft, Phase, Receipt, Stable, Value,
+    Verified, ViewChange, Vote,
 };
 use crate::state_machine::{Position, StateMachine};
 use crate::time::{Instant, Now, Span, Wall};
@@ -54,8 +54,7 @@ use session::{Answers, term_of};
 /// The number of stamps that a request takes: one for what has come due before it, and its own.
 const STAMPS: u64 = 2;
 
-/// The most stamps that a position takes.
-const MOST_STAMPS: u64 = STAMPS * crate::limits::MOST.batch as u64;
+const _: () = assert!(STAMPS * crate::limits::MOST.batch as u64 <= MOST_STAMPS);
 
 /// The configuration of a council member.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -596,6 +595,10 @@ impl<S: StateMachine> Council<S> {
             // The protocol refuses it with the reason.
             let stamp = self.pbft.stamped().plus(1);
             return self.step_pbft(now, pbft::Input::Propose(Value { digest, stamp }), out);
+        }
+        if S::MEASURES_TIME && now.wall.is_none() {
+            // Backups rely on the primary's vote for a stamp, and this member could only estimate the time.
+            return Err(Refused::Clock(hlc::Error::NoTime));
         }
         let (mut clock, count) = (self.clock.clone(), STAMPS.saturating_mul(requests.len() as u64));
         // The positions that the new-view message determines may not be executed here yet. Members

@@ -3,7 +3,9 @@
 
 #![allow(clippy::arithmetic_side_effects, reason = "a test that overflows has failed")]
 
+mod leases;
 mod stamps;
+mod timed_net;
 
 use super::*;
 use crate::hlc;

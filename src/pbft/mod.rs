@@ -75,7 +75,7 @@ pub use message::{
 };
 pub use new_view::{Beginning, select};
 pub use output::Output;
-pub(crate) use stamps::Known;
+pub(crate) use stamps::{Known, MOST_STAMPS};
 pub use statement::{CLIENT, Scope, Statement};
 
 use crate::bounded::List;

@@ -17,6 +17,8 @@ use crate::time::{Instant, Span};
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct Waiting {
     request: Digest,
+    /// When it arrived, and when its timer was last started.
+    arrived: Instant,
     since: Instant,
     was_forwarded: bool,
 }
@@ -48,7 +50,8 @@ impl Requests {
     pub(super) fn watch(&mut self, request: Digest, since: Instant) {
         if self.position(request).is_none() {
             // The caller has checked that there is room.
-            let _ = self.waiting.push(Waiting { request, since, was_forwarded: false });
+            let _ =
+                self.waiting.push(Waiting { request, arrived: since, since, was_forwarded: false });
         }
     }
 
@@ -64,6 +67,11 @@ impl Requests {
     /// Restarts all timers.
     pub(super) fn restart_timers(&mut self, now: Instant) {
         self.waiting.iter_mut().for_each(|it| (it.since, it.was_forwarded) = (now, false));
+    }
+
+    /// For how long the oldest request has waited, in all views together.
+    pub(super) fn longest_wait(&self, now: Instant) -> Span {
+        self.waiting.iter().map(|it| now.since(it.arrived)).max().unwrap_or(Span::ZERO)
     }
 
     /// When the first timer expires.
@@ -93,13 +101,18 @@ impl Pbft {
     }
 
     /// After a commit, takes the shortest timeout that no waiting request has outlasted. With the first timeout, most views on a slower
-    /// network would end before they commit anything.
+    /// network would end before they commit anything. If the state measures time, earlier views count too: a lying primary that serves
+    /// other clients would otherwise keep the next primaries from ever [dating their proposals ahead](Self::lead).
     pub(super) fn shorten_timeout(&mut self) {
         let waited = |it: &Waiting| {
             let before = if it.was_forwarded { self.timeout() } else { Span::ZERO };
             self.now.since(it.since).plus(before)
         };
-        let longest = self.requests.waiting.iter().map(waited).max().unwrap_or(Span::ZERO);
+        let longest = if self.measures_time {
+            self.requests.longest_wait(self.now)
+        } else {
+            self.requests.waiting.iter().map(waited).max().unwrap_or(Span::ZERO)
+        };
         let is_enough = |doublings: &u8| self.timeout_after(*doublings) >= longest;
         self.failed_views = (0..self.failed_views).find(is_enough).unwrap_or(self.failed_views);
     }

@@ -15,6 +15,9 @@ use crate::hlc::Stamp;
 use crate::id::{Digest, Index};
 use crate::time::{Instant, Span};
 
+/// The most stamps that a position takes, from that of its proposal on.
+pub(crate) const MOST_STAMPS: u64 = 2 * crate::limits::MOST.batch as u64;
+
 /// Since when a member knows all requests of a payload. Their clients have sent them before.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Known {
@@ -28,10 +31,12 @@ impl Pbft {
         self.measures_time = true;
     }
 
-    /// How far the primary dates its proposals ahead. After two failed views the network may be too slow for rule 1, and then only a
-    /// stamp that is ahead arrives in time.
+    /// How far the primary dates its proposals ahead. If a request has outlasted a view and two views have failed, the network may be
+    /// too slow for rule 1. Then only a stamp that is ahead arrives in time.
     pub(crate) fn lead(&self) -> Span {
-        let is_needed = self.measures_time && self.failed_views >= 2;
+        let is_needed = self.measures_time
+            && self.failed_views >= 2
+            && self.requests.longest_wait(self.now) >= self.config.timeout.times(2);
         if is_needed { self.timeout().divided(4) } else { Span::ZERO }
     }
 
@@ -48,7 +53,8 @@ impl Pbft {
     /// Whether a new proposal may have this stamp: it must be above all stamps before it, and near this member's clock.
     ///
     /// A member without a clock relies on the votes of `f + 1` others, and so does one that has learned of a request too late to
-    /// check rule 1. One of these is correct, and the first correct member that voted has either checked the stamp or chosen it.
+    /// check rule 1. One of these is correct, and the first correct member that voted has either checked the stamp, or has read it
+    /// from its clock as primary.
     pub(super) fn allows_stamp(&self, index: Index, stamp: Stamp) -> bool {
         if self.primary() == self.config.me {
             return true;
@@ -64,11 +70,12 @@ impl Pbft {
         is_near && (!self.measures_time || instance.is_timely || is_vouched_for())
     }
 
-    /// How long this member must still wait with its certificate for a stamp, and so with its `Commit` vote. Each quorum has a correct
+    /// How long this member must still wait with its certificate for the stamps of a position, and so with its `Commit` vote. Each quorum has a correct
     /// member with a clock. A value that is committed has waited already.
     pub(super) fn wait_for(&self, index: Index, stamp: Stamp) -> Option<Span> {
         let now = self.clock().filter(|_| self.measures_time && index > self.committed)?;
-        Some(stamp.since(now)).filter(|it| *it > Span::ZERO)
+        let last = stamp.plus(MOST_STAMPS);
+        Some(last.since(now)).filter(|it| *it > Span::ZERO)
     }
 
     /// When the next certificate has waited long enough.
