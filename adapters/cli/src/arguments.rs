@@ -7,6 +7,7 @@ mod lease;
 pub(crate) use data::{Data, DataOptions};
 pub(crate) use lease::{Job, Lease};
 
+use crate::supervised::Supervised;
 use crate::trial;
 use crate::verdict::{self, Failure};
 use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum, value_parser};
@@ -118,6 +119,8 @@ pub(crate) enum Command {
         rules: RulesOption,
         #[command(flatten)]
         copy: CopyOption,
+        #[command(flatten)]
+        supervised: Supervised,
         /// For demonstrations: begin to lie after so many packets.
         #[arg(long, value_name = "N", hide = true)]
         lie_after: Option<u32>,

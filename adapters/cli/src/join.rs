@@ -4,11 +4,13 @@
 use crate::log;
 use crate::output::{Waiting, show};
 use crate::recover::in_folder;
+use crate::supervised::Ended;
 use crate::verdict::{Failure, Verdict};
 use quorate::id::{GroupId, Incarnation};
 use quorate_host::config::Config;
 use quorate_host::hybrid;
 use quorate_host::joining::{Joining, NotJoined};
+use quorate_host::lasting::Lasting as _;
 use quorate_host::protocol::Member;
 use quorate_host::settings;
 use quorate_host::store::OpenError;
@@ -20,7 +22,12 @@ use std::time::Duration;
 const ONE: Duration = Duration::from_secs(1);
 
 /// Joins the group, unless the data folder says that the node is a member already.
-pub(crate) fn join(config: &Config, asker: &Asker, nodes: &[String], timeout: Duration) -> Verdict {
+pub(crate) fn join(
+    config: &Config,
+    asker: &Asker,
+    nodes: &[String],
+    timeout: Duration,
+) -> Result<(), Ended> {
     if let Some(joining) = open(config)? {
         log::info(request_slot(config, asker, joining, nodes, timeout)?);
     }
@@ -28,10 +35,10 @@ pub(crate) fn join(config: &Config, asker: &Asker, nodes: &[String], timeout: Du
 }
 
 /// Opens the data folder. `None` if the node has joined before.
-fn open(config: &Config) -> Result<Option<Joining>, Failure> {
+fn open(config: &Config) -> Result<Option<Joining>, Ended> {
     Joining::open(config).map_err(|error| match error {
         NotJoined::Open(error @ OpenError::Log(_)) => {
-            Failure::Refused(in_folder(&error, &config.node.data))
+            Ended::by(&error, Failure::Refused(in_folder(&error, &config.node.data)))
         }
         error => error.into(),
     })
@@ -50,13 +57,13 @@ pub(crate) fn replace(file: &Path, nodes: &[String], timeout: Duration) -> Verdi
         )));
     }
     let asker = Asker::new(settings.identity);
-    let mut joining = open(&config)?.ok_or_else(|| {
+    let mut joining = open(&config).map_err(|it| it.failure)?.ok_or_else(|| {
         let (data, node) = (config.node.data.display(), config.node.id);
         let advice = "serve it, or move it away if it is of no use";
         Failure::Usage(format!("{data} contains the data of node {node}; {advice}"))
     })?;
     joining.replace(latest_incarnation(&config, &asker, nodes, timeout)?)?;
-    show(&request_slot(&config, &asker, joining, nodes, timeout)?)
+    show(&request_slot(&config, &asker, joining, nodes, timeout).map_err(|it| it.failure)?)
 }
 
 /// The newest incarnation of this node in the group's list of members.
@@ -86,11 +93,17 @@ fn request_slot(
     joining: Joining,
     nodes: &[String],
     timeout: Duration,
-) -> Result<String, Failure> {
+) -> Result<String, Ended> {
     let waiting = Waiting::show("waiting for the group to admit the node");
     let slot = asker.join(joining, nodes, timeout)?;
     drop(waiting);
     Ok(format!("node {} has slot {slot} in group {}", config.node.id, config.group.id))
+}
+
+impl From<NotJoined> for Ended {
+    fn from(error: NotJoined) -> Self {
+        Self { lasts: error.lasts(), failure: error.into() }
+    }
 }
 
 impl From<NotJoined> for Failure {

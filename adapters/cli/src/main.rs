@@ -23,6 +23,7 @@ mod recover;
 mod serve;
 mod sim;
 mod status;
+mod supervised;
 mod threads;
 mod trial;
 mod verdict;
@@ -50,17 +51,18 @@ fn main() -> ExitCode {
             json_log,
             rules,
             copy,
+            supervised,
             lie_after,
         } => {
             log::start(json_log);
             let http = http.or_else(|| config.is_none().then(|| trial::HTTP.to_owned()));
             let config = match config.map_or_else(trial::file, Ok) {
                 Ok(config) => config,
-                Err(failure) => return conclude(Err(failure)),
+                Err(failure) => return supervised.conclude(Err(failure.into())),
             };
             let (record, http) = (record.as_deref(), http.as_deref());
             let join = (&join[..], timeout);
-            conclude(serve::run(
+            supervised.conclude(serve::run(
                 &config,
                 (record, http),
                 join,
@@ -91,7 +93,7 @@ fn main() -> ExitCode {
         Command::Group(command) => conclude(groups::run(&command)),
         Command::Status { group, json } => conclude(status::run(&group, json)),
         Command::Top { group, every } => conclude(status::top(&group, every)),
-        Command::Council(command) => conclude(council::run(command)),
+        Command::Council(command) => council::run(command),
         Command::Evidence(command) => conclude(council::evidence::run(command)),
         Command::Demo { groups: Some(groups), .. } => demo::many::run(groups),
         Command::Demo { clients: Some(clients), .. } => demo::requests::run(clients),

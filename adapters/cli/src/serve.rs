@@ -5,8 +5,9 @@ use crate::council::hybrid_liar;
 use crate::join;
 use crate::log;
 use crate::recover::{in_folder, naming_folder};
+use crate::supervised::Ended;
 use crate::threads::task;
-use crate::verdict::{Failure, Verdict};
+use crate::verdict::Failure;
 use quorate::StateMachine;
 use quorate::lease::Custody;
 use quorate_host::config::Config;
@@ -41,7 +42,7 @@ pub(crate) fn run(
     (join, timeout): (&[String], Duration),
     (runtime, rules, accept_copy): (Runtime, Policy, bool),
     lie_after: Option<u32>,
-) -> Verdict {
+) -> Result<(), Ended> {
     let loaded = settings::load(file).map_err(|error| Failure::Usage(error.to_string()));
     let (config, mut settings) = loaded?;
     settings.rules = rules;
@@ -49,13 +50,13 @@ pub(crate) fn run(
     if rules == Policy::Force && settings.state != StateLimits::default() {
         let line = "a group with `sessions` or `leases` in its configuration keeps rules 1, because of its boards; leave out \
                     --force-rules";
-        return Err(Failure::Usage(line.to_owned()));
+        return Err(Failure::Usage(line.to_owned()).into());
     }
     let groups = groups::config::Config::load(file);
     if let Some(mut config) = groups.map_err(|error| Failure::Usage(error.to_string()))? {
         if record.is_some() || http.is_some() || !join.is_empty() || runtime != Runtime::Std {
             let line = "a node with [groups] has none of --record, --http, --join and --runtime tokio; leave them out";
-            return Err(Failure::Usage(line.to_owned()));
+            return Err(Failure::Usage(line.to_owned()).into());
         }
         config.rules = rules;
         config.accept_copy = accept_copy;
@@ -88,9 +89,9 @@ pub(crate) fn run(
         // The node was perhaps meant to be of another kind.
         let line =
             [vec![naming_folder(&error, &config.node.data)], unused].concat().join(". Also, ");
-        if error.is_usage() { Failure::Usage(line) } else { Failure::Refused(line) }
+        not_started(&error, line)
     })?;
-    let end = stopped.map_err(log::ended)?;
+    let end = stopped.map_err(Ended::logged)?;
     if matches!(end, End::Left) {
         crate::merge::after_leaving(file, &config, identity);
     }
@@ -100,6 +101,10 @@ pub(crate) fn run(
         End::Left => format!("node {id} has left group {group} and stops"),
     });
     Ok(())
+}
+
+fn not_started(error: &StartError, line: String) -> Ended {
+    Ended::by(error, if error.is_usage() { Failure::Usage(line) } else { Failure::Refused(line) })
 }
 
 /// Why a node has ended without an error.
@@ -123,10 +128,10 @@ fn on_hybrid(
     record: Option<&Path>,
     runtime: Runtime,
     lie_after: Option<u32>,
-) -> Verdict {
+) -> Result<(), Ended> {
     if record.is_some() {
         let line = "a node of a group with `tolerates = \"byzantine\"` cannot be recorded; leave out --record";
-        return Err(Failure::Usage(line.to_owned()));
+        return Err(Failure::Usage(line.to_owned()).into());
     }
     let id = config.node.node.id;
     let refused = |error: &runtime::StartError| match error {
@@ -146,7 +151,7 @@ fn on_hybrid(
             Runtime::Std => hybrid_on_std(config, state, liar, logger),
             Runtime::Tokio => hybrid_on_tokio(config, state, liar, logger),
         };
-        match ended.map_err(|error| refused(&error))? {
+        match ended.map_err(|error| Ended::by(&error, refused(&error)))? {
             Ok(()) => {
                 let group = config.node.group.id;
                 log::info(format!("node {id} of group {group} has ended"));
@@ -155,7 +160,7 @@ fn on_hybrid(
             Err(Stopped(why)) if why == hybrid::MEMBERS_CHANGED => {
                 log::info(format!("node {id}: the members of the group have changed"));
             }
-            Err(stopped) => return Err(log::ended(stopped)),
+            Err(stopped) => return Err(Ended::logged(stopped)),
         }
     }
 }
@@ -229,22 +234,19 @@ fn on_std(
 }
 
 /// Runs a node with many groups. One that takes the place of a node that lost its data starts twice.
-fn on_groups(config: &groups::config::Config) -> Verdict {
+fn on_groups(config: &groups::config::Config) -> Result<(), Ended> {
     loop {
         match run_groups(config)? {
             Err(Stopped(why)) if why == groups::HAS_MOVED => log::info(why),
-            ended => break ended.map_err(log::ended)?,
+            ended => break ended.map_err(Ended::logged)?,
         }
     }
     log::info(format!("node {} has ended", config.node.id));
     Ok(())
 }
 
-fn run_groups(config: &groups::config::Config) -> Result<Result<(), Stopped>, Failure> {
-    let refused = |error: StartError| {
-        let line = naming_folder(&error, &config.node.data);
-        if error.is_usage() { Failure::Usage(line) } else { Failure::Refused(line) }
-    };
+fn run_groups(config: &groups::config::Config) -> Result<Result<(), Stopped>, Ended> {
+    let refused = |error: StartError| not_started(&error, naming_folder(&error, &config.node.data));
     // This runtime only waits for a signal.
     let signals = Builder::new_multi_thread().worker_threads(1).enable_io().build();
     let signals = signals.map_err(|error| refused(StartError::Threads(error)))?;

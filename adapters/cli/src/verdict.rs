@@ -91,12 +91,18 @@ impl From<client::Failure> for Failure {
 
 /// Prints the error message, if there is one, and returns the exit code.
 pub(crate) fn conclude(verdict: Verdict) -> ExitCode {
-    crate::log::finish();
     match verdict {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => {
-            failure.tell();
-            ExitCode::from(failure.code())
+        Ok(()) => {
+            crate::log::finish();
+            ExitCode::SUCCESS
         }
+        Err(failure) => conclude_with(&failure, failure.code()),
     }
+}
+
+/// As [`conclude`], with another exit code than the failure's own.
+pub(crate) fn conclude_with(failure: &Failure, code: u8) -> ExitCode {
+    crate::log::finish();
+    failure.tell();
+    ExitCode::from(code)
 }

@@ -116,6 +116,8 @@ pub mod introduction;
 #[cfg(feature = "node")]
 pub mod joining;
 #[cfg(feature = "node")]
+pub mod lasting;
+#[cfg(feature = "node")]
 pub mod lease;
 #[cfg(feature = "node")]
 #[doc(hidden)]

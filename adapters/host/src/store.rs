@@ -41,6 +41,9 @@ use std::net::ToSocketAddrs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+/// The first words of an [`OpenError::Address`] whose name may be resolved later.
+pub(crate) const UNRESOLVED: &str = "cannot find";
+
 /// Work for the disk.
 #[derive(Debug)]
 pub enum Task {
@@ -483,7 +486,7 @@ pub(crate) fn bytes_of_hints(page: &Page, applied: EntryId) -> Vec<u8> {
 pub fn address_of(node: &NodeConfig) -> Result<Address, OpenError> {
     let text = node.advertise.as_ref().unwrap_or(&node.listen);
     let sockets = text.to_socket_addrs();
-    let unknown = |why: String| OpenError::Address(format!("cannot find {text}: {why}"));
+    let unknown = |why: String| OpenError::Address(format!("{UNRESOLVED} {text}: {why}"));
     let socket = sockets.map_err(|error| unknown(error.to_string()))?.next();
     let socket = socket.ok_or_else(|| unknown("it has no address; give another".to_owned()))?;
     if socket.ip().is_unspecified() {

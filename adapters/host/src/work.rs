@@ -278,11 +278,11 @@ impl<S: Service, M: Core<S>> Work<S, M> {
     /// Ends the node because other members say that it is no member any more.
     fn end(&self, gone: Gone) -> Result<bool, Stopped> {
         if let Some(why) = self.out.wires.house.book.record().outdated() {
-            return Err(Stopped(why.to_owned()));
+            return Err(Stopped::for_good(why));
         }
         match gone {
             Gone::Left => Ok(false),
-            Gone::Outlived(by) => Err(Stopped(format!(
+            Gone::Outlived(by) => Err(Stopped::for_good(format!(
                 "a later incarnation of this node ({by}) is a member; the node stops"
             ))),
         }
@@ -385,7 +385,7 @@ impl<S: Service, M: Core<S>> Work<S, M> {
                 Founding::Asks => (Some(now.mono.after(CHECK)), None),
                 Founding::Follows(newest) => (Some(now.mono.after(CHECK)), Some(newest)),
                 Founding::TakesPart => (None, None),
-                Founding::Refused(why) => return Err(Stopped(why)),
+                Founding::Refused(why) => return Err(Stopped::for_good(why)),
             };
         }
         Ok(())
@@ -416,7 +416,7 @@ impl<S: Service, M: Core<S>> Work<S, M> {
         happened: impl Iterator<Item = Event<S>>,
     ) -> Result<bool, Stopped> {
         if let Some(why) = self.outdated_before() {
-            return Err(Stopped(why));
+            return Err(Stopped::for_good(why));
         }
         self.found(now)?;
         let may_listen = self.may_listen(now);
@@ -459,7 +459,7 @@ impl<S: Service, M: Core<S>> Work<S, M> {
             return Err(DiskFailed("the thread that writes has ended".to_owned()).into());
         }
         if let Some(why) = self.driver.replica().raft().stopped() {
-            return Err(Stopped(format!("the replica has stopped: {why:?}")));
+            return Err(Stopped::of_machine("the replica", why));
         }
         Ok(!self.driver.book().have_left() && !self.driver.has_handed_over(now.mono))
     }

@@ -3,6 +3,7 @@
 use super::asking::{connect, failed, no_answer_from};
 use crate::log;
 use crate::output::{Waiting, show};
+use crate::supervised::Ended;
 use crate::threads::at_once;
 use crate::verdict::{Failure, Verdict};
 use quorate::group::{Answer, Decree};
@@ -11,7 +12,7 @@ use quorate::lease::Custody;
 use quorate_host::council::config::Config as CouncilConfig;
 use quorate_host::council::{Answered, Asked};
 use quorate_host::hybrid::{
-    Config, Decided, Present, Rules, Search, enter, has_entered, present_council,
+    Config, Decided, Present, Rules, Search, StartError, enter, has_entered, present_council,
 };
 use quorate_host::trouble;
 use quorate_std::ask::Asker;
@@ -140,8 +141,13 @@ pub(crate) fn change(
 }
 
 /// Waits until the group has made a new node a member.
-pub(crate) fn join(config: &Config, asker: &Asker, nodes: &[String], timeout: Duration) -> Verdict {
-    let refused = |error: &dyn std::fmt::Display| Failure::Refused(error.to_string());
+pub(crate) fn join(
+    config: &Config,
+    asker: &Asker,
+    nodes: &[String],
+    timeout: Duration,
+) -> Result<(), Ended> {
+    let refused = |error: &StartError| Ended::by(error, Failure::Refused(error.to_string()));
     if has_entered(config).map_err(|error| refused(&error))? {
         return Ok(());
     }
@@ -160,7 +166,7 @@ pub(crate) fn join(config: &Config, asker: &Asker, nodes: &[String], timeout: Du
         if began.elapsed() >= timeout {
             let line = "this node is no member yet; add it with `quorate council members`, and start it again or with a \
                         longer --timeout";
-            return Err(no_answer_from(nodes.iter(), group, asker, line));
+            return Err(no_answer_from(nodes.iter(), group, asker, line).into());
         }
         if !search.is_fetching() {
             thread::sleep(PAUSE);

@@ -14,7 +14,8 @@ use crate::arguments::{CopyOption, RulesOption, address, duration, identity};
 use crate::http::ForMember;
 use crate::log;
 use crate::recover::in_folder;
-use crate::verdict::{Failure, Verdict};
+use crate::supervised::{Ended, Supervised};
+use crate::verdict::{Failure, Verdict, conclude};
 use clap::Subcommand;
 use quorate_host::council::config::Config;
 use quorate_host::council::runtime::logger;
@@ -25,6 +26,7 @@ use quorate_host::tls::Identity;
 use quorate_std::ask::Asker;
 use quorate_std::council::{Node, StartError};
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::time::Duration;
 
 #[derive(Subcommand, Debug)]
@@ -45,6 +47,8 @@ pub(crate) enum Council {
         rules: RulesOption,
         #[command(flatten)]
         copy: CopyOption,
+        #[command(flatten)]
+        supervised: Supervised,
         /// For demonstrations: after this many correct votes send two contradictory ones, then nothing more.
         #[arg(long, value_name = "N", hide = true)]
         lie_after: Option<u32>,
@@ -97,13 +101,13 @@ pub(crate) enum Council {
     },
 }
 
-pub(crate) fn run(command: Council) -> Verdict {
-    match command {
-        Council::Serve { config, identity, http, rules, copy, lie_after } => {
+pub(crate) fn run(command: Council) -> ExitCode {
+    conclude(match command {
+        Council::Serve { config, identity, http, rules, copy, supervised, lie_after } => {
             let mut settings = Settings::default();
             (settings.identity, settings.rules) = (identity, rules.policy());
             settings.accept_copy = copy.accept_copy;
-            serve(&config, &settings, http.as_deref(), lie_after)
+            return supervised.conclude(serve(&config, &settings, http.as_deref(), lie_after));
         }
         Council::Status { config, key, identity, timeout, json } => {
             status::run(&config, &key, &Asker::new(identity), timeout, json)
@@ -112,19 +116,26 @@ pub(crate) fn run(command: Council) -> Verdict {
             members::change(&ids, &config, &Asker::new(identity), &key, timeout)
         }
         Council::Client(change) => clients::run(change),
-        Council::Key { file } => {
-            let refused = |error: &dyn std::fmt::Display| Failure::Refused(error.to_string());
-            if let Some(folder) = file.parent().filter(|it| *it != Path::new("")) {
-                // Creates the folder and syncs it, so that the new file's name is durable.
-                RealDisk::open(folder).map_err(|error| refused(&error))?;
-            }
-            let keys = Keys::open(&file).map_err(|error| refused(&error))?;
-            crate::output::show(&keys.public().to_string())
-        }
-    }
+        Council::Key { file } => show_key(&file),
+    })
 }
 
-fn serve(file: &Path, settings: &Settings, http: Option<&str>, lie_after: Option<u32>) -> Verdict {
+fn show_key(file: &Path) -> Verdict {
+    let refused = |error: &dyn std::fmt::Display| Failure::Refused(error.to_string());
+    if let Some(folder) = file.parent().filter(|it| *it != Path::new("")) {
+        // Creates the folder and syncs it, so that the new file's name is durable.
+        RealDisk::open(folder).map_err(|error| refused(&error))?;
+    }
+    let keys = Keys::open(file).map_err(|error| refused(&error))?;
+    crate::output::show(&keys.public().to_string())
+}
+
+fn serve(
+    file: &Path,
+    settings: &Settings,
+    http: Option<&str>,
+    lie_after: Option<u32>,
+) -> Result<(), Ended> {
     let config = Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?;
     let liar = lie_after.map(|after| liar::start(&config, after)).transpose()?;
     let me = config.me;
@@ -132,15 +143,22 @@ fn serve(file: &Path, settings: &Settings, http: Option<&str>, lie_after: Option
     let logger = logger(format!("member {me}"));
     let http = http.map(ForMember::listen).transpose()?;
     let node = Node::start_with(&config, settings, leases::Leases::new(), liar, logger);
-    let node = node.map_err(|error| match error {
-        StartError::Open(error) => {
-            Failure::Usage(format!("{}: {}", file.display(), in_folder(&error, &config.data)))
-        }
-        error => Failure::Refused(error.to_string()),
+    let node = node.map_err(|error| {
+        Ended::by(
+            &error,
+            match &error {
+                StartError::Open(error) => Failure::Usage(format!(
+                    "{}: {}",
+                    file.display(),
+                    in_folder(error, &config.data)
+                )),
+                error => Failure::Refused(error.to_string()),
+            },
+        )
     })?;
     log::info(format!("member {me} of group {} listens on {}", config.group, node.address()));
     let identity = settings.identity.as_ref();
     // Ends when this function returns.
     let _http = http.map(|http| http.start(&format!("member {me}"), identity, node.monitor()));
-    node.wait().map_err(log::ended)
+    node.wait().map_err(Ended::logged)
 }

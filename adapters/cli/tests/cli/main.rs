@@ -33,6 +33,7 @@ mod rules;
 mod scripts;
 mod simulations;
 mod status;
+mod supervised;
 mod tls;
 mod top;
 mod transfer;

@@ -196,7 +196,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
             node_events.extend(self.take(clock, event));
         }
         if self.member.council().has_lost_disk() {
-            return Err(Stopped(format!(
+            return Err(Stopped::for_good(format!(
                 "this node has taken part before, but its log is empty: its data were lost, and it must not go on as it is; {REPLACE}"
             )));
         }

@@ -340,7 +340,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
         }
         self.go_on(now, all, effects);
         if let Some(why) = self.council.council().pbft().stopped() {
-            return Err(Stopped(format!("the council's member has stopped: {why:?}")));
+            return Err(Stopped::of_machine("the council's member", why));
         }
         Ok(goes_on)
     }

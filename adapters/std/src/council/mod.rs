@@ -260,7 +260,7 @@ impl<S: Service> Work<S> {
                 return Err(Stopped(LOST_DISK.to_owned()));
             }
             if let Some(why) = self.member.council().pbft().stopped() {
-                return Err(Stopped(format!("the member has stopped: {why:?}")));
+                return Err(Stopped::of_machine("the member", why));
             }
             if must_stop {
                 return Ok(());

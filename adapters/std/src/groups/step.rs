@@ -7,6 +7,7 @@ use quorate::id::NodeId;
 use quorate::time::{Instant, Span};
 use quorate_host::connections::ConnectionTable;
 use quorate_host::console::{Level, Line};
+use quorate_host::groups::HAS_MOVED;
 use quorate_host::groups::Io;
 use quorate_host::groups::admission::Admission;
 use quorate_host::groups::driver::{self, Driver};
@@ -126,7 +127,8 @@ pub(super) fn run<S: Service>(
                 }
                 Event::Closed(connection) => drop(wires.clients.remove(&connection)),
                 Event::Accepted(node) => admission.accepted_by(node),
-                Event::End(why) => return Err(Stopped(why)),
+                Event::End(why) if why == HAS_MOVED => return Err(Stopped(why)),
+                Event::End(why) => return Err(Stopped::for_good(why)),
                 Event::DiskFailed(failed) => return Err(failed.into()),
                 Event::Stop if !takes_part => return Ok(()),
                 Event::Stop => events.push(driver::Event::HandOver),
@@ -145,7 +147,7 @@ pub(super) fn run<S: Service>(
         if takes_part {
             driver.turn(now, events.into_iter(), &mut wires);
             if let Some(why) = wires.is_over.take() {
-                return Err(Stopped(why));
+                return Err(Stopped::for_good(why));
             }
             if now.mono >= save_at {
                 save_at = now.mono.after(SAVE);
