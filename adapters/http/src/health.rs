@@ -1,5 +1,7 @@
 //! `/livez` and `/readyz`: whether to restart the node, and whether to send it clients.
 
+mod voters;
+
 use crate::gateway::Gateway;
 use crate::node::Row;
 use crate::shared::Shared;
@@ -7,6 +9,7 @@ use crate::{metrics, node};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
+use futures_util::future::join;
 use quorate::lease::Name;
 use quorate_host::health::{Pulse, Readiness};
 use quorate_host::lease::Query;
@@ -20,6 +23,8 @@ const SILENCE: Duration = Duration::from_secs(10);
 const READ: Duration = Duration::from_secs(3);
 /// How long a node may check whether it is ready.
 const CHECK: Duration = Duration::from_secs(6);
+/// For how long the answers of the other voters count.
+const HEARD: Duration = Duration::from_secs(1);
 /// The first and the longest pause before a node that checks is asked again.
 const PAUSES: [Duration; 2] = [Duration::from_millis(5), Duration::from_millis(400)];
 /// The most committed entries that a ready node may have left to apply.
@@ -31,6 +36,7 @@ pub(crate) struct Health {
     pulse: Option<Pulse>,
     live: Shared<Result<(), String>>,
     ready: Shared<Result<(), String>>,
+    voters: Shared<Result<(), String>>,
     pub(crate) status: Shared<Vec<Row>>,
     pub(crate) metrics: Shared<metrics::Node>,
 }
@@ -75,14 +81,16 @@ pub(crate) async fn ready(State(gateway): State<Gateway>) -> Response {
     answer(readiness(&gateway).await)
 }
 
-/// Whether the node can store, and the group serves the requests of this gateway.
+/// Whether the node and a quorum can store, and the group serves the requests of this gateway.
 pub(crate) async fn readiness(gateway: &Gateway) -> Result<(), String> {
     let check = async {
         settled(|| ask_ready(gateway)).await?;
         // A node may hear its leader and not reach it. A read takes the way of a write, needs a quorum, and stores nothing.
         let read = Query::One { scope: Name::new("readyz").map_err(|it| it.to_string())? };
-        let confirmed = gateway.leases.within(READ).read(read).await;
-        confirmed.map(drop).map_err(|failure| format!("the group confirms no read: {failure}"))
+        let reader = gateway.leases.within(READ);
+        let voters = gateway.health.voters.not_older(HEARD, voters::can_store(gateway));
+        let (confirmed, stored) = join(reader.read(read), voters).await;
+        confirmed.map_err(|failure| format!("the group confirms no read: {failure}")).and(stored)
     };
     gateway.health.ready.get(check).await
 }

@@ -96,6 +96,11 @@ impl Peer {
         lock(&self.idle).filter(|since| since.elapsed() >= FRESH)
     }
 
+    /// Whether the connection must give its place to one that waits, after the answer that it is about to send.
+    pub(crate) fn gives_way(&self) -> bool {
+        self.requests.is_awaited.swap(false, Ordering::Relaxed)
+    }
+
     /// Asks the connection to give its place to another.
     pub(crate) fn displace(&self) {
         self.displace.notify_one();

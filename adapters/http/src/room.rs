@@ -1,7 +1,9 @@
 //! The places of a server for connections and requests. No crowd keeps a new client from asking `/livez`: some connections never
-//! have another request, and a connection without a request gives its place to a new one.
+//! have another request, and a connection without a request gives its place to a new one. If all are busy, the next that is
+//! answered gives its place.
 
 use crate::peer::Peer;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::net::TcpStream;
@@ -18,6 +20,8 @@ const LOOK: Duration = Duration::from_millis(10);
 pub(crate) struct Requests {
     pub(crate) free: Arc<Semaphore>,
     pub(crate) most: usize,
+    /// Set while a new connection waits for the place of a busy one.
+    pub(crate) is_awaited: Arc<AtomicBool>,
 }
 
 pub(crate) struct Room {
@@ -37,7 +41,11 @@ impl Room {
         Self {
             connections,
             places: Arc::new(Semaphore::new(connections)),
-            requests: Requests { free: Arc::new(Semaphore::new(most)), most },
+            requests: Requests {
+                free: Arc::new(Semaphore::new(most)),
+                most,
+                is_awaited: Arc::default(),
+            },
             peers: Vec::new(),
             ending: watch::Sender::new(None),
         }
@@ -49,11 +57,13 @@ impl Room {
             if self.places.available_permits() == 0 {
                 let open = self.peers.iter().filter_map(Weak::upgrade);
                 let idle = open.filter_map(|peer| Some((peer.idle_since()?, peer)));
-                if let Some((_, peer)) = idle.min_by_key(|(since, _)| *since) {
-                    peer.displace();
+                match idle.min_by_key(|(since, _)| *since) {
+                    Some((_, peer)) => peer.displace(),
+                    None => self.requests.is_awaited.store(true, Ordering::Relaxed),
                 }
             }
             if let Ok(Ok(place)) = timeout(LOOK, Arc::clone(&self.places).acquire_owned()).await {
+                self.requests.is_awaited.store(false, Ordering::Relaxed);
                 return self.seat(stream, place);
             }
         }

@@ -11,7 +11,7 @@ use axum::response::{IntoResponse as _, Response};
 use futures_util::stream::unfold;
 use futures_util::{FutureExt as _, StreamExt as _};
 use hyper::Request;
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -171,7 +171,9 @@ async fn respond(
     routes: TowerToHyperService<Router>,
 ) -> Response {
     let is_safe = request.method().is_safe();
-    let mut response = match peer.work(request.uri().path() == "/livez") {
+    // A request with a body can keep its connection for long.
+    let is_probe = request.uri().path() == "/livez" && request.body().is_end_stream();
+    let mut response = match peer.work(is_probe) {
         None => {
             let message =
                 "this node works on as many requests as it can; the request had no effect";
@@ -183,7 +185,7 @@ async fn respond(
         },
     };
     peer.note_answer(response.status());
-    if peer.is_ending() {
+    if peer.is_ending() || !is_stream(&response) && peer.gives_way() {
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     response
@@ -197,9 +199,13 @@ fn unfinished(is_safe: bool) -> Refusal {
     Refusal::unknown("this node ends; the request took effect once or not at all; ask another node")
 }
 
+fn is_stream(response: &Response) -> bool {
+    response.headers().get(CONTENT_TYPE).is_some_and(|it| it == "text/event-stream")
+}
+
 /// A stream of events counts as a request under way. It ends when the server does, or when its client has gone.
 fn keep_if_stream(response: Response, work: Work) -> Response {
-    if response.headers().get(CONTENT_TYPE).is_none_or(|it| it != "text/event-stream") {
+    if !is_stream(&response) {
         return response;
     }
     let next = |(mut events, work, probes): (axum::body::BodyDataStream, Work, u8)| async move {

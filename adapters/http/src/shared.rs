@@ -1,6 +1,7 @@
 //! Lets requests that wait at the same time share one look at the nodes. So a crowd of them costs as much as one.
 
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
@@ -17,10 +18,15 @@ impl<T> Default for Shared<T> {
 impl<T: Clone> Shared<T> {
     /// The result of the look that is under way, or else of this one.
     pub(crate) async fn get(&self, look: impl Future<Output = T>) -> T {
+        self.not_older(Duration::ZERO, look).await
+    }
+
+    /// As [`get`](Self::get), but also the result of a look that has ended less than `age` ago.
+    pub(crate) async fn not_older(&self, age: Duration, look: impl Future<Output = T>) -> T {
         let arrived = Instant::now();
         let mut last = self.0.lock().await;
         match &*last {
-            Some((ended, result)) if *ended > arrived => result.clone(),
+            Some((ended, result)) if *ended + age > arrived => result.clone(),
             _ => {
                 let result = look.await;
                 *last = Some((Instant::now(), result.clone()));

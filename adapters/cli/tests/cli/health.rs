@@ -1,12 +1,15 @@
 //! `/livez` and `/readyz` on each kind of node that has them.
 
 use crate::council::http;
+use crate::folder::Folder;
 use crate::ports::free_addresses;
 use crate::program::{await_some, command_with_files, quorate};
 use crate::rules::{Kind, Nodes};
 use std::fs;
+use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
+use std::thread;
 
 /// Waits until `/readyz` has this code and this text.
 fn await_ready(port: u16, code: u16, text: &str) {
@@ -28,6 +31,13 @@ fn a_quiet_node_needs_its_disk_and_a_quorum(kind: Kind, options: &str, data: &st
     fs::remove_dir(probe).unwrap();
     await_ready(port, 200, "ok");
     await_some("the gauge", || http(port, "/metrics").filter(|it| it.1.contains("_ready 1\n")));
+
+    // The same on two of the three others.
+    let probes = ["2", "3"].map(|it| nodes.path(&format!("{}/probe", data.replacen('1', it, 1))));
+    probes.iter().for_each(|it| await_some("a free name", || fs::create_dir(it).ok()));
+    await_ready(port, 503, "needs 3 of 4 ");
+    fs::remove_dir(&probes[0]).unwrap();
+    await_ready(port, 200, "ok");
 
     nodes.kill(2);
     nodes.kill(3);
@@ -86,4 +96,37 @@ fn a_node_with_a_hung_disk_and_a_crowd_at_its_port_is_alive_and_not_ready() {
         assert_eq!(http(port, "/livez").unwrap().0, 200);
         (crowd.len() > 256).then_some(())
     });
+}
+
+#[test]
+fn a_node_is_alive_while_busy_clients_have_all_connections_of_its_http_port() {
+    const PROBE: &[u8] = b"GET /livez HTTP/1.1\r\nHost: h\r\n\r\n";
+    let (folder, free) = (Folder::new(), free_addresses(2));
+    folder.run(&format!("init --no-tls --addresses {}", free[0])).done();
+    // With so few files, the port has 16 connections.
+    let mut serve =
+        command_with_files(160, &format!("serve --config node1.toml --http {}", free[1]));
+    let _node = Process(serve.current_dir(folder.path("")).stderr(Stdio::null()).spawn().unwrap());
+    let port = free[1].port();
+    await_ready(port, 200, "ok");
+    // Clients that ask without a pause, and clients whose bodies do not arrive.
+    let unfinished: &[u8] = b"GET /livez HTTP/1.1\r\nHost: h\r\nContent-Length: 9\r\n\r\n";
+    for (first, again) in [(PROBE, PROBE), (unfinished, b"")] {
+        let connect = |_| {
+            let mut client = TcpStream::connect(free[1]).unwrap();
+            client.write_all(first).and_then(|()| client.set_nonblocking(true)).unwrap();
+            client
+        };
+        let mut crowd: Vec<_> = (0..24).map(connect).collect();
+        let began = std::time::Instant::now();
+        let asked = thread::spawn(move || http(port, "/livez"));
+        await_some("an answer", || {
+            for client in &mut crowd {
+                let _ = client.write_all(again).and_then(|()| client.read(&mut [0; 4_096]));
+            }
+            asked.is_finished().then_some(())
+        });
+        assert_eq!(asked.join().unwrap().unwrap().0, 200);
+        assert!(began.elapsed().as_secs() < 25, "the answer has waited until the bodies were late");
+    }
 }

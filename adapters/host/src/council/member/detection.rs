@@ -55,6 +55,9 @@ impl<S: Service> Member<S> {
         effects: &mut Vec<Effect>,
     ) {
         self.health.hear(now.mono, from, sign);
+        if self.health.withholds_pong(sign) {
+            return;
+        }
         if self.detector.verdict(node_of(from)).is_none() {
             // The detector answers only members that it watches.
             self.watch(now, effects);

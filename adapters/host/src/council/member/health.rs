@@ -1,7 +1,8 @@
 //! Finds out whether the member is [ready](crate::health).
 //!
 //! An idle group is silent, so a member does not notice by itself that it has lost its quorum. When it is asked, it pings
-//! the others. Only pongs count, because they show that messages travel in both directions.
+//! the others. Only pongs count, because they show that messages travel in both directions. A member answers such a ping only
+//! while its disk takes writes.
 
 use super::{Effect, Member};
 use crate::council::{MemberStatus, Packet};
@@ -41,6 +42,12 @@ impl Health {
         if matches!(sign, Message::Pong { .. }) {
             self.pongs.insert(from, now);
         }
+    }
+
+    /// Whether this is the ping of a check, and the disk is not known to work. The other member pings again.
+    pub(super) fn withholds_pong(&self, sign: Message) -> bool {
+        matches!(sign, Message::Ping { number: NUMBER, .. })
+            && self.probe.as_ref().is_some_and(|it| it.check() != Readiness::Ready)
     }
 
     /// The members among these that have not answered within a time.
@@ -89,7 +96,7 @@ impl<S: Service> Member<S> {
             Some(_) => {
                 let silent: Vec<_> = silent.iter().map(|it| format!("member {it}")).collect();
                 Readiness::NotReady(format!(
-                    "the member has no quorum: it needs {needed} of {all} members, and gets no answer from {}",
+                    "the member has no quorum: it needs {needed} of {all} members, and gets no answer from {}; these are down, cut off, or cannot store",
                     silent.join(", ")
                 ))
             }
