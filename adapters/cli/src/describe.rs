@@ -8,9 +8,11 @@ use clap_complete::Shell;
 use quorate::id::{GroupId, NodeId};
 use quorate_host::config::is_of_council;
 use quorate_host::signing::{Keys, KeysError};
+use quorate_host::store::address_of;
 use quorate_host::tls::Identity;
 use quorate_host::{council, groups, hybrid, settings};
 use std::fmt::Display;
+use std::net::SocketAddr;
 use std::path::Path;
 
 /// Reads a node's configuration file as the node does, and says what it found.
@@ -33,6 +35,10 @@ pub(crate) fn check(file: &Path, identity: Option<Identity>) -> Verdict {
         return show(&format!("its data are in {}", config.node.data.display()));
     }
     let (node, group) = (&config.node, config.group.id);
+    // A name is not looked up: the file may be checked on another machine.
+    if node.advertise.as_ref().unwrap_or(&node.listen).parse::<SocketAddr>().is_ok() {
+        address_of(node).map_err(|error| usage(&format_args!("{}: {error}", file.display())))?;
+    }
     let (id, identity) = (Some(NodeId::new(node.id)), settings.identity.as_ref());
     let certificate = check_certificate(identity, GroupId::new(group), id)?;
     let key = tolerates.as_ref().map(|it| check_key(&it.council)).transpose()?.flatten();

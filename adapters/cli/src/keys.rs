@@ -7,6 +7,7 @@ use crate::output::show;
 use crate::verdict::{Failure, Verdict};
 use authority::Authority;
 use quorate::id::{GroupId, NodeId};
+use quorate_host::tls::rustls::pki_types::ServerName;
 use quorate_host::tls::{Role, name_in};
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
@@ -47,6 +48,11 @@ pub(crate) fn make(folder: &Path, order: &Order) -> Verdict {
     // Nodes and the authority have files of these names.
     if let Some(name) = order.client.as_deref().filter(|name| is_reserved(name)) {
         let line = format!("a client cannot be called {name}; choose another name");
+        return Err(Failure::Usage(line));
+    }
+    if let Some(host) = order.hosts.iter().find(|host| !is_host(host)) {
+        let line =
+            format!("{host:?} is no host name or IP address; give --hosts without scheme and port");
         return Err(Failure::Usage(line));
     }
     let drafts = draft(folder, order)?;
@@ -126,7 +132,13 @@ pub(crate) fn draft(folder: &Path, order: &Order) -> Result<Vec<Draft>, Failure>
     Ok(drafts)
 }
 
+fn is_host(name: &str) -> bool {
+    ServerName::try_from(name.strip_prefix("*.").unwrap_or(name)).is_ok()
+}
+
+/// Some file systems do not tell capital letters from small ones.
 fn is_reserved(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
     name == "authority" || name.starts_with("node-")
 }
 

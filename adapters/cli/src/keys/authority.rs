@@ -6,7 +6,7 @@ use quorate_host::tls::rustls::crypto::ring::sign::any_supported_type;
 use quorate_host::tls::rustls::pki_types::pem::PemObject as _;
 use quorate_host::tls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use quorate_host::tls::rustls::sign::Signer;
-use quorate_host::tls::{Chain, read_file};
+use quorate_host::tls::{Chain, read_file, warn_if_shared};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer,
     KeyIdMethod, KeyPair, KeyUsagePurpose, PublicKeyData, SignatureAlgorithm, SigningKey,
@@ -63,7 +63,10 @@ pub(super) fn find(folder: &Path) -> Result<Option<[Vec<u8>; 2]>, Failure> {
         (false, false) => Ok(None),
         (true, false) => lacks(&certificate, "key", &key),
         (false, true) => lacks(&key, "certificate", &certificate),
-        (true, true) => Ok(Some([read(&certificate)?, read(&key)?])),
+        (true, true) => {
+            warn_if_shared(&key);
+            Ok(Some([read(&certificate)?, read(&key)?]))
+        }
     }
 }
 

@@ -6,6 +6,7 @@ use crate::program::await_some;
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rcgen::{CertificateParams, DnType, Issuer, KeyPair};
 use std::fs::File;
+use std::net::TcpListener;
 use std::time::{Duration, SystemTime};
 
 const FILE: &str = "keys/node-1.pem";
@@ -201,8 +202,40 @@ fn a_member_of_a_council_is_checked_and_names_a_mismatch() {
             ran.failed(3).contains(expected).then_some(())
         });
     }
+    folder.await_line("log", "the council's port was dropped: TLS: ");
     folder.await_line("log", "answers HTTPS");
     let curl = "curl -fsS --noproxy '*' --cacert keys/authority.pem";
     let metrics = folder.shell(&format!("{curl} https://{http}/metrics"));
     assert!(metrics.contains("\nquorate_certificate_expiry_timestamp_seconds "), "{metrics}");
+
+    // A member without TLS. The first one pings it when it is asked whether it is ready.
+    let node = format!("[node]\nslot = 1\nlisten = \"{}\"\ndata = \"1\"\n", addresses[1]);
+    folder.write("1.toml", &(node + &text[text.find("[[member]]").unwrap()..]));
+    folder.start("council serve --config 1.toml", "plain");
+    folder.shell(&format!("{curl} https://{http}/metrics"));
+    folder.await_line("plain", "it begins with TLS, and this node has no [tls]");
+}
+
+#[test]
+fn a_client_with_a_certificate_does_not_blame_its_computer_for_a_silent_node() {
+    let (folder, address) = group_of_one("");
+    let _silent = TcpListener::bind(&address).unwrap();
+    let ask = format!("lease list --nodes {address} --identity keys/admin.pem --timeout 500ms");
+    let line = folder.run(&ask).failed(3);
+    assert!(!line.contains("this computer"), "{line}");
+}
+
+#[test]
+fn keys_refuses_useless_names_and_warns_of_a_shared_key() {
+    let (folder, _) = group_of_one("");
+    for host in ["example.com:8001", "https://example.com"] {
+        assert!(
+            folder.run(&format!("keys keys --nodes 1 --hosts {host}")).failed(2).contains(host)
+        );
+    }
+    folder.run("keys keys --nodes 1 --hosts *.example.com,db_1,192.0.2.1,2001:db8::1").done();
+    folder.run("keys keys --client Authority").failed(2);
+    folder.set_mode("keys/authority.key", 0o640);
+    let ran = folder.run("keys keys --client ann");
+    assert!(ran.code == Some(0) && ran.err.contains("authority.key has mode 0640"), "{ran:?}");
 }

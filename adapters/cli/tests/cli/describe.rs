@@ -16,6 +16,8 @@ fn a_configuration_file_is_checked_without_starting_the_node() {
     fs::write(&file, text.replace("id = 2", "id = 0")).expect("room for a file");
     let line = quorate(&check).failed(2);
     assert!(line.contains("node.toml:2: "), "{line}");
+    fs::write(&file, text.replace("127.0.0.1", "0.0.0.0")).expect("room for a file");
+    assert!(quorate(&check).failed(2).contains("advertise"));
 }
 
 #[test]

@@ -38,7 +38,7 @@ pub fn read_file(file: &Path) -> Result<Vec<u8>, Error> {
 }
 
 /// Warns, once for each file, if others than its owner have access to a file with a private key.
-pub(crate) fn warn_if_shared(file: &Path) {
+pub fn warn_if_shared(file: &Path) {
     static WARNED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
     let mode = fs::metadata(file).map_or(0, |it| mode(&it));
     let who = match mode {

@@ -36,6 +36,8 @@ mod reason;
 pub use chain::Chain;
 pub use expiry::Expiry;
 pub use file::read_file;
+#[doc(hidden)]
+pub use file::warn_if_shared;
 pub use guest::{Guest, Role};
 pub use identity::{Error, Identity, earliest_expiry};
 pub use reason::{MARK, explain, explain_handshake, is_mismatch, is_of_tls};

@@ -41,9 +41,13 @@ pub fn explain(error: io::Error) -> io::Error {
 /// As [`explain`], for the handshake of a connection that this side has opened. A node without TLS hangs up during it.
 #[must_use]
 pub fn explain_handshake(error: io::Error) -> io::Error {
-    use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
+    use io::ErrorKind::{
+        BrokenPipe, ConnectionAborted, ConnectionReset, TimedOut, UnexpectedEof, WouldBlock,
+    };
     match error.kind() {
         UnexpectedEof | ConnectionReset | BrokenPipe => io::Error::new(ConnectionAborted, HungUp),
+        // A socket reports its timeout as a lack of resources.
+        WouldBlock => TimedOut.into(),
         _ => explain(error),
     }
 }

@@ -108,8 +108,8 @@ fn identify(
 ) -> Option<(Speaker, Quota)> {
     let nonce = nonce()?;
     stream.write_all(&frame::encode(Kind::Hello, access.group(), &nonce).ok()?).ok()?;
-    let hello =
-        handshake::read(stream, Kind::Hello, access.group(), Instant::now() + PATIENCE).ok()?;
+    let hello = handshake::read(stream, Kind::Hello, access.group(), Instant::now() + PATIENCE);
+    let hello = hello.inspect_err(|error| access.note_failure(error)).ok()?;
     access.identify_with(permit, &hello, nonce).map_err(|line| line.map(report)).ok()
 }
 
@@ -176,7 +176,7 @@ fn accept(
         let identity = identity.cloned();
         let serving = spawn("serve", move || {
             let report = |line| events.note(line);
-            if let Some((stream, permit)) = secure(stream, identity.as_ref(), access.group())
+            if let Some((stream, permit)) = secure(stream, identity.as_ref(), &access)
                 && let Some((who, quota)) = identify(&access, &stream, permit, report)
             {
                 all.lock().identify(number, who);
@@ -201,13 +201,14 @@ fn accept(
 fn secure(
     stream: Arc<TcpStream>,
     identity: Option<&Identity>,
-    group: GroupId,
+    access: &Access,
 ) -> Option<(Arc<Stream>, Permit)> {
     stream.set_nodelay(true).ok()?;
     stream.set_write_timeout(Some(PATIENCE)).ok()?;
     stream.set_read_timeout(Some(PATIENCE)).ok()?;
-    let (stream, guest) = Stream::accept(stream, identity, PATIENCE).ok()?;
-    Some((Arc::new(stream), Permit::of(&guest, identity, group)?))
+    let accepted = Stream::accept(stream, identity, PATIENCE);
+    let (stream, guest) = accepted.inspect_err(|error| access.note_failure(error)).ok()?;
+    Some((Arc::new(stream), Permit::of(&guest, identity, access.group())?))
 }
 
 /// Reads a member's packets until the connection ends, a frame is invalid, or this member has ended.

@@ -144,15 +144,16 @@ async fn identify<S: Service<Command: Codec>>(
     let (nonce, group) = (nonce()?, shared.access.group());
     stream.set_nodelay(true).ok()?;
     let secured = Stream::accept(stream, shared.identity.as_ref());
-    let (mut stream, guest) = within(PATIENCE, secured).await.ok()?;
+    let note = |error: &_| shared.access.note_failure(error);
+    let (mut stream, guest) = within(PATIENCE, secured).await.inspect_err(note).ok()?;
     // With TLS, the peer needs a certificate of the group.
     let permit = Permit::of(&guest, shared.identity.as_ref(), group)?;
     let connection = &mut stream;
     within(PATIENCE, write_hello(connection, group, &nonce)).await.ok()?;
     // Without a buffer, because packets follow at once.
     let mut bytes = Vec::new();
-    let hello =
-        within(PATIENCE, read_whole(connection, &mut bytes, Kind::Hello, group)).await.ok()?;
+    let hello = within(PATIENCE, read_whole(connection, &mut bytes, Kind::Hello, group)).await;
+    let hello = hello.inspect_err(note).ok()?;
     match shared.access.identify_with(permit, &hello, nonce) {
         Ok((who, quota)) => Some((stream, who, quota, permit)),
         Err(line) => {

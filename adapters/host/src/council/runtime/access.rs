@@ -3,7 +3,9 @@
 use super::{PACKETS, Permit, Quota};
 use crate::console::tell;
 use crate::council::config::Config;
+use crate::frame;
 use crate::signing::{Hello, Request, Speaker, Verifier};
+use crate::tls::is_of_tls;
 use quorate::id::{ClientId, GroupId, Slot};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,6 +22,9 @@ const REQUESTS: usize = 4;
 const REPLIES: usize = 1 << 20;
 /// How often a peer that is refused is reported. Anybody can claim to be a member.
 const REPORTED: Duration = Duration::from_secs(60);
+
+/// How often a peer that disagrees about TLS is reported.
+const MISMATCHED: Duration = Duration::from_secs(5);
 
 /// The most client IDs that send their requests on one connection.
 pub const SHARERS: usize = 64;
@@ -41,6 +46,8 @@ pub struct Access {
     added: Mutex<BTreeMap<ClientId, Quota>>,
     /// When the log last said that a peer was refused.
     reported: Mutex<BTreeMap<Speaker, Instant>>,
+    /// When it last said that a peer disagrees about TLS.
+    mismatched: Mutex<Option<Instant>>,
 }
 
 impl fmt::Debug for Access {
@@ -66,6 +73,7 @@ impl Access {
             quotas,
             added: Mutex::default(),
             reported: Mutex::default(),
+            mismatched: Mutex::default(),
         }
     }
 
@@ -108,6 +116,20 @@ impl Access {
                 }))
             }
             identified => Ok(identified),
+        }
+    }
+
+    /// Logs why a connection has failed before its peer was known, if the reason is TLS.
+    #[doc(hidden)]
+    pub fn note_failure(&self, error: &frame::Error) {
+        let is_mismatch = match error {
+            frame::Error::Io(error) => is_of_tls(error),
+            other => matches!(other, frame::Error::Forbidden(_)),
+        };
+        let mut said = self.mismatched.lock().unwrap_or_else(PoisonError::into_inner);
+        if is_mismatch && said.is_none_or(|at| at.elapsed() >= MISMATCHED) {
+            *said = Some(Instant::now());
+            tell(format_args!("a connection to the council's port was dropped: {error}"));
         }
     }
 

@@ -3,6 +3,7 @@
 use super::quota::TOGETHER;
 use super::{PACKETS, Quota, SendQueue, Waiting};
 use crate::frame::{self, Kind};
+use crate::tls::is_of_tls;
 use crate::work::Put;
 use quorate::id::{GroupId, Members, Slot};
 use serde::Serialize;
@@ -156,7 +157,9 @@ impl LinkHealth {
     pub fn failed(&mut self, error: &frame::Error) -> Option<String> {
         let since = *self.failing_since.get_or_insert_with(Instant::now);
         let line = format!("member {} at {} cannot be reached: {error}", self.to, self.address);
-        self.report(since.elapsed() >= UNREACHABLE, line)
+        // A member that starts is soon reached. One that disagrees about TLS is not.
+        let is_mismatch = matches!(error, frame::Error::Io(error) if is_of_tls(error));
+        self.report(is_mismatch || since.elapsed() >= UNREACHABLE, line)
     }
 
     /// Returns a line once, until the member accepts a connection.
