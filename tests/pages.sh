@@ -63,7 +63,7 @@ for page in "$@"; do
     fi
     end "$group"
     # A node runs in the background, so its end fails no command of the page.
-    if grep -rE --include '*.log' '^quorate: |^[^ ]+ ERROR ' "$home/work"; then
+    if grep -rE --include '*.log' '^quorate: |^[^ ]+ ERROR |panicked at' "$home/work"; then
         echo "pages: a node of $page has ended with an error; see its line above"
         exit 1
     fi
