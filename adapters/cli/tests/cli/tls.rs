@@ -2,6 +2,7 @@
 
 use crate::group::{Group, on_each_runtime};
 use crate::program::{await_some, quorate};
+use crate::rules::{Kind, Nodes};
 use std::fs;
 
 on_each_runtime!(a_secured_group_serves_those_whose_certificate_allows_it);
@@ -78,4 +79,20 @@ fn a_group_changes_to_tls_while_it_runs() {
     let nodes = group.addresses_without(0);
     let list = format!("lease list --timeout 40s --nodes {nodes} --identity {keys}/ann.pem");
     assert!(quorate(&list).done().contains("ann"));
+}
+
+/// Half of the members have TLS, so a quorum needs connections between both halves, on both runtimes.
+#[test]
+fn a_group_with_both_protocols_works_while_it_changes_to_tls() {
+    let mut nodes = Nodes::start(Kind::Hybrid);
+    let keys = nodes.path("keys");
+    quorate(&format!("keys {keys} --nodes 1,2")).done();
+    for (at, runtime) in [(0, "std"), (1, "tokio")] {
+        let file = nodes.path(&format!("{at}.toml"));
+        let tls = format!("[tls]\nidentity = \"{keys}/node-{}.pem\"\nplain = true\n", at + 1);
+        fs::write(&file, fs::read_to_string(&file).unwrap() + &tls).unwrap();
+        nodes.restart(at, &format!(" --keep-rules --runtime {runtime}"));
+    }
+    nodes.kill(3);
+    nodes.acquire();
 }

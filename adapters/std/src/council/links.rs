@@ -203,14 +203,24 @@ impl Link {
     fn connect(&self) -> Result<Arc<Stream>, frame::Error> {
         let mut last = io::Error::from(io::ErrorKind::AddrNotAvailable);
         for address in self.address.to_socket_addrs()? {
-            match TcpStream::connect_timeout(&address, PATIENCE) {
+            let open = || {
+                let stream = TcpStream::connect_timeout(&address, PATIENCE)?;
+                stream.set_nodelay(true)?;
+                break_when_cut(&stream);
+                stream.set_write_timeout(Some(PATIENCE))?;
+                stream.set_read_timeout(Some(PATIENCE)).map(|()| stream)
+            };
+            match open() {
                 Ok(stream) => {
-                    stream.set_nodelay(true)?;
-                    break_when_cut(&stream);
-                    stream.set_write_timeout(Some(PATIENCE))?;
-                    stream.set_read_timeout(Some(PATIENCE))?;
-                    let name = any_member(self.identity.as_ref(), self.group);
-                    let stream = Stream::connect(stream, self.identity.as_ref(), name)?;
+                    let identity = self.identity.as_ref();
+                    let stream =
+                        match Stream::connect(stream, identity, any_member(identity, self.group)) {
+                            // The other member may have no TLS yet.
+                            Err(_) if identity.is_some_and(Identity::allows_plain) => {
+                                Stream::plain(open()?)
+                            }
+                            secured => secured?,
+                        };
                     let until = Instant::now() + PATIENCE;
                     let nonce = handshake::read(&stream, Kind::Hello, self.group, until)?;
                     let hello = (self.greet)(self.to, nonce);

@@ -8,7 +8,8 @@ use quorate_host::connections::AcceptLog;
 use quorate_host::council::Packet;
 use quorate_host::council::config::Config;
 use quorate_host::council::runtime::{
-    Access, BACKPRESSURE, Connections, PATIENCE, PAUSE, Permit, Quota, Reservation, SendQueue,
+    Access, BACKPRESSURE, Connections, FIRST_BYTE, PATIENCE, PAUSE, Permit, Quota, Reservation,
+    SendQueue,
 };
 use quorate_host::frame::{self, Kind};
 use quorate_host::protocol::Service;
@@ -205,8 +206,10 @@ fn secure(
 ) -> Option<(Arc<Stream>, Permit)> {
     stream.set_nodelay(true).ok()?;
     stream.set_write_timeout(Some(PATIENCE)).ok()?;
+    stream.set_read_timeout(Some(FIRST_BYTE)).ok()?;
+    let shown = identity.filter(|it| !it.allows_plain() || stream.peek(&mut [0]).is_ok());
     stream.set_read_timeout(Some(PATIENCE)).ok()?;
-    let accepted = Stream::accept(stream, identity, PATIENCE);
+    let accepted = Stream::accept(stream, shown, PATIENCE);
     let (stream, guest) = accepted.inspect_err(|error| access.note_failure(error)).ok()?;
     Some((Arc::new(stream), Permit::of(&guest, identity, access.group())?))
 }

@@ -8,8 +8,8 @@ use crate::task::boxed;
 use quorate::codec::Codec;
 use quorate_host::connections::AcceptLog;
 use quorate_host::council::runtime::{
-    Access, BACKPRESSURE, Connections, PATIENCE, PAUSE, Permit, Quota, Reservation, SendQueue,
-    Waiting, quota_for_replies,
+    Access, BACKPRESSURE, Connections, FIRST_BYTE, PATIENCE, PAUSE, Permit, Quota, Reservation,
+    SendQueue, Waiting, quota_for_replies,
 };
 use quorate_host::frame::Kind;
 use quorate_host::hybrid::Event;
@@ -23,7 +23,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::select;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 /// What all connections share.
 pub(super) struct Shared<S: Service<Command: Codec>> {
@@ -143,7 +143,13 @@ async fn identify<S: Service<Command: Codec>>(
 ) -> Option<(Stream, Speaker, Quota, Permit)> {
     let (nonce, group) = (nonce()?, shared.access.group());
     stream.set_nodelay(true).ok()?;
-    let secured = Stream::accept(stream, shared.identity.as_ref());
+    let mut shown = shared.identity.as_ref();
+    if shown.is_some_and(Identity::allows_plain)
+        && timeout(FIRST_BYTE, stream.peek(&mut [0])).await.is_err()
+    {
+        shown = None;
+    }
+    let secured = Stream::accept(stream, shown);
     let note = |error: &_| shared.access.note_failure(error);
     let (mut stream, guest) = within(PATIENCE, secured).await.inspect_err(note).ok()?;
     // With TLS, the peer needs a certificate of the group.

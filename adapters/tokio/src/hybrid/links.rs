@@ -161,19 +161,33 @@ impl Link {
         let mut last = io::Error::from(io::ErrorKind::AddrNotAvailable).into();
         let found = async { Ok(lookup_host(&self.address).await?.collect::<Vec<_>>()) };
         for address in within(PATIENCE, found).await? {
-            match within(PATIENCE, async { Ok(TcpStream::connect(address).await?) }).await {
-                Ok(stream) => return self.greet(stream).await,
+            let open = || within(PATIENCE, async move { Ok(TcpStream::connect(address).await?) });
+            match open().await {
+                Ok(stream) => {
+                    let identity = self.identity.clone();
+                    return match self.greet(stream, identity.as_ref()).await {
+                        // The other member may have no TLS yet.
+                        Err(_) if identity.as_ref().is_some_and(Identity::allows_plain) => {
+                            self.greet(open().await?, None).await
+                        }
+                        greeted => greeted,
+                    };
+                }
                 Err(error) => last = error,
             }
         }
         Err(last)
     }
 
-    async fn greet(&mut self, stream: TcpStream) -> Result<Stream, frame::Error> {
+    async fn greet(
+        &mut self,
+        stream: TcpStream,
+        identity: Option<&Identity>,
+    ) -> Result<Stream, frame::Error> {
         stream.set_nodelay(true)?;
         break_when_cut(&stream);
-        let name = any_member(self.identity.as_ref(), self.group);
-        let secured = Stream::connect(stream, self.identity.as_ref(), name);
+        let name = any_member(identity, self.group);
+        let secured = Stream::connect(stream, identity, name);
         let mut stream = within(PATIENCE, async { Ok(secured.await?) }).await?;
         self.inbox = Inbox::default();
         let nonce = read(&mut stream, &mut self.inbox, Kind::Hello, self.group);

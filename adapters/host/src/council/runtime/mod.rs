@@ -44,6 +44,10 @@ use std::time::{Duration, Instant};
 
 /// The timeout of a connection attempt, a handshake and a write.
 pub const PATIENCE: Duration = Duration::from_secs(2);
+/// How long a member that also allows connections without TLS waits for the first byte of a handshake. A peer without TLS sends
+/// nothing before it has got the nonce, for which it waits for [`PATIENCE`].
+#[doc(hidden)]
+pub const FIRST_BYTE: Duration = Duration::from_millis(500);
 /// The pause before the next attempt after a failed connection.
 pub const PAUSE: Duration = Duration::from_millis(100);
 /// The pause before the next read from a sender whose quota is full.
