@@ -87,8 +87,8 @@ impl Handle<Table> {
         Keeper::start(Route::Normal(self.clone()), self.holder, (scope, holder), duration).await
     }
 
-    /// The changes of leases after this entry of the log. [`Index::ZERO`] begins with the oldest change that
-    /// the group still has.
+    /// The changes of leases after this entry of the log. [`Index::ZERO`] begins with the group's first change. If the
+    /// group has forgotten that, the watch returns [`Watched::Forgotten`] and continues with the next change.
     #[must_use]
     pub fn watch(&self, after: Index) -> Watch {
         self.resume_watch(Cursor::after(after))

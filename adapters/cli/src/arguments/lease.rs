@@ -201,7 +201,7 @@ pub(crate) enum Lease {
     /// Print each change of a lease: granted, renewed, released or expired.
     Watch {
         /// Print only changes after this log index, or after the `cursor` of a change that --json printed; 0 starts
-        /// with the oldest change that the group still has.
+        /// with the group's first change, or with the next one if the group has forgotten changes.
         #[arg(long, value_name = "CURSOR", default_value = "0")]
         after: Cursor,
         /// Exit after this many changes, and the other changes of the same log entry [default: run until interrupted].

@@ -83,7 +83,11 @@ fn a_watch_says_that_its_place_is_one_of_another_group() {
     group.spawn(1);
     acquire(&group, "new");
     acquire(&group, "newer");
-    for place in [cursor(&old), "1000"] {
+    // A group whose members have the same keys as before has the same identity.
+    let new = rows(&watch(&group, "0", 1)).remove(0);
+    let identity = |row| cursor(row).split(['@', '-']).nth(1).unwrap();
+    let twin = cursor(&old).replace(identity(&old), identity(&new));
+    for place in [cursor(&old), "1000", &twin] {
         let ran = watch(&group, place, 1);
         let rows = rows(&ran);
         assert_eq!((&rows[0]["event"], &rows[1]["scope"]), (&"forgotten".into(), &"new".into()));

@@ -3,6 +3,7 @@
 //! **The rule**: a watch continues after an entry only if the group shows the changes of that entry again. So each query begins one
 //! entry earlier. A group that was made anew does not have them: then the watch says so, and begins with the group's first change.
 
+use super::cursor::checksum;
 use super::{Answer, Cursor, Query, Watched};
 use crate::asking::{Failure, KnownGroup};
 use quorate::id::Index;
@@ -16,19 +17,11 @@ pub struct Following {
     received: Cursor,
     /// The place after the last change that was returned.
     returned: Cursor,
-    before: Before,
+    /// Whether that is still the place that the user gave.
+    is_given: bool,
     next: Asks,
     /// The changes of one answer, each with the place after it.
     heard: VecDeque<(Watched, Cursor)>,
-}
-
-/// What the watch has received last.
-#[derive(Clone, Copy, Debug)]
-enum Before {
-    /// Nothing: it is at the place that its user gave.
-    Nothing,
-    Event(Event),
-    Gap,
 }
 
 /// What the next query asks for.
@@ -52,8 +45,8 @@ impl Following {
     /// A watch of the changes after this place.
     #[must_use]
     pub const fn resume(after: Cursor) -> Self {
-        let (before, next) = (Before::Nothing, Asks::Again);
-        Self { received: after, returned: after, before, next, heard: VecDeque::new() }
+        let (is_given, next) = (true, Asks::Again);
+        Self { received: after, returned: after, is_given, next, heard: VecDeque::new() }
     }
 
     /// The next change that was received.
@@ -103,9 +96,9 @@ impl Following {
         identity: Option<u64>,
         log_end: Option<Index>,
     ) -> Result<bool, Failure> {
-        let Cursor { index, seen, identity: given } = self.received;
-        let is_foreign = matches!(self.before, Before::Nothing)
-            && given.zip(identity).is_some_and(|(given, own)| given != own);
+        let Cursor { index, seen, identity: given, .. } = self.received;
+        let is_foreign =
+            self.is_given && given.zip(identity).is_some_and(|(given, own)| given != own);
         let asked = std::mem::replace(&mut self.next, Asks::Again);
         match (asked, answer) {
             (_, Answer::Leases(_) | Answer::Lease(_)) => {
@@ -132,15 +125,20 @@ impl Following {
 
     /// Whether the changes from the last entry on agree with what the watch has seen.
     fn fits(&self, events: &[Event], log_end: Option<Index>) -> bool {
-        let Cursor { index, seen, .. } = self.received;
+        let Cursor { index, seen, checksum: expected, .. } = self.received;
         let mut again = events.iter().take_while(|it| it.index == index);
-        match (self.before, seen) {
-            _ if index == Index::ZERO => true,
-            (Before::Event(last), _) => again.last() == Some(&last),
-            (Before::Gap, _) => again.next().is_some(),
-            (Before::Nothing, Some(seen)) => again.count() >= seen.max(1),
-            // A user may give any entry, also one that changed no lease.
-            (Before::Nothing, None) => !events.is_empty() || Some(index) <= log_end,
+        let last = match seen {
+            Some(seen) => again.nth(seen.saturating_sub(1)),
+            None => again.last(),
+        };
+        match last {
+            Some(last) => expected.is_none_or(|expected| expected == checksum(last)),
+            None if index == Index::ZERO => true,
+            // A user may give the index of any entry, also of one that changed no lease.
+            None if self.is_given && self.received == Cursor::after(index) => {
+                !events.is_empty() || Some(index) <= log_end
+            }
+            None => false,
         }
     }
 
@@ -151,8 +149,9 @@ impl Following {
             for (event, count) in entry.iter().zip(1..) {
                 if (event.index, count) > (from.index, from.seen.unwrap_or(usize::MAX)) {
                     let seen = (count < entry.len()).then_some(count);
-                    self.received = Cursor { index: event.index, seen, identity };
-                    self.before = Before::Event(*event);
+                    let checksum = Some(checksum(event));
+                    self.received = Cursor { index: event.index, seen, identity, checksum };
+                    self.is_given = false;
                     self.heard.push_back((Watched::Event(*event), self.received));
                 }
             }
@@ -160,8 +159,8 @@ impl Following {
     }
 
     fn add_gap(&mut self, compacted: Compacted, identity: Option<u64>) {
-        self.received = Cursor { index: compacted.floor, seen: None, identity };
-        self.before = Before::Gap;
+        self.received = Cursor { identity, ..Cursor::after(compacted.floor) };
+        self.is_given = false;
         self.heard.push_back((Watched::Forgotten(compacted), self.received));
     }
 }
@@ -206,7 +205,7 @@ mod tests {
                     Watched::Event(event) => event.scope.to_string(),
                     Watched::Forgotten(_) => "gap".to_owned(),
                 };
-                let cursor = following.cursor().to_string().replace("@0000000000000007", "");
+                let cursor = Cursor { identity: None, checksum: None, ..following.cursor() };
                 all.push(format!("{what} {cursor}"));
             }
         }
@@ -235,6 +234,17 @@ mod tests {
             assert_eq!(after(foreign, &table), ["gap 0", "a 1", "b 2"], "{foreign}");
         }
         assert!(after("10", &table).is_empty(), "an entry of this group that changed no lease");
+    }
+
+    #[test]
+    fn a_place_of_another_group_with_the_same_identity_is_a_gap() {
+        let (old, mut following) = (granting(&["a", "b"]), Following::new(Index::ZERO));
+        drain(&mut following, &old);
+        let stored = following.cursor().to_string();
+        assert_eq!(stored, "2@0000000000000007-3dfa33e0", "stored cursors stay valid");
+        assert!(after(&stored, &old).is_empty());
+        assert_eq!(after(&stored, &granting(&["x", "y", "z"])), ["gap 0", "x 1", "y 2", "z 3"]);
+        assert_eq!(after("2@0000000000000007", &granting(&["x"])), ["gap 0", "x 1"]);
     }
 
     #[test]
