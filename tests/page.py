@@ -6,11 +6,11 @@
 Node N answers HTTP on PORT + N, and has the process id PROCESSN. With FOLDER, pictures of the
 page are written there.
 """
-import base64, json, os, re, shutil, signal, subprocess, sys, tempfile, time
+import base64, os, signal, sys, tempfile, time
 from urllib.request import Request, urlopen
 
-ARGUMENTS = ["--headless=new", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-             "--disable-component-update", "--disable-sync"]
+from browser import Browser, wait_for
+
 # The smallest contrast of any visible text with what is behind it, as WCAG 2 defines it, and the text.
 CONTRAST = """
 const light = color => {
@@ -28,51 +28,6 @@ return texts.map(it => {
   return [(high + 0.05) / (low + 0.05), it.textContent];
 }).sort((one, other) => one[0] - other[0])[0];
 """
-
-
-class Browser:
-    """A browser behind ChromeDriver, which chooses its port and prints it."""
-
-    def __init__(self, profile):
-        program = shutil.which("chromium") or sys.exit("there is no chromium on PATH")
-        self.driver = subprocess.Popen(["chromedriver", "--port=0"], stdout=subprocess.PIPE, text=True)
-        port = next(found[1] for line in self.driver.stdout if (found := re.search(r"successfully on port (\d+)", line)))
-        self.path = f"http://127.0.0.1:{port}/session"
-        arguments = ARGUMENTS + [f"--user-data-dir={profile}"] + ["--no-sandbox"] * (os.geteuid() == 0)
-        options = {"goog:chromeOptions": {"binary": program, "args": arguments}}
-        self.path += "/" + self.ask("", capabilities={"alwaysMatch": options})["sessionId"]
-
-    def ask(self, command, **body):
-        request = Request(self.path + command, json.dumps(body).encode(), {"Content-Type": "application/json"})
-        with urlopen(request, timeout=30) as answer:
-            return json.load(answer)["value"]
-
-    def run(self, script):
-        return self.ask("/execute/sync", script=script, args=[])
-
-    def tell(self, command, **parameters):
-        return self.ask("/goog/cdp/execute", cmd=command, params=parameters)
-
-    def show(self, width, scheme):
-        self.tell("Emulation.setDeviceMetricsOverride", width=width, height=900, deviceScaleFactor=1, mobile=width < 500)
-        self.tell("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
-
-    def end(self):
-        try:
-            urlopen(Request(self.path, method="DELETE"), timeout=10).close()
-        finally:
-            self.driver.terminate()
-            self.driver.wait()
-
-
-def wait_for(what, browser, script, seconds=30.0):
-    """Waits until a script returns something that is true."""
-    end = time.monotonic() + seconds
-    while not (found := browser.run(script)):
-        if time.monotonic() > end:
-            sys.exit(f"page: not within {seconds} s: {what}. It shows:\n{browser.run('return document.body.innerText')}")
-        time.sleep(0.1)
-    return found
 
 
 def look(browser, name, folder):
@@ -131,6 +86,11 @@ def check_pages(browser, port):
         shows(first, count)
     browser.run(search("page/12"))
     shows("page/120", 10)
+    pod = "pods/of/a/very/long/namespace/scheduler-7d4b9c6f58-{}".format
+    for number in range(3):
+        urlopen(Request(f"http://127.0.0.1:{port + 1}/v1/leases/{pod(number)}", body, method="PUT"), timeout=30).close()
+    browser.run(search(pod(1)))
+    shows(pod(1), 3)
 
 
 def check(browser, port, processes, folder):
@@ -157,14 +117,14 @@ def check(browser, port, processes, folder):
     look(browser, "two", folder)
 
     os.kill(processes[other - 1], signal.SIGKILL)
-    wait_for("no leader", browser, "return document.querySelector('h1').innerText === 'No node leads'")
+    wait_for("no leader", browser, "return document.querySelector('h1').innerText === 'No leader answers'")
     wait_for("old leases", browser, "return document.querySelector('#late').innerText.includes('reaches no quorum')")
     look(browser, "one", folder)
 
 
 def main(port, *processes, folder=None):
-    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile:
-        browser = Browser(profile)
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as home:
+        browser = Browser(home)
         try:
             check(browser, port, processes, folder)
         finally:

@@ -5,7 +5,7 @@ use crate::answer::{Answer, Refusal, key, object};
 use crate::call::{Call, Needs};
 use crate::leases::refusal;
 use crate::names::Named;
-use crate::peer::Peer;
+use crate::peer::{Peer, noting_departure};
 use crate::waiting::{Waiter, Woken};
 use axum::body::Bytes;
 use axum::extract::{Extension, Query};
@@ -70,11 +70,12 @@ pub(crate) async fn acquire(
     let command = Command::Acquire { scope: scope.name, holder: holder.name, duration };
     let key = key(&headers, &format!("{command:?}"))?;
     let mut attempts = Attempts { scope: scope.name, command, key, made: 0, began: arrived };
-    let mut said = attempts.next(&mut call).await?;
-    let mut is_gone = false;
+    let peer = peer.map(|it| it.0);
+    let (said, mut is_gone) = noting_departure(peer.as_deref(), attempts.next(&mut call)).await;
+    let mut said = said?;
     if let Some(wait @ 1..) = wait_ms.filter(|_| is_taken(&said)) {
         let until = arrived + Duration::from_millis(wait);
-        let mut waiter = Waiter::new(&call.gateway, peer.map(|it| it.0), scope.name, until)?;
+        let mut waiter = Waiter::new(&call.gateway, peer, scope.name, until)?;
         said = attempts.repeat(&mut call, &mut waiter, said, holder.name).await?;
         is_gone = waiter.is_gone();
     }
@@ -93,7 +94,11 @@ pub(crate) async fn acquire(
     }
     if attempts.key.is_none() && (is_gone || !is_useful) {
         give_back(&call.gateway.leases, scope.name, token).await;
-        let message = "the lease was granted too late to be used; acquire it again";
+        let message = if is_gone {
+            "the lease was granted after the client had closed its sending side; acquire it again"
+        } else {
+            "the lease was granted too late to be used; acquire it again"
+        };
         let mut refusal = Refusal::new(StatusCode::CONFLICT, "expired", message);
         refusal.retry_in_ms = Some(0);
         return Err(refusal);
@@ -148,6 +153,7 @@ impl Attempts {
         let said = leases.propose_once(&key, self.command).await?;
         let Response::Granted { token, .. } = said else { return Ok(said) };
         // This may be the answer to an earlier request, and the lease may have ended since. Only a renewal tells.
+        // The reply does not say whether it is a repetition, so a first request needs the renewal too.
         let renew = Command::Renew { scope: self.scope, token };
         match call.leases(Needs::Quorum).await?.propose(renew).await {
             Ok(renewed @ Response::Granted { .. }) => Ok(renewed),

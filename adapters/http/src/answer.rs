@@ -1,6 +1,6 @@
 //! Answers in JSON, and refusals: a status code, a fixed word for programs, and a sentence for people.
 
-use axum::http::header::{CONTENT_TYPE, RETRY_AFTER};
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use quorate::data::Text;
@@ -16,8 +16,10 @@ pub(crate) struct Answer<T>(pub(crate) T);
 
 impl<T: Serialize> IntoResponse for Answer<T> {
     fn into_response(self) -> Response {
+        // A cache may otherwise repeat that a lease is held, or is not (RFC 9111, section 4.2.2).
+        let headers = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-store")];
         match serde_json::to_vec(&self.0) {
-            Ok(text) => ([(CONTENT_TYPE, "application/json")], text).into_response(),
+            Ok(text) => (headers, text).into_response(),
             Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
         }
     }

@@ -5,7 +5,7 @@ use crate::gateway::Gateway;
 use axum::body::Body;
 use axum::extract::{Query, State};
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
-use axum::http::{HeaderMap, HeaderName, StatusCode};
+use axum::http::{HeaderMap, HeaderName};
 use axum::response::{IntoResponse, Response as HttpResponse};
 use futures_util::StreamExt as _;
 use futures_util::stream::{iter, unfold};
@@ -19,7 +19,7 @@ use tokio::time::timeout;
 
 /// How often a watch without changes sends a comment, so that proxies keep the connection.
 const ALIVE: Duration = Duration::from_secs(10);
-/// How long the group has to answer a watch. Shorter than [`ALIVE`], which would otherwise interrupt each wait before it fails.
+/// How long the group has to answer a watch.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// What a stream begins with, so that proxies pass the head of the answer on. A browser connects again after this many milliseconds.
 const OPENING: &str = "retry: 1000\n\n";
@@ -41,7 +41,7 @@ pub(crate) async fn watch(
     let cursor = cursor_in(&headers, after.as_deref())?;
     let place = Arc::clone(&gateway.watches).try_acquire_owned().map_err(|_| {
         let message = "as many clients watch through this node as may; watch through another one";
-        Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "full", message)
+        Refusal::unavailable("full", message)
     })?;
     let watch = gateway.watching.within(PATIENCE).resume_watch(cursor);
     let events = unfold(Some((watch, place)), |open| async {
@@ -50,6 +50,11 @@ pub(crate) async fn watch(
             Ok(text) => (text, Some((watch, place))),
             Err(last) => (last, None),
         })
+    });
+    // A comment does not interrupt the wait for the group, so it does not postpone `unavailable`.
+    let events = unfold(Box::pin(events), |mut events| async {
+        let next = timeout(ALIVE, events.next()).await;
+        Some((next.unwrap_or_else(|_| Some(": no event\n\n".to_owned()))?, events))
     });
     let texts = iter([OPENING.to_owned()]).chain(events).map(Ok::<_, Infallible>);
     // A proxy that compresses an answer collects it first.
@@ -67,11 +72,11 @@ fn cursor_in(headers: &HeaderMap, after: Option<&str>) -> Result<Cursor, Refusal
     text.parse().map_err(|error| Refusal::malformed(format!("{name}: {error}")))
 }
 
-/// The next event, or a comment if nothing changes for a while. The error is the last event of the stream: browsers drop
-/// comments, and a watcher must learn that another node may know more.
+/// The next event. The error is the last event of the stream: browsers drop comments, and a watcher must learn that another node
+/// may know more.
 async fn next_event(watch: &mut Watch) -> Result<String, String> {
-    Ok(match timeout(ALIVE, watch.next()).await {
-        Ok(Ok(Watched::Event(event))) => {
+    Ok(match watch.next().await {
+        Ok(Watched::Event(event)) => {
             let kind = match event.change {
                 Change::Granted => "granted",
                 Change::Renewed => "renewed",
@@ -83,14 +88,13 @@ async fn next_event(watch: &mut Watch) -> Result<String, String> {
             });
             format!("id: {}\nevent: {kind}\ndata: {data}\n\n", watch.cursor())
         }
-        Ok(Ok(Watched::Forgotten(compacted))) => {
+        Ok(Watched::Forgotten(compacted)) => {
             let data = serde_json::json!({ "up_to": compacted.floor });
             format!("id: {}\nevent: forgotten\ndata: {data}\n\n", watch.cursor())
         }
-        Ok(Err(failure)) => {
+        Err(failure) => {
             let data = serde_json::json!(Refusal::from(failure));
             return Err(format!("event: unavailable\ndata: {data}\n\n"));
         }
-        Err(_) => ": nothing has changed\n\n".to_owned(),
     })
 }

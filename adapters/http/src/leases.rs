@@ -59,6 +59,10 @@ pub(crate) async fn release(
     let leases = call.leases(Needs::Quorum).await?;
     match leases.propose(command).await? {
         Response::Released => Ok(StatusCode::NO_CONTENT.into_response()),
+        Response::Held { .. } => {
+            let message = "a critical command has granted or renewed the lease; release it by a critical one, or let it run out";
+            Err(Refusal::new(StatusCode::CONFLICT, "held", message))
+        }
         other => Err(refusal(&other)),
     }
 }
@@ -80,7 +84,9 @@ pub(crate) async fn list(
         while wanted > 0 {
             let found = reader.list(shortened.prefix(), after, limit).await?;
             let hidden = found.iter().filter(|lease| shortened.hides(&lease.scope));
-            wanted = wanted.saturating_sub(hidden.clone().count());
+            // Those with the client's prefix are in the list already, and fill it too.
+            let listed = found.iter().filter(|lease| lease.scope.as_str().starts_with(&prefix));
+            wanted = wanted.saturating_sub(hidden.clone().count() + listed.count());
             leases.extend(hidden);
             after = found.last().map(|lease| lease.scope);
             if found.len() < limit {

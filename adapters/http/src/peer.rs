@@ -6,7 +6,7 @@ use futures_util::FutureExt as _;
 use quorate_host::server::break_when_cut;
 use std::future::{pending, poll_fn};
 use std::io::{self, IoSlice};
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
@@ -14,11 +14,14 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout};
 
 /// How long a client may take no byte of its answer, or be cut off, before the operating system closes the connection.
 #[cfg(any(target_os = "linux", target_os = "android"))]
 const READER_PAUSE: Duration = Duration::from_secs(60);
+
+/// How soon after its request a client closes its sending side, if it does that and still reads.
+const HALF_CLOSE: Duration = Duration::from_millis(250);
 
 /// A connection. Each of its requests has it as an extension.
 #[derive(Debug)]
@@ -133,8 +136,8 @@ impl Peer {
         self.was_refused.store(!status.is_success(), Ordering::Relaxed);
     }
 
-    /// Reads the rest of a refused request. Closing with unread bytes resets the connection, and the client may then lose the
-    /// answer (RFC 9112, section 9.6).
+    /// Reads the rest of a refused request, or what the client has sent after its last one. Closing with unread bytes resets the
+    /// connection, and the client may then lose the answer (RFC 9112, section 9.6).
     pub(crate) async fn discard_rest(&self) {
         let read = |context: &mut Context<'_>| {
             let mut bytes = [0; 4_096];
@@ -142,10 +145,24 @@ impl Peer {
             let read = Pin::new(&mut *lock(&self.stream)).poll_read(context, &mut bytes);
             read.map(|read| read.is_ok() && !bytes.filled().is_empty())
         };
-        if self.was_refused.load(Ordering::Relaxed) {
+        if self.was_refused.load(Ordering::Relaxed) || poll_fn(read).now_or_never() == Some(true) {
             while poll_fn(read).await {}
         }
     }
+}
+
+/// Does the work of a request, and says whether its client has given up meanwhile. That looks the same as closing the sending
+/// side, so the time decides. A caller must still answer, and the answer must be true for a client that reads it.
+pub(crate) async fn noting_departure<T>(
+    peer: Option<&Peer>,
+    work: impl Future<Output = T>,
+) -> (T, bool) {
+    let mut work = pin!(work);
+    if let Ok(done) = timeout(HALF_CLOSE, &mut work).await {
+        return (done, false);
+    }
+    let open = peer.filter(|peer| !peer.has_closed());
+    (work.await, open.is_some_and(Peer::has_closed))
 }
 
 /// A request under way. Its connection is not closed for another.

@@ -104,6 +104,8 @@ async fn attend(peer: Arc<Peer>, routes: Router, tls: Option<Identity>, log: Arc
         let stream = select! {
             shaken = shaken => match shaken {
                 Ok(Ok(stream)) => stream,
+                // Browsers open connections that they do not use, and so do probes of a port.
+                Ok(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => return,
                 Ok(Err(error)) => return log.say(&explain(error)),
                 Err(_) => return,
             },

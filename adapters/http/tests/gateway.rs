@@ -37,11 +37,11 @@ impl Group {
 
     /// The gateway is also given these nodes.
     async fn start_with(others: &[String]) -> Self {
-        Self::start_beside(others, "").await
+        Self::start_beside(others, "", table()).await
     }
 
-    /// The node's file also has these members.
-    async fn start_beside(others: &[String], members: &str) -> Self {
+    /// The node's file also has these members, and the node has this table.
+    async fn start_beside(others: &[String], members: &str, table: quorate::lease::Table) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let address = format!("127.0.0.1:{port}");
@@ -49,7 +49,7 @@ impl Group {
             "[node]\nid = 1\nlisten = \"{address}\"\ndata = \"data\"\n[[member]]\nid = 1\naddress = \"{address}\"\n{members}"
         );
         let config = Config::parse("node.toml", &text, folder.path()).unwrap();
-        let node = Node::start(&config, Beside::new(table())).await.unwrap();
+        let node = Node::start(&config, Beside::new(table)).await.unwrap();
         let nodes = [std::slice::from_ref(&address), others].concat();
         let gateway = Gateway::new(&nodes, GroupId::new(config.group.id), Duration::from_secs(20));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -123,7 +123,8 @@ async fn a_lease_is_acquired_renewed_and_released() {
     assert!(code == 404 && body.contains("not_held"), "{body}");
     assert_eq!(group.ask(&format!("DELETE /v1/leases/db?token={token}"), "", "").await.0, 204);
     assert_eq!(group.get("/v1/leases").await, (200, "[]".to_owned()));
-    assert_eq!(group.get("/v1/leases/db").await.0, 404);
+    let answer = group.exchange("GET /v1/leases/db", "", "").await;
+    assert!(answer.contains(" 404 ") && answer.contains("cache-control: no-store"), "{answer}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -307,7 +308,7 @@ async fn a_request_that_needs_no_quorum_waits_behind_none_that_does() {
     // The second member accepts connections, and says nothing.
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let member = format!("[[member]]\nid = 2\naddress = \"{}\"\n", silent.local_addr().unwrap());
-    let group = std::sync::Arc::new(Group::start_beside(&[], &member).await);
+    let group = std::sync::Arc::new(Group::start_beside(&[], &member, table()).await);
     for group in std::iter::repeat_n(group.clone(), 40) {
         tokio::spawn(async move { group.get("/v1/data/visits").await });
     }

@@ -83,6 +83,27 @@ async fn a_reader_may_pause_for_longer_than_a_member_may_be_silent() {
 }
 
 #[tokio::test]
+async fn bytes_after_the_last_request_do_not_cut_its_answer() {
+    let server = Server::start().await;
+    let mut stream = server.send("GET /large").await;
+    stream.peek(&mut [0]).await.unwrap();
+    stream.write_all(b"\r\n").await.unwrap();
+    assert!(rest_of(stream).await.len() > LARGE);
+}
+
+#[tokio::test]
+async fn a_watch_for_which_there_is_no_room_is_told_when_to_return() {
+    let (group, mut watches) = (Group::start().await, Vec::new());
+    for _ in 0..64 {
+        let watch = group.send("GET /v1/events", "", "").await;
+        watch.peek(&mut [0]).await.unwrap();
+        watches.push(watch);
+    }
+    let refusal = group.exchange("GET /v1/events", "", "").await;
+    assert!(refusal.contains(" 503 ") && refusal.contains("retry-after: 1"), "{refusal}");
+}
+
+#[tokio::test]
 async fn a_server_that_ends_answers_requests_that_do_not() {
     let server = Server::start().await;
     let (read, change) = (server.hang("GET").await, server.hang("POST").await);

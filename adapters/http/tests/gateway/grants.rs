@@ -23,6 +23,8 @@ const BRIEFLY: &str = r#"{"holder": "ann", "duration_ms": 1500}"#;
 #[derive(Default)]
 struct Relay {
     connections: AtomicU64,
+    /// How often the gateway has sent something.
+    writes: AtomicU64,
     /// How long it keeps the bytes of the gateway, in milliseconds.
     delay: AtomicU64,
     /// Whether it closes everything for good after the reply to a request that names the holder `ann`.
@@ -55,6 +57,7 @@ impl Relay {
                 tokio::select! {
                     read = gateway.read(&mut up) => {
                         let Ok(read @ 1..) = read else { break };
+                        self.writes.fetch_add(1, SeqCst);
                         is_last |= self.breaks.load(SeqCst) && up[..read].windows(4).any(|it| it == b"\x03ann");
                         sleep(Duration::from_millis(self.delay.load(SeqCst))).await;
                         node.write_all(&up[..read]).await.unwrap();
@@ -127,6 +130,42 @@ async fn a_grant_that_leaves_no_time_is_no_success() {
     let short = r#"{"holder": "ann", "duration_ms": 450}"#;
     let (code, body) = group.ask("PUT /v1/leases/db", KEY, short).await;
     assert!(code == 504 || code == 409, "{body}");
+}
+
+#[tokio::test]
+async fn a_slow_grant_is_released_if_its_client_has_given_up_and_not_if_it_has_closed_half() {
+    let (group, relay) = Relay::start().await;
+    assert_eq!(group.ask("PUT /v1/leases/first", "", ANN).await.0, 200);
+    for (scope, closes_after, answer, found) in [("a", 0, " 200 ", 200), ("b", 750, " 409 ", 404)] {
+        relay.delay.store(1_500, SeqCst);
+        relay.writes.store(0, SeqCst);
+        let mut stream = group.send(&format!("PUT /v1/leases/{scope}"), "", ANN).await;
+        if closes_after > 0 {
+            while relay.writes.load(SeqCst) == 0 {
+                sleep(Duration::from_millis(10)).await;
+            }
+            sleep(Duration::from_millis(closes_after)).await;
+        }
+        stream.shutdown().await.unwrap();
+        sleep(Duration::from_millis(500)).await;
+        relay.delay.store(0, SeqCst);
+        let text = rest_of(stream).await;
+        assert!(text.contains(answer), "{text}");
+        assert_eq!(group.get(&format!("/v1/leases/{scope}")).await.0, found);
+    }
+}
+
+#[tokio::test]
+async fn a_page_of_shortened_names_does_not_read_all_of_them() {
+    let (group, relay) = Relay::start().await;
+    for number in 0..20 {
+        let request = format!("PUT /v1/leases/{}{number}", "n".repeat(60));
+        assert_eq!(group.ask(&request, "", ANN).await.0, 200);
+    }
+    relay.writes.store(0, SeqCst);
+    let (_, body) = group.get(&format!("/v1/leases?limit=1&prefix={}~", "n".repeat(24))).await;
+    assert_eq!(body.matches("scope").count(), 1, "{body}");
+    assert!(relay.writes.load(SeqCst) < 10);
 }
 
 #[tokio::test(flavor = "multi_thread")]

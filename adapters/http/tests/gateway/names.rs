@@ -1,6 +1,8 @@
 //! Names with slashes, long names, pages of lists, and the description.
 
 use super::{ANN, Group, number};
+use quorate::lease::{Config, Table};
+use quorate::limits::Limits;
 use quorate_host::lease_page;
 use quorate_tokio::{GroupId, Handle};
 use serde_json::{Value, json};
@@ -69,7 +71,7 @@ async fn leases_are_listed_in_pages_that_the_node_makes() {
     assert_eq!(scopes(&group, "after=db/2").await, ["db/3", "z"]);
     assert!(scopes(&group, "limit=2&after=z").await.is_empty());
     let (nodes, within) = ([group.node.clone()], Duration::from_secs(20));
-    let handle = Handle::<quorate::lease::Table>::new(&nodes, GroupId::new(1), within).unwrap();
+    let handle = Handle::<Table>::new(&nodes, GroupId::new(1), within).unwrap();
     for (prefix, count) in [("db/", 2), ("none", 0)] {
         let answer = handle.read(lease_page::query(prefix, None, 2)).await.unwrap();
         assert_eq!(lease_page::leases_in(answer).map(|it| it.len()), Some(count));
@@ -80,6 +82,24 @@ async fn leases_are_listed_in_pages_that_the_node_makes() {
     assert_eq!(lease_page::leases_in(unknown), None);
     let changes: Value = serde_json::from_str(&group.get("/changes?after=0").await.1).unwrap();
     assert_eq!(changes["changes"][0]["scope"], "z");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_page_gets_the_latest_changes_also_after_a_gap() {
+    let limits = Limits { lease_events: 10, ..Limits::default() };
+    let group = Group::start_beside(&[], "", Table::new(Config::default(), limits)).await;
+    for number in 0..12 {
+        assert_eq!(group.ask(&format!("PUT /v1/leases/{number}"), "", ANN).await.0, 200);
+    }
+    let changes = async |after: &str| -> Value {
+        serde_json::from_str(&group.get(&format!("/changes?after={after}")).await.1).unwrap()
+    };
+    for after in ["0", "1000", "12@0000000000000007"] {
+        let found = changes(after).await;
+        assert!(found["forgotten"] == true && found["changes"][0]["scope"] == "11", "{found}");
+        let later = changes(found["cursor"].as_str().unwrap()).await;
+        assert!(later["forgotten"] == false && later["changes"] == json!([]), "{later}");
+    }
 }
 
 #[test]
