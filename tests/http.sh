@@ -17,17 +17,17 @@ part() { # part NAME SECONDS COMMAND...: a part of the check, with a time limit
     printf '== %s: ok, %s s\n' "$name" $((SECONDS - start))
 }
 
-debian() { # The browser; and promtool, without the server that its package would start.
+debian() { # The browser with the tools that import certificates; and promtool, without the server that its package would start.
     export DEBIAN_FRONTEND=noninteractive
     local has_browser=
-    command -v chromium && command -v chromedriver && has_browser=1
+    command -v chromium && command -v chromedriver && command -v pk12util && command -v openssl && has_browser=1
     [ -n "$has_browser" ] && command -v promtool && return
     apt-get update -qq && apt-get download -qq prometheus && dpkg-deb -x prometheus_*.deb . || return 1
-    [ -n "$has_browser" ] || apt-get install -y -qq --no-install-recommends chromium chromium-driver
+    [ -n "$has_browser" ] || apt-get install -y -qq --no-install-recommends chromium chromium-driver libnss3-tools openssl
 }
 python() { python3 -m venv --without-pip venv && python3 -m pip --python venv/bin/python install -q --no-compile schemathesis==4.32.5; }
 export -f debian python
-export PATH=$PATH:$home/usr/bin PIP_DISABLE_PIP_VERSION_CHECK=1
+export PATH=$PATH:$home/usr/bin PIP_DISABLE_PIP_VERSION_CHECK=1 PYTHONDONTWRITEBYTECODE=1
 part "packages of Debian" 300 bash -c debian >debian.log 2>&1 & debian=$!
 
 port=$((20000 + RANDOM % 12000)) # below those that the system gives to outgoing connections
@@ -92,6 +92,7 @@ done
 
 lease markup '<b>bold</b>' && lease "$(printf 'long%.0s' {1..11})" "$(printf 'name%.0s' {1..11})" && echo
 part "the page" 180 python3 "$source/tests/page.py" $((port + 10)) "${processes[@]}" ${pictures:+"$pictures"}
+part "the page with certificates" 120 python3 "$source/tests/page_tls.py" "$program" $((port + 20))
 wait "$api" || { cat api.out; exit 1; }
 grep '^== .*: ok' api.out
 echo "http: ok"
