@@ -253,6 +253,10 @@ impl<L: Service + Clone> Service for Beside<L> {
         matches!(command, Extended::First(command) if L::is_for_boards(command))
     }
 
+    fn is_too_long(&self, query: &Self::Query) -> bool {
+        matches!(query, Extended::First(query) if self.first.is_too_long(query))
+    }
+
     fn answer(&self, query: &Self::Query) -> Self::Answer {
         let query = match query {
             Extended::First(query) => {

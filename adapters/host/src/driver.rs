@@ -31,6 +31,7 @@ use crate::observer::{Durations, Observed, Observer};
 use crate::protocol::{
     Ask, Member, MemberMessage, Outgoing, Reply, ReplyBody, Request, Service, Status, session_of,
 };
+use crate::queries::{TOO_MUCH, reply_to};
 use crate::recording::Recorder;
 use crate::rules::{self, Agreement};
 use crate::settings::Settings;
@@ -53,9 +54,6 @@ use std::sync::Arc;
 
 /// The most reads that wait for the leader to be confirmed. Further clients are asked to try again.
 const READS: usize = 65_536;
-/// Why a query is refused.
-const TOO_MUCH: &str =
-    "the answer is longer than 16 MiB; ask for less, for example only for names with a prefix";
 /// Why a node cannot join a group with limits of its own: nothing tells it which.
 const NO_JOINING: &str = "a group with `sessions` or `leases` in its configuration keeps the members that it was founded with";
 /// Why a command is refused that boards do not know.
@@ -1086,8 +1084,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             let Some((_, connection, number, what)) = self.reading.pop_front() else { return };
             match what {
                 Reading::Query(query) => {
-                    let answer = self.core.replica().state().answer(&query);
-                    self.reply(connection, number, ReplyBody::Answer(answer), io);
+                    let answer = reply_to(self.core.replica().state(), &query);
+                    self.reply(connection, number, answer, io);
                 }
                 Reading::Backup => {
                     let replica = self.core.replica();

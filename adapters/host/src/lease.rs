@@ -118,6 +118,10 @@ impl Service for Custody {
         self.table().answer_page(query)
     }
 
+    fn is_too_long(&self, query: &Query) -> bool {
+        self.table().is_too_long(query)
+    }
+
     fn duplicate(&self) -> Option<Self> {
         Some(self.clone())
     }
@@ -156,6 +160,10 @@ impl Service for Table {
 
     fn answer_page(&self, query: &Query) -> Option<Answer> {
         crate::lease_page::answer(self, query)
+    }
+
+    fn is_too_long(&self, query: &Query) -> bool {
+        crate::lease_page::is_too_long(self, query)
     }
 
     fn figures(&self) -> Vec<(&'static str, u64)> {

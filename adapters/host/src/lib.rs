@@ -134,6 +134,8 @@ mod origin;
 pub mod passing;
 #[cfg(feature = "node")]
 pub mod protocol;
+#[cfg(feature = "node")]
+mod queries;
 mod real_disk;
 #[cfg(feature = "node")]
 pub mod recording;

@@ -43,6 +43,12 @@ pub trait Service:
         None
     }
 
+    /// Whether the answer to a query is known to fit no frame, so that the node need not make it.
+    #[doc(hidden)]
+    fn is_too_long(&self, _query: &Self::Query) -> bool {
+        false
+    }
+
     /// A second state with the same configuration. Its content does not matter. In a group with Raft and PBFT it stays at the last
     /// opening, and answers [signed reads](crate::hybrid::Certified). Without one, each such read ends an epoch.
     fn duplicate(&self) -> Option<Self>

@@ -250,7 +250,7 @@ impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
             }
             Ask::Query(query) => {
                 let state = self.degraded.state().unwrap_or(self.inner.replica().state());
-                Some(ReplyBody::Answer(state.answer(&query)))
+                Some(crate::queries::reply_to(state, &query))
             }
             _ => None,
         }

@@ -135,7 +135,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             return Some(request);
         }
         let body = match &request.ask {
-            Ask::Query(query) => ReplyBody::Answer(self.core.replica().state().answer(query)),
+            Ask::Query(query) => crate::queries::reply_to(self.core.replica().state(), query),
             Ask::Submit(replica::Request::Command { .. })
                 if self.core.degraded_after().is_some() =>
             {

@@ -7,6 +7,7 @@ use super::driver::{Driver, Piece};
 use super::state::{CommandOf, Inner, QueryOf};
 use crate::console::{Level, Line};
 use crate::protocol::{Ask, ReplyBody, Service};
+use crate::queries::TOO_MUCH;
 use crate::transfer::Transfer;
 use crate::trouble;
 use quorate::id::{GroupId, Slot};
@@ -80,6 +81,11 @@ impl<S: Service> Driver<S> {
     /// Answers a read that is linearizable now.
     pub(super) fn answer_read(&mut self, group: GroupId, reading: Reading<S>, io: &mut impl Io) {
         match reading {
+            Reading::Query(from, query)
+                if self.node.group(group).is_some_and(|it| it.state().is_too_long(&query)) =>
+            {
+                reply::<S>(group, from, ReplyBody::Rejected(TOO_MUCH.to_owned()), io);
+            }
             Reading::Query(from, query) => {
                 let answer = self.node.group(group).and_then(|it| it.state().answer(&query));
                 let body = answer.map_or(ReplyBody::Unknown, |it| ReplyBody::Answer(Inner(it)));

@@ -39,6 +39,11 @@ pub enum State<S> {
 }
 
 impl<S: Service> State<S> {
+    /// Whether the answer to a query is known to fit no frame.
+    pub(super) fn is_too_long(&self, query: &QueryOf<S>) -> bool {
+        matches!((self, query), (Self::Service(state), OneOf::Service(it)) if state.is_too_long(it))
+    }
+
     /// Answers a query. `None` if it is one of another kind of group.
     pub fn answer(&self, query: &QueryOf<S>) -> Option<AnswerOf<S>> {
         match (self, query) {
