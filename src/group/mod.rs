@@ -418,6 +418,14 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.replica.outcome(session_of(client), sequence.number())
     }
 
+    /// The response to one of a client's last critical commands whose [outcome](Self::outcome) is `Superseded`. Programs that share
+    /// a key need it: one step can apply a command of each.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn earlier_response(&self, client: ClientId, sequence: Index) -> Option<&S::Response> {
+        self.replica.earlier_response(session_of(client), sequence.number())
+    }
+
     /// Whether one part in `parts` of the log is used that Raft may use. The rest is for openings: without room for the
     /// next ones, no state could be certified any more, and the log could not be compacted.
     fn uses_log(&self, parts: usize) -> bool {

@@ -591,6 +591,15 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
+    /// The response to a critical command that is [superseded](Outcome::Superseded), while it is kept.
+    pub(crate) fn earlier_response(
+        &self,
+        session: ClientId,
+        sequence: u64,
+    ) -> Option<&S::Response> {
+        self.evicted.as_ref()?.response(session, sequence)
+    }
+
     /// The entries from `first` to `last`, as far as they are in the log.
     pub fn entries(
         &self,
@@ -950,6 +959,9 @@ impl<S: StateMachine> Replica<S> {
                 run_end = EntryId::new(run.term, run.last);
             }
             let at = Position { entry: EntryId::new(run_end.term, index), stamp: entry.stamp };
+            if let Some(evicted) = &mut self.evicted {
+                evicted.keep_replaced(&self.sessions, &entry.body);
+            }
             if let Body::Roster(command) = &entry.body {
                 if self.roster.apply(index, command) {
                     out.event(Event::RosterChanged { at: index });

@@ -155,6 +155,12 @@ impl<R: Codec> Sessions<R> {
         session.filter(|session| sequence > session.sequence)
     }
 
+    /// The number of a session's last command, and its response.
+    pub(super) fn last(&self, client: ClientId) -> Option<(u64, &R)> {
+        let session = self.sessions.get(&client)?;
+        Some((session.sequence, session.response.as_ref()?))
+    }
+
     pub(super) fn outcome(&self, client: ClientId, sequence: u64) -> Outcome<'_, R> {
         match self.sessions.get(&client) {
             Some(_) if sequence == 0 => Outcome::Opened,

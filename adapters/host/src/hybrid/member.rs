@@ -86,6 +86,9 @@ fn send_state<C>(to: Slot, bytes: Option<Vec<u8>>) -> Option<Effect<C>> {
     bytes.map(|it| Effect::Send(Members::only(to), Packet::State(it)))
 }
 
+/// How many accepted commands of one client may wait for their responses. Programs that share a key have one each.
+const ACCEPTED: usize = 64;
+
 /// A critical command that the council has accepted and that has not taken effect here.
 struct Accepted {
     /// The council's reply, which says only that the command was accepted, and the name of the request.
@@ -100,7 +103,7 @@ pub struct Member<S: Service<Command: Codec>, M = GroupCore<S>> {
     others: Members,
     council: council::Member<Rules<S>>,
     node: Work<S, M>,
-    accepted: BTreeMap<ClientId, Accepted>,
+    accepted: BTreeMap<(ClientId, Index), Accepted>,
     /// The last position of the council that the group knows.
     followed: Option<Index>,
     /// The requests of other members: for entries, for a state, and for a chunk of one.
@@ -461,8 +464,12 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
             postcard::take_from_bytes::<Answered<Decided<S::Response>, Epoch>>(&reply.result);
         match decoded {
             Ok((Answered::Done(Decided::Said(Answer::Accepted)), name)) if !reply.is_stale => {
-                let name = name.to_vec();
-                self.accepted.insert(reply.client, Accepted { reply, name });
+                let (client, name) = (reply.client, name.to_vec());
+                self.accepted.insert((client, reply.entry.index), Accepted { reply, name });
+                let own = (client, Index::ZERO)..=(client, Index::new(u64::MAX));
+                if let Some((&oldest, _)) = self.accepted.range(own).nth_back(ACCEPTED) {
+                    self.accepted.remove(&oldest);
+                }
                 None
             }
             _ => Some(Effect::Reply(reply)),
@@ -472,9 +479,14 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
     /// Answers the critical commands that have taken effect here.
     fn answer_accepted(&mut self, effects: &mut Vec<Effect<S::Command>>) {
         let (group, signer) = (self.node.core().inner().group(), self.council.signer());
-        self.accepted.retain(|client, accepted| {
+        self.accepted.retain(|(client, index), accepted| {
             let reply = &accepted.reply;
-            match group.outcome(*client, reply.entry.index) {
+            let earlier = || group.earlier_response(*client, *index);
+            let outcome = match group.outcome(*client, *index) {
+                Outcome::Superseded => earlier().map_or(Outcome::Superseded, Outcome::Done),
+                outcome => outcome,
+            };
+            match outcome {
                 Outcome::Done(response) => {
                     let answer = Answered::<_, Epoch>::Done(Decided::Done(response.clone()));
                     let at = Position { entry: reply.entry, stamp: reply.stamp };
@@ -485,7 +497,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
                     effects.extend(signed.map(Arc::new).map(Effect::Reply));
                     false
                 }
-                // Later commands of this client have taken effect since, so the response is lost.
+                // Many later commands of this client have taken effect since, so the response is lost.
                 Outcome::Superseded => false,
                 Outcome::Opened | Outcome::NoSession => true,
             }

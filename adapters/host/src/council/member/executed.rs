@@ -2,14 +2,19 @@
 //!
 //! The replicated state has the number and the answer of the last request of each client, but not the request.
 //! Two requests can have one number: a client's clock stood still, or two programs use its key. A member
-//! therefore remembers the names of the last requests, and writes them to its log.
+//! therefore remembers the names of the last requests, and writes them to its log. It also keeps their short replies in
+//! memory, because one program can ask again after the request of another was executed.
 
+use crate::signing::Reply;
 use quorate::id::{ClientId, Digest};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 /// How many requests of each client are remembered.
-const RECENT: usize = 16;
+const RECENT: usize = 64;
+/// The most bytes of a result that is kept beyond the next request of its client.
+const SHORT: usize = 128;
 
 /// The last request of a client: its number and its name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -40,6 +45,8 @@ struct History {
     /// All executed requests with a higher number than this one are in `recent`.
     since: u64,
     recent: VecDeque<(u64, Digest)>,
+    /// The short replies to the last requests.
+    replies: VecDeque<Arc<Reply>>,
 }
 
 /// The executed requests of all clients.
@@ -75,7 +82,7 @@ impl Executed {
         let mut known = std::mem::take(&mut self.clients);
         for (client, last) in state {
             let history = known.remove(&client).filter(|it| it.last == last);
-            let unnamed = History { last, since: last, recent: VecDeque::new() };
+            let unnamed = History { last, since: last, ..History::default() };
             self.clients.insert(client, history.unwrap_or(unnamed));
         }
     }
@@ -84,7 +91,24 @@ impl Executed {
     pub(in crate::council) fn restore(&mut self, it: LastRequest) {
         let LastRequest { client, sequence, name } = it;
         let recent = VecDeque::from([(sequence, name)]);
-        self.clients.insert(client, History { last: sequence, since: sequence, recent });
+        let history = History { last: sequence, since: sequence, recent, ..History::default() };
+        self.clients.insert(client, history);
+    }
+
+    /// Keeps the reply to a request that was executed, if it is short.
+    pub(super) fn keep_reply(&mut self, reply: &Arc<Reply>) {
+        let history = self.clients.get_mut(&reply.client).filter(|_| reply.result.len() <= SHORT);
+        let Some(History { replies, .. }) = history else { return };
+        if replies.len() >= RECENT {
+            replies.pop_front();
+        }
+        replies.push_back(Arc::clone(reply));
+    }
+
+    /// The reply to the request with this name, while it is kept. A result ends with that name.
+    pub(super) fn reply_to(&self, client: ClientId, name: Digest) -> Option<Arc<Reply>> {
+        let replies = &self.clients.get(&client)?.replies;
+        replies.iter().find(|it| it.result.ends_with(name.bytes())).cloned()
     }
 
     /// The name of the last request of a client.

@@ -339,6 +339,9 @@ impl<S: Service> Member<S> {
                 }
             }
             Fate::Void | Fate::Unknown => {
+                if let Some(reply) = self.executed.reply_to(client, it.name) {
+                    return effects.push(Effect::Reply(reply));
+                }
                 return self.refuse(now, &it, fate == Fate::Void, effects);
             }
         }

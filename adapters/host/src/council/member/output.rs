@@ -42,6 +42,7 @@ impl<S: Service> Member<S> {
         if let Some(reply) = self.signer.reply(client, sequence, at, &bytes, false) {
             let (reply, is_long) = (Arc::new(reply), bytes.len() > LONG);
             effects.push(Effect::Reply(Arc::clone(&reply)));
+            self.executed.keep_reply(&reply);
             self.replies.insert(client, reply);
             if is_long {
                 forget(&mut self.replies, LONG_REPLIES);
