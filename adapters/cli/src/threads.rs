@@ -3,6 +3,7 @@
 
 use std::pin::Pin;
 use std::sync::Mutex;
+use std::sync::mpsc::channel;
 use std::thread;
 
 /// The work of a thread, as a trait object.
@@ -30,6 +31,29 @@ pub(crate) fn at_once<T: Send>(count: usize, work: impl Fn(usize) -> T + Sync) -
         }
     });
     results.into_inner().unwrap_or_default()
+}
+
+/// Does `work` for each item on its own thread, and returns the results once they are enough or all are there. So a node that is
+/// silent does not delay a result that the others settle.
+pub(crate) fn until_enough<I: Send + 'static, T: Send + 'static>(
+    items: impl IntoIterator<Item = I>,
+    work: impl Fn(I) -> Option<T> + Clone + Send + 'static,
+    are_enough: impl Fn(&[T]) -> bool,
+) -> Vec<T> {
+    let (sender, arriving) = channel();
+    for item in items {
+        let (sender, work) = (sender.clone(), work.clone());
+        // An item whose thread cannot be started has no result.
+        drop(thread::Builder::new().spawn(boxed(move || drop(sender.send(work(item))))));
+    }
+    drop(sender);
+    let mut results = Vec::new();
+    while !are_enough(&results)
+        && let Ok(result) = arriving.recv()
+    {
+        results.extend(result);
+    }
+    results
 }
 
 fn run(count: usize, work: &(dyn Fn(usize) + Sync)) {

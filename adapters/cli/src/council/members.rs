@@ -4,11 +4,12 @@ use super::asking::{connect, failed, no_answer_from};
 use crate::log;
 use crate::output::{Waiting, show};
 use crate::supervised::Ended;
-use crate::threads::at_once;
+use crate::threads::until_enough;
 use crate::verdict::{Failure, Verdict};
 use quorate::group::{Answer, Decree};
 use quorate::id::{GroupId, Members, Slot};
 use quorate::lease::Custody;
+use quorate::quorum;
 use quorate_host::council::config::Config as CouncilConfig;
 use quorate_host::council::{Answered, Asked};
 use quorate_host::hybrid::{
@@ -50,11 +51,18 @@ pub(crate) fn council(
 fn ask_all(config: &Config, asker: &Asker) -> Result<CouncilConfig, Failure> {
     let group = GroupId::new(config.node.group.id);
     let members = &config.node.members;
-    let answers = at_once(members.len(), |at| {
-        let answer = asker.answer(&members[at].address, group, ONE, trouble::GENERATION);
-        answer.ok().flatten().and_then(|it| Present::read(&it))
-    });
-    let answers: Vec<Present> = answers.into_iter().flatten().flatten().collect();
+    let asker = asker.clone();
+    let ask = move |address: String| {
+        Present::read(&asker.answer(&address, group, ONE, trouble::GENERATION).ok()??)
+    };
+    // Then the other nodes are too few to be believed.
+    let most = members.len().saturating_sub(quorum::liars(config.council.members.len()));
+    let do_most_agree = |answers: &[Present]| {
+        let said = |it: &Present| (it.generation, it.members);
+        let alike = |one| answers.iter().filter(|other| said(other) == said(one)).count();
+        answers.last().is_some_and(|last| alike(last) >= most)
+    };
+    let answers = until_enough(members.iter().map(|it| it.address.clone()), ask, do_most_agree);
     present_council(config, &answers).ok_or_else(|| {
         Failure::NoAnswer(format!(
             "{} of {} nodes have answered who the members are, or the file lacks a member; more must answer the same \

@@ -1,7 +1,7 @@
 //! Reads from a group with Raft and PBFT whose members are too old to sign them.
 
 use crate::output::tell;
-use crate::threads::at_once;
+use crate::threads::until_enough;
 use crate::verdict::Failure;
 use quorate::id::GroupId;
 use quorate::lease::Table;
@@ -43,11 +43,15 @@ impl Unsigned {
     pub(crate) fn if_needed(&mut self) -> Option<&mut Client<Table>> {
         let Self { asker, nodes, group, liars, .. } = self;
         let is_needed = self.is_needed.get_or_insert_with(|| {
-            let is_old = at_once(nodes.len(), |at| {
-                let figures = asker.answer(&nodes[at], *group, ONE, trouble::FIGURES);
-                figures.is_ok_and(|it| !it.unwrap_or_default().contains("rules_known"))
-            });
-            let are_old = is_old.into_iter().flatten().filter(|it| *it).count() > *liars;
+            let (asker, group) = (asker.clone(), *group);
+            let is_old = move |node: String| {
+                let figures = asker.answer(&node, group, ONE, trouble::FIGURES).ok()?;
+                Some(!figures.unwrap_or_default().contains("rules_known"))
+            };
+            let most = nodes.len().saturating_sub(*liars);
+            let are_most_new = |old: &[bool]| old.iter().filter(|it| !**it).count() >= most;
+            let old = until_enough(nodes.clone(), is_old, are_most_new);
+            let are_old = old.into_iter().filter(|it| *it).count() > *liars;
             if are_old {
                 tell("members of version 0.1.0 sign no reads, so Raft's leader answers, and it may lie; upgrade them");
             }
