@@ -286,7 +286,7 @@ fn on_tokio(
 /// The future is ready once the process has got SIGTERM or SIGINT and has answered its HTTP requests. That may have been before this
 /// call, while a node ended that starts anew in the same process.
 #[cfg(unix)]
-fn stop_signal() -> io::Result<impl Future<Output = ()>> {
+pub(crate) fn stop_signal() -> io::Result<impl Future<Output = ()>> {
     static STOPPED: Mutex<Option<watch::Receiver<bool>>> = Mutex::new(None);
     let mut known = STOPPED.lock().unwrap_or_else(PoisonError::into_inner);
     let mut stopped = match &*known {
@@ -325,7 +325,7 @@ fn watch_signals() -> io::Result<watch::Receiver<bool>> {
 
 /// The future is ready when the user presses Ctrl-C.
 #[cfg(not(unix))]
-fn stop_signal() -> io::Result<impl Future<Output = ()>> {
+pub(crate) fn stop_signal() -> io::Result<impl Future<Output = ()>> {
     Ok(async {
         let _ = tokio::signal::ctrl_c().await;
         crate::http::finish().await;

@@ -28,10 +28,11 @@ use quorate_std::council::{Node, StartError};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
+use tokio::runtime::Builder;
 
 #[derive(Subcommand, Debug)]
 pub(crate) enum Council {
-    /// Run a member of a Byzantine group that keeps leases, until the process is killed.
+    /// Run a member of a Byzantine group that keeps leases, until it gets SIGTERM or SIGINT.
     Serve {
         /// The member's configuration file, in TOML.
         #[arg(long, value_name = "FILE")]
@@ -126,7 +127,7 @@ fn show_key(file: &Path) -> Verdict {
         // Creates the folder and syncs it, so that the new file's name is durable.
         RealDisk::open(folder).map_err(|error| refused(&error))?;
     }
-    let keys = Keys::open(file).map_err(|error| refused(&error))?;
+    let keys = Keys::open(file).map_err(|error| refused(&format!("{}: {error}", file.display())))?;
     crate::output::show(&keys.public().to_string())
 }
 
@@ -142,6 +143,10 @@ fn serve(
     log::start(false);
     let logger = logger(format!("member {me}"));
     let http = http.map(ForMember::listen).transpose()?;
+    let no_thread = |error| Failure::Refused(StartError::Threads(error).to_string());
+    // This runtime only waits for a signal.
+    let signals = Builder::new_multi_thread().worker_threads(1).build().map_err(no_thread)?;
+    let signal = crate::serve::stop_signal().map_err(no_thread)?;
     let node = Node::start_with(&config, settings, leases::Leases::new(), liar, logger);
     let node = node.map_err(|error| {
         Ended::by(
@@ -160,5 +165,12 @@ fn serve(
     let identity = settings.identity.as_ref();
     // Ends when this function returns.
     let _http = http.map(|http| http.start(&format!("member {me}"), identity, node.monitor()));
-    node.wait().map_err(Ended::logged)
+    let stop = node.stopper();
+    signals.spawn(crate::threads::task(async move {
+        signal.await;
+        stop.stop();
+    }));
+    node.wait().map_err(Ended::logged)?;
+    log::info(format!("member {me} of group {} has ended", config.group));
+    Ok(())
 }

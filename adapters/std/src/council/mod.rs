@@ -14,7 +14,7 @@ mod net;
 mod requests;
 pub mod status;
 
-use crate::node::boxed;
+use crate::node::{Stop, boxed};
 use links::Links;
 use net::Server;
 use quorate::id::{ClientId, GroupId, Members};
@@ -88,7 +88,7 @@ pub type Tell = Logger;
 /// A running member.
 pub struct Node {
     address: SocketAddr,
-    stop: Box<dyn Fn() + Send + Sync>,
+    stop: Stop,
     monitor: Monitor,
     stepping: JoinHandle<Result<(), Stopped>>,
 }
@@ -191,7 +191,7 @@ impl Node {
             let _ = writing.join();
             ended
         })?;
-        let stop = Box::new(move || drop(stop.send(Event::Stop)));
+        let stop = Stop::new(move || drop(stop.send(Event::Stop)));
         Ok(Self { address, stop, monitor, stepping })
     }
 
@@ -209,7 +209,13 @@ impl Node {
 
     /// Asks the member to stop. [`wait`](Node::wait) returns when it has stopped.
     pub fn stop(&self) {
-        (self.stop)();
+        self.stop.stop();
+    }
+
+    /// A handle that can stop the member while another thread is in [`wait`](Node::wait).
+    #[must_use]
+    pub fn stopper(&self) -> Stop {
+        self.stop.clone()
     }
 
     /// Waits until the member has stopped.
