@@ -51,8 +51,9 @@ pub(crate) enum GroupCommand {
 /// The options of these commands.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Nodes {
-    /// The nodes, as HOST:PORT, separated by commas.
-    #[arg(long = "nodes", value_name = "A,B,C", required = true, value_delimiter = ',', value_parser = address)]
+    /// The nodes, as HOST:PORT, separated by commas; or set QUORATE_NODES.
+    #[arg(id = "nodes", long = "nodes", value_name = "A,B,C", default_value = crate::trial::NODE)]
+    #[arg(value_delimiter = ',', value_parser = address)]
     addresses: Vec<String>,
     /// How long to wait for an answer, such as 500ms, 10s or 2m.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]

@@ -25,8 +25,10 @@ pub(super) fn complete(
         && command.value_source("nodes") == Some(ValueSource::DefaultValue)
         && command.get_raw("nodes").is_some_and(|it| it.eq([trial::NODE]))
         && has("council") != Some(true);
+    // `check` connects to nothing: its option names the certificate to examine.
+    let connects = arguments.get(1).is_some_and(|it| it != "check");
     let lacks_identity =
-        takes(&arguments, first_option, "identity") && has("identity") == Some(false);
+        connects && takes(&arguments, first_option, "identity") && has("identity") == Some(false);
 
     let mut used = Vec::new();
     for (is_lacking, option, variable) in [

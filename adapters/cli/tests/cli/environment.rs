@@ -14,6 +14,7 @@ fn the_environment_names_the_nodes_unless_the_command_line_does() {
     assert!(with("wrong", &format!("lease list --nodes {address}")).done().contains("ann"));
     let line = with("wrong", "lease list").failed(2);
     assert!(line.contains("QUORATE_NODES") && line.contains("write HOST:PORT"), "{line}");
+    assert!(with("wrong", "group list").failed(2).contains("with QUORATE_NODES"));
     let line = with("wrong", "lease list --council no.toml --key no.key").failed(2);
     assert!(line.starts_with("no.toml"), "{line}");
 }
@@ -25,6 +26,8 @@ fn the_environment_names_the_identity_for_commands_that_take_one() {
     assert!(line.contains("QUORATE_IDENTITY") && line.contains("no/such.pem"), "{line}");
     assert!(!with("status --identity other.pem").failed(2).contains("no/such.pem"));
     with("completions bash").done();
+    let line = with("check --config no.toml").failed(2);
+    assert!(line.starts_with("no.toml"), "{line}");
 }
 
 #[test]
