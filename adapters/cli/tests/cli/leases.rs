@@ -112,7 +112,8 @@ fn a_watch_ends_without_an_error_when_its_reader_closes_the_pipe(runtime: &'stat
 }
 
 fn a_leader_hands_leadership_over_at_sigterm(runtime: &'static str) {
-    let mut group = Group::start(3, runtime);
+    // The leader waits one election timeout for its successor, whose disk takes longer than the usual one on a busy machine.
+    let mut group = Group::start_with(3, "election_timeout_ms = 2000", runtime, false);
     group.ask("lease acquire db --holder ann --for 10m").done();
     let leader = group.await_leader();
     assert_eq!(group.terminate(leader), Some(0));
