@@ -57,10 +57,11 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
             renew(&mut Requests::to(&group), &scope, Token::new(Index::new(token)), config, json)
         }
         LeaseCommand::Release { scope, token, group, json } => {
-            release(&mut LeaseClient::connect(&group)?, &scope, Token::new(Index::new(token)), json)
+            let token = Token::new(Index::new(token));
+            Requests::to(&group).make(|client| release(client, &scope, token, json))
         }
         LeaseCommand::Get { scope, group, json } => {
-            get(&mut LeaseClient::connect(&group)?, &scope, json)
+            Requests::to(&group).make(|client| get(client, &scope, json))
         }
         LeaseCommand::Migrate {
             scope,
@@ -191,6 +192,15 @@ impl LeaseClient {
             },
         }
     }
+
+    /// Reads without a place in the order of a Byzantine group. The answer may be old.
+    fn read_stale(&mut self, query: Query) -> Result<Answer, Failure> {
+        let Self::Byzantine(client) = self else { return self.read(query) };
+        match asking::ask(client, &Asked::StaleRead(query))? {
+            Answered::Read(answer) => Ok(answer),
+            Answered::Done(_) => Err(unexpected_answer()),
+        }
+    }
 }
 
 fn acquire(acquisition: &Acquisition, json: bool) -> Verdict {
@@ -203,7 +213,12 @@ fn acquire(acquisition: &Acquisition, json: bool) -> Verdict {
     });
     let held = acquisition.obtain(&mut client, &Held::is_worth_reporting, &Stop::default())?;
     drop(waiting);
-    show_held(scope, holder, held, json)
+    show_held(scope, holder, held, json).inspect_err(|failure| {
+        if *failure != Failure::OutputClosed {
+            // The user is told of a failure, and so will not release the lease. If this fails too, it runs out.
+            let _ = client.send(Command::Release { scope: scope.name, token: held.token });
+        }
+    })
 }
 
 fn renew(
@@ -448,16 +463,23 @@ struct ReleasedObject<'a> {
 }
 
 fn show_held(scope: &Given, holder: &Given, held: Held, json: bool) -> Verdict {
-    show_lease(scope, holder, held.token, held.left(), json)
+    let shown = show_lease(scope, holder, held.token, held.left(), json);
+    // A full pipe can delay the output for any time.
+    check_left(scope, holder, held.token, held.left()).and(shown)
 }
 
-/// Prints a lease. One with no time left is a failure, because a script takes success to mean that the lease is held.
-fn show_lease(scope: &Given, holder: &Given, token: Token, left: Duration, json: bool) -> Verdict {
+/// A lease with no time left is a failure, because a script takes success to mean that the lease is held.
+fn check_left(scope: &Given, holder: &Given, token: Token, left: Duration) -> Verdict {
     if ms(left) == 0 {
         return Err(Failure::Refused(format!(
             "{scope} is not held: by this computer's clock, the lease of {holder} with token {token} has run out"
         )));
     }
+    Ok(())
+}
+
+fn show_lease(scope: &Given, holder: &Given, token: Token, left: Duration, json: bool) -> Verdict {
+    check_left(scope, holder, token, left)?;
     if json {
         return show_json(&LeaseObject { scope, holder, token, expires_in_ms: ms(left) });
     }

@@ -1,27 +1,29 @@
 //! Obtains a lease with time left to use it, and waits for it if asked to.
 
-use super::refusal;
 use super::requests::Requests;
+use super::{refusal, time_until};
 use crate::arguments::LeaseGroup;
 use crate::names::Given;
 use crate::output::tell;
 use crate::verdict::Failure;
 use quorate::lease::{Command, Response, Token, holder};
 use quorate::time::Span;
-use quorate_host::lease::{Answer, Query};
+use quorate_host::lease::{Answer, Lease};
 use quorate_host::lifecycle::uptime;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// How often a client that waits asks whether the lease is free.
 const POLL: Duration = Duration::from_millis(100);
-/// The same where members sign: each request takes a place in the order.
+/// The same where members sign.
 const SIGNED_POLL: Duration = Duration::from_secs(1);
+/// Where members sign, how long a client that waits believes hints before it sends an acquisition again. They may be lies.
+const LONGEST_BELIEF: Duration = Duration::from_secs(30);
 /// How often a lease is renewed because the last answer came too late, before the client gives up.
 const LATE_ANSWERS: usize = 3;
 /// The longest time for which a client that waits repeats one acquisition. No lease lasts longer.
 const LONGEST_REQUEST: Duration = Duration::from_secs(24 * 3_600);
-/// The same where members sign. They remember only a key's last answer, so a request whose key is shared may never get one.
+/// The same where members sign. If they have forgotten an answer, or were replaced, the request never gets one.
 const LONGEST_SIGNED_REQUEST: Duration = Duration::from_secs(30);
 /// How often a pause reads the clock. The system's timers stand still while the computer is suspended.
 const TICK: Duration = Duration::from_millis(500);
@@ -179,6 +181,8 @@ impl Acquisition {
             stop,
             until,
             is_taken: false,
+            refused: None,
+            asked_at: uptime(),
             unused: None,
         };
         let mut was_slow = false;
@@ -214,6 +218,10 @@ struct Attempts<'a> {
     until: Duration,
     /// Whether the last attempt found the scope taken.
     is_taken: bool,
+    /// The token of the lease because of which the last acquisition was refused.
+    refused: Option<Token>,
+    /// The [`uptime`] at which the last acquisition was answered.
+    asked_at: Duration,
     /// A lease that was granted too late to be used, and is not released yet.
     unused: Option<Token>,
 }
@@ -229,7 +237,9 @@ impl Attempts<'_> {
             return Err(Missed::ForGood(Failure::Refused(format!("{scope} is no longer wanted"))));
         }
         let sent = uptime();
-        let held = match self.acquire()? {
+        let response = self.acquire()?;
+        self.asked_at = uptime();
+        let held = match response {
             Response::Granted { token, duration, .. } => {
                 Held { token, duration, sent, config: *config }
             }
@@ -239,6 +249,9 @@ impl Attempts<'_> {
                 renewed.map_err(|refused| Missed::Taken(refusal(scope, Some(token), &refused)))?
             }
             taken @ (Response::Held { .. } | Response::Expired { .. }) => {
+                if let Response::Held { token, .. } = taken {
+                    self.refused = Some(token);
+                }
                 return Err(Missed::Taken(refusal(scope, None, &taken)));
             }
             other => return Err(Missed::ForGood(refusal(scope, None, &other))),
@@ -260,16 +273,22 @@ impl Attempts<'_> {
     }
 
     /// Reads the lease before an acquisition. So the user soon hears of a group that does not answer, and a client that waits
-    /// writes nothing to Raft's log.
+    /// writes nothing to the log.
     fn look(&mut self) -> Result<(), Missed> {
         let Acquisition { scope, holder, group, .. } = self.wanted;
-        if self.is_taken && group.council.is_some() {
+        let is_signed = group.council.is_some();
+        if is_signed && self.is_taken && uptime() >= self.asked_at + LONGEST_BELIEF {
             return Ok(());
         }
-        match self.client.make(|it| it.read(Query::One { scope: scope.name }))? {
-            // The first acquisition is always sent, so that a wrong one is refused at once. A lease with the holder's own name may
-            // have migrated to it, and then an acquisition claims it.
-            Answer::Lease(Some(lease)) if self.is_taken && lease.holder != holder.name => {
+        // A new lease with the holder's own name may have migrated to it, and then an acquisition claims it.
+        let is_foreign = |it: &Lease| it.holder != holder.name || Some(it.token) == self.refused;
+        // A Byzantine group notices that a lease has run out only when it orders a request.
+        let is_current = |it: &Lease| !is_signed || !time_until(it.expires_at).is_zero();
+        match self.client.glance(scope.name, self.is_taken)? {
+            // The first acquisition is always sent, so that a wrong one is refused at once.
+            Answer::Lease(Some(lease))
+                if self.is_taken && is_foreign(&lease) && is_current(&lease) =>
+            {
                 let (holder, token, expires_at) = (lease.holder, lease.token, lease.expires_at);
                 Err(Missed::Taken(refusal(
                     scope,

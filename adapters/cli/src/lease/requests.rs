@@ -4,7 +4,9 @@ use super::LeaseClient;
 use crate::arguments::LeaseGroup;
 use crate::threads::boxed;
 use crate::verdict::Failure;
-use quorate::lease::{Command, Response};
+use quorate::lease::{Command, Name, Response};
+use quorate_host::hybrid;
+use quorate_host::lease::{Answer, Query};
 use std::thread;
 use std::time::Duration;
 
@@ -13,11 +15,35 @@ use std::time::Duration;
 pub(super) struct Requests {
     group: LeaseGroup,
     raft: Option<LeaseClient>,
+    /// The way through Raft in a group with both protocols.
+    unsigned: Option<Box<Self>>,
 }
 
 impl Requests {
     pub(super) fn to(group: &LeaseGroup) -> Self {
-        Self { group: group.clone(), raft: None }
+        let both = group.council.as_ref().and_then(|it| hybrid::Config::load(it).ok()?);
+        let unsigned = both.map(|hybrid::Config { node, .. }| {
+            let nodes = node.members.iter().map(|it| it.address.clone()).collect();
+            let number = node.group.id;
+            Box::new(Self::to(&LeaseGroup {
+                nodes,
+                number,
+                council: None,
+                key: None,
+                ..group.clone()
+            }))
+        });
+        Self { group: group.clone(), raft: None, unsigned }
+    }
+
+    /// Reads a lease in the way that costs the group least: the signed requests of many clients that wait would hold up the
+    /// holder's renewals. Where members sign, the answer is only a hint.
+    pub(super) fn glance(&mut self, scope: Name, may_be_old: bool) -> Result<Answer, Failure> {
+        let query = Query::One { scope };
+        if let Some(Ok(answer)) = self.unsigned.as_mut().map(|it| it.glance(scope, may_be_old)) {
+            return Ok(answer);
+        }
+        self.make(|client| if may_be_old { client.read_stale(query) } else { client.read(query) })
     }
 
     /// Gives up a signed request after this time at the latest. If its key is shared, its answer may be lost for good.

@@ -4,7 +4,6 @@ use super::timing::Timing;
 use crate::lease::holding::{Acquisition, Held, Stop};
 use crate::lease::requests::Requests;
 use crate::lease::{refusal, released};
-use crate::names::Given;
 use crate::threads::boxed;
 use crate::verdict::{Failure, Verdict};
 use quorate::lease::Command;
@@ -37,7 +36,7 @@ pub(super) fn start(
         let mut client = Requests::to(&wanted.group);
         let is_enough = |held| Timing::of(held, grace).allows_start();
         tell(match wanted.obtain(&mut client, &is_enough, &stop) {
-            Ok(held) => News::Released(keep(&mut client, &wanted.scope, held, grace, &stop, &tell)),
+            Ok(held) => News::Released(keep(&mut client, &wanted, held, grace, &stop, &tell)),
             Err(failure) => News::NotAcquired(failure),
         });
     };
@@ -47,14 +46,14 @@ pub(super) fn start(
 /// Renews the lease until `stop` is asked, and then releases it.
 fn keep(
     client: &mut Requests,
-    scope: &Given,
+    wanted: &Acquisition,
     mut held: Held,
     grace: Option<Duration>,
     stop: &Stop,
     tell: &dyn Fn(News),
 ) -> Verdict {
     tell(News::Held(held));
-    let token = held.token;
+    let (scope, token) = (&wanted.scope, held.token);
     client.limit_signed(Timing::of(held, grace).period());
     let mut next = Timing::of(held, grace).renew_at();
     while stop.pause_until(next) {
@@ -69,5 +68,6 @@ fn keep(
         };
         tell(news);
     }
-    released(scope, token, &client.send(Command::Release { scope: scope.name, token })?)
+    let release = Command::Release { scope: scope.name, token };
+    released(scope, token, &client.make_within(wanted.group.timeout, |it| it.send(release))?)
 }
