@@ -51,6 +51,10 @@ type_and_expect(f"{run} sh -c 'echo $((6 * 7)); exec sleep 100' | (read a; echo 
 type_and_expect("more\n", "got more")
 type_and_expect("\x03", "ready> ")
 type_and_expect("echo code ${PIPESTATUS[0]}\n", "code 130")
+# Ctrl-C reaches a command that has made a process group of its own, and ends the shell's loop.
+type_and_expect(f"for n in 1 2; do {run} timeout 100 sh -c 'echo $((6 * 8)); exec sleep 100'; done\n", r"48\s")
+type_and_expect("\x03", "ready> ")
+type_and_expect("echo code $? round $n\n", "code 130 round 1")
 type_and_expect(f'"$Q" lease get terminal --nodes {nodes}\n', "terminal is not held")
 os.write(terminal, b"exit\n")
 print("terminal: ok")

@@ -41,6 +41,11 @@ for n in 1 2 3; do
 done
 "$program" lease list --nodes "$nodes" --timeout 60s >/dev/null || fail "the group does not answer"
 "$tests/terminal.py" "$program" "$nodes" || fail "a job on a terminal has failed"
+# Where `/proc` is that of an outer namespace, a daemon is found too. Not every system lets a user make a namespace.
+if unshare -rpf true 2>/dev/null; then
+    timeout -s KILL 60 unshare -rpf --kill-child "$program" lease run inner --nodes "$nodes" -- \
+        sh -c 'setsid sh -c "touch left; exec sleep 100" & until [ -e left ]; do sleep 0.05; done' || fail "a daemon was not ended"
+fi
 
 # The job is hard to end: its writer is a child in a process group of its own, and ignores SIGTERM.
 cat >job <<'END'
@@ -81,7 +86,7 @@ is_awake() { sleep 0.2; [[ $(ps -o stat= -p "$1") != T* ]]; }
 has_ended() { ! signal -0 "$1"; }
 
 next
-for fault in finish pause kill guardian leader terminate pause-both quorum pause-waiting finish kill leader pause terminate; do
+for fault in finish pause kill guardian leader terminate pause-both quorum pause-waiting pause-guardian kill leader pause terminate; do
     echo "token $token: $fault"
     was=$runner
     case $fault in
@@ -90,7 +95,8 @@ for fault in finish pause kill guardian leader terminate pause-both quorum pause
         kill) signal -KILL $runner; next ;;
         guardian) signal -KILL $guardian; next ;;
         pause) signal -STOP $runner; next; signal -CONT $was ;;
-        pause-both) signal -STOP $guardian; await "a guardian that is continued" is_awake $guardian; signal -STOP $runner; next; signal -CONT $was ;;
+        pause-guardian) signal -STOP $guardian; await "a guardian that is continued" is_awake $guardian; touch finish$token; next ;;
+        pause-both) signal -STOP $runner; sleep 0.1; signal -STOP $guardian; next; signal -CONT $was ;;
         pause-waiting)
             waiting=$(for worker in "${workers[@]::10}"; do pgrep -P "$worker"; done | grep -vx $runner)
             signal -STOP $waiting; touch finish$token; next; signal -CONT $waiting ;;

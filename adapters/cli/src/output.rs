@@ -2,6 +2,8 @@
 
 use crate::threads::boxed;
 use crate::verdict::{Failure, Verdict};
+use rustix::process::getpgrp;
+use rustix::termios::tcgetpgrp;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
@@ -101,7 +103,9 @@ impl Waiting {
             let mut is_shown = false;
             while stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
                 let line = format!("\rquorate: {what}, {:.1} s", began.elapsed().as_secs_f32());
-                is_shown = io::stderr().write_all(line.as_bytes()).is_ok();
+                // A job in the background would write over the shell's prompt.
+                let is_behind = tcgetpgrp(io::stderr()).is_ok_and(|group| group != getpgrp());
+                is_shown = !is_behind && io::stderr().write_all(line.as_bytes()).is_ok();
                 pause = INTERVAL;
             }
             if is_shown {

@@ -6,8 +6,10 @@
 //!    └─ COMMAND          with all that it starts (`processes`)
 //! ```
 //!
-//! The runner and the guardian each end the command if the other is killed or paused.
+//! The runner and the guardian each end the command if the other is killed or paused. If both are paused, the kernel continues
+//! the guardian (`alarm`).
 
+mod alarm;
 mod guardian;
 mod keeper;
 mod link;
@@ -20,6 +22,7 @@ use super::holding::{Acquisition, Held, Stop};
 use crate::arguments::Job;
 use crate::names::Given;
 use crate::output::{Waiting, tell};
+use crate::threads::boxed;
 use crate::verdict::{Failure, Verdict};
 use keeper::News;
 use link::{Link, Order, Report};
@@ -29,11 +32,13 @@ use quorate::time::Span;
 use quorate_host::lifecycle::uptime;
 use quorate_host::store::random;
 use rustix::process::{Pid, Signal, kill_process};
+use std::cell::Cell;
 use std::ffi::OsString;
 use std::os::fd::OwnedFd;
 use std::process::{self, Child, Command};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use std::{fs, io};
 use timing::{Timing, wait_until};
@@ -42,6 +47,8 @@ use timing::{Timing, wait_until};
 const LOST: i32 = 75;
 /// How many events may wait for the thread that keeps the deadlines.
 const EVENTS: usize = 16;
+/// How long a release may still take after a signal. That signal can be the one that has ended the command.
+const HURRIED_RELEASE: Duration = Duration::from_secs(1);
 
 /// What the runner's main thread hears from its other threads.
 enum Event {
@@ -49,6 +56,14 @@ enum Event {
     Keeper(News),
     /// None once the guardian has ended.
     Guardian(Option<Report>),
+}
+
+/// How a job has ended.
+enum End {
+    /// With this exit code.
+    Code(i32),
+    /// The lease was lost, for this reason.
+    Lost(String),
 }
 
 /// Runs the job, and ends this process with its exit code. Returns only if the command was not started.
@@ -68,18 +83,53 @@ pub(super) fn run(job: Job) -> Verdict {
             "cannot start the command: {error}; check the limits of this process"
         ))
     };
-    on_signals(move |sent| drop(signals.send(Event::Signal(sent)))).map_err(unable)?;
+    let tell_signal = move |sent: Sent| {
+        let code = sent.is_for_command().then(|| SIGNALLED + sent.signal.as_raw());
+        // Then the runner only writes its last message, which a full standard error can block for ever.
+        if let (Err(_), Some(code)) = (signals.send(Event::Signal(sent)), code) {
+            process::exit(code);
+        }
+    };
+    on_signals(tell_signal).map_err(unable)?;
     let tell_news = move |it| drop(news.send(Event::Keeper(it)));
     keeper::start(Arc::clone(&wanted), grace, Arc::clone(&stop), tell_news).map_err(unable)?;
 
-    let runner = Runner { wanted, grace, stop, sender, events };
-    let code = match runner.await_lease()? {
+    let scope = wanted.scope.clone();
+    let runner = Runner { wanted, grace, stop, sender, events, is_interrupted: Cell::new(false) };
+    let end = match runner.await_lease()? {
         Ok(held) => runner.supervise(held, &command).map_err(unable),
-        Err(signal) => Ok(SIGNALLED + signal.as_raw()),
+        Err(signal) => Ok(End::Code(SIGNALLED + signal.as_raw())),
     };
     // No process of the command is left here.
-    runner.release(matches!(code, Ok(LOST)));
-    process::exit(code?)
+    let code = match end {
+        Ok(End::Lost(why)) => {
+            let line = format!("the lease of {scope} is lost, and the command was ended: {why}");
+            // On another thread, so that a full standard error does not delay the release.
+            let telling = thread::Builder::new().spawn(boxed(move || tell(&line)));
+            let _ = runner.release();
+            drop(runner);
+            drop(telling.map(JoinHandle::join));
+            process::exit(LOST)
+        }
+        Ok(End::Code(code)) => Ok(code),
+        Err(failure) => Err(failure),
+    };
+    let (released, is_interrupted) = (runner.release(), runner.is_interrupted.get());
+    if let Err(why) = released {
+        drop(runner);
+        tell(&format!("the lease of {scope} may be left to run out: {why}"));
+    }
+    exit(code?, is_interrupted)
+}
+
+/// Ends this process. If Ctrl-C has ended the job, SIGINT ends the process too: only then does a shell leave its loop or script.
+fn exit(code: i32, is_interrupted: bool) -> ! {
+    let interrupt = Signal::INT.as_raw();
+    // No signal of its own ends the first process of a container.
+    if is_interrupted && code == SIGNALLED + interrupt && process::id() != 1 {
+        let _ = signal_hook::low_level::emulate_default_handler(interrupt);
+    }
+    process::exit(code)
 }
 
 /// The holder's name if the user gives none. It ends with a random number, because containers can share a host name and a process id.
@@ -104,17 +154,28 @@ struct Runner {
     stop: Arc<Stop>,
     sender: SyncSender<Event>,
     events: Receiver<Event>,
+    /// Whether the user has pressed Ctrl-C.
+    is_interrupted: Cell<bool>,
 }
 
 impl Runner {
+    /// Waits for an event. Returns none at `until`, or earlier.
+    fn next(&self, until: Duration) -> Option<Event> {
+        let event = wait_until(&self.events, until);
+        if let Some(Event::Signal(Sent { signal: Signal::INT, is_key: true })) = event {
+            self.is_interrupted.set(true);
+        }
+        event
+    }
+
     /// Waits for the lease, or for a signal that ends the wait.
     fn await_lease(&self) -> Result<Result<Held, Signal>, Failure> {
         let _waiting = Waiting::show("waiting for the lease");
         loop {
-            match wait_until(&self.events, Duration::MAX) {
+            match self.next(Duration::MAX) {
                 Some(Event::Keeper(News::Held(held))) => return Ok(Ok(held)),
                 Some(Event::Keeper(News::NotAcquired(failure))) => return Err(failure),
-                Some(Event::Signal(sent)) if sent.signal != Signal::CHILD => {
+                Some(Event::Signal(sent)) if sent.is_for_command() => {
                     return Ok(Err(sent.signal));
                 }
                 _ => {}
@@ -122,8 +183,8 @@ impl Runner {
         }
     }
 
-    /// Runs the command until all its processes have ended. Returns the exit code.
-    fn supervise(&self, held: Held, command: &[OsString]) -> io::Result<i32> {
+    /// Runs the command until all its processes have ended.
+    fn supervise(&self, held: Held, command: &[OsString]) -> io::Result<End> {
         let mut processes = Processes::adopt()?;
         let mut deadlines = Timing::of(held, self.grace).deadlines();
         let (mut guardian, link) = self.start_guardian(held, command)?;
@@ -139,7 +200,7 @@ impl Runner {
                 // The guardian should have ended by now, so it may be paused.
                 let _ = kill_process(Pid::from_child(&guardian), Signal::KILL);
             }
-            match wait_until(&self.events, deadlines.kill) {
+            match self.next(deadlines.kill) {
                 Some(Event::Keeper(News::Held(held))) => {
                     (deadlines, trouble) = (Timing::of(held, self.grace).deadlines(), None);
                     order(Order::Deadlines(deadlines));
@@ -149,13 +210,14 @@ impl Runner {
                     trouble = Some(failure);
                     order(Order::End);
                 }
-                Some(Event::Signal(Sent { signal: Signal::CHILD, .. })) => {
+                Some(Event::Signal(sent)) if !sent.is_for_command() => {
                     // Something may have paused the guardian.
                     let _ = kill_process(Pid::from_child(&guardian), Signal::CONT);
                 }
-                Some(Event::Signal(sent)) if !(sent.is_key && gets_keys) => {
-                    order(Order::Signal(sent.signal.as_raw()));
+                Some(Event::Signal(sent)) if sent.is_key && gets_keys => {
+                    order(Order::Key(sent.signal.as_raw()));
                 }
+                Some(Event::Signal(sent)) => order(Order::Signal(sent.signal.as_raw())),
                 Some(Event::Guardian(Some(Report::Started(id)))) => {
                     gets_keys = has_terminal();
                     processes.inherit(id);
@@ -171,8 +233,8 @@ impl Runner {
         } else {
             let _ = guardian.wait();
         }
-        let why = match (outcome, trouble) {
-            (Some(Report::Ended(code)), _) => return Ok(code),
+        Ok(End::Lost(match (outcome, trouble) {
+            (Some(Report::Ended(code)), _) => return Ok(End::Code(code)),
             (Some(Report::Failed(error)), _) => return Err(io::Error::other(error)),
             (_, Some(failure)) => format!("it could not be renewed: {failure}"),
             (None, None) if uptime() < deadlines.terminate => {
@@ -181,12 +243,7 @@ impl Runner {
             (_, None) => {
                 "it was not renewed in time; check the nodes, or give a longer --for".to_owned()
             }
-        };
-        tell(&format!(
-            "the lease of {} is lost, and the command was ended: {why}",
-            self.wanted.scope
-        ));
-        Ok(LOST)
+        }))
     }
 
     fn start_guardian(&self, held: Held, command: &[OsString]) -> io::Result<(Child, Link)> {
@@ -201,28 +258,30 @@ impl Runner {
         Ok((guardian.spawn()?, link))
     }
 
-    /// Lets the keeper release the lease, and waits for that until `--timeout` has passed or a signal comes.
-    fn release(&self, is_lost: bool) {
+    /// Lets the keeper release the lease, and waits for that until `--timeout` has passed, or briefly after a signal. The error says
+    /// why the lease may still be held.
+    fn release(&self) -> Result<(), String> {
         if !self.stop.ask() {
-            return;
+            return Ok(());
         }
-        let until = uptime() + self.wanted.group.timeout;
-        let why = loop {
-            match wait_until(&self.events, until) {
+        let mut until = uptime() + self.wanted.group.timeout;
+        let mut why = "the group did not answer in time";
+        loop {
+            match self.next(until) {
                 Some(Event::Keeper(News::NotAcquired(failure @ Failure::NoAnswer(_)))) => {
-                    break failure.to_string();
+                    return Err(failure.to_string());
                 }
-                Some(Event::Keeper(News::Released(Ok(())) | News::NotAcquired(_))) => return,
-                Some(Event::Keeper(News::Released(Err(failure)))) => break failure.to_string(),
-                Some(Event::Signal(sent)) if sent.signal != Signal::CHILD => {
-                    break "a signal ended the wait".to_owned();
+                Some(Event::Keeper(News::NotAcquired(_))) => return Ok(()),
+                Some(Event::Keeper(News::Released(released))) => {
+                    return released.map_err(|failure| failure.to_string());
                 }
-                _ if uptime() >= until => break "the group did not answer in time".to_owned(),
+                Some(Event::Signal(sent)) if sent.is_for_command() => {
+                    until = until.min(uptime() + HURRIED_RELEASE);
+                    why = "a signal ended the wait";
+                }
+                _ if uptime() >= until => return Err(why.to_owned()),
                 _ => {}
             }
-        };
-        if !is_lost {
-            tell(&format!("the lease of {} may be left to run out: {why}", self.wanted.scope));
         }
     }
 }

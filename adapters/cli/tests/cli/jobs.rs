@@ -5,6 +5,8 @@ use crate::program::{Ran, await_some, command, end_of, quorate};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 /// A script that prints the ids of its guardian and of a child. The child has a session of its own, and ignores SIGTERM.
@@ -52,6 +54,10 @@ fn signal(process: u32, signal: Signal) {
 
 fn runs(process: u32) -> bool {
     fs::read_to_string(format!("/proc/{process}/stat")).is_ok_and(|it| !it.contains(") Z "))
+}
+
+fn is_paused(process: u32) -> bool {
+    fs::read_to_string(format!("/proc/{process}/stat")).is_ok_and(|it| it.contains(") T "))
 }
 
 #[test]
@@ -151,4 +157,73 @@ fn a_command_ends_when_its_lease_is_taken_away() {
     let job = Running::start(&mut run(&group, "db", "echo $QUORATE_TOKEN; exec sleep 200"));
     group.ask(&format!("lease release db --token {}", job.number(0))).done();
     assert!(job.end().failed(75).contains("there is no lease of db"));
+}
+
+#[test]
+fn a_command_ends_before_the_next_holder_begins_if_the_guardian_is_paused_too() {
+    let group = Group::start(1, "std");
+    let job = Running::start(&mut run(&group, "db --for 4s", STUBBORN));
+    signal(job.runner.id(), Signal::STOP);
+    await_some("the pause", || is_paused(job.runner.id()).then_some(()));
+    signal(job.number(0), Signal::STOP);
+    let acquired = group.ask("lease acquire db --holder bob --for 1h --wait 50s");
+    let overlaps = runs(job.number(1));
+    signal(job.runner.id(), Signal::CONT);
+    assert!(acquired.done().starts_with("db is held by bob") && !overlaps);
+    let ran = job.end();
+    assert_eq!((ran.code, ran.out.as_str()), (Some(75), "terminated\n"), "{ran:?}");
+}
+
+#[test]
+fn a_signal_reaches_a_command_that_is_paused() {
+    let group = Group::start(1, "std");
+    let job = Running::start(&mut run(&group, "db", "trap 'exit 9' TERM; echo $$; kill -STOP $$"));
+    await_some("the pause", || is_paused(job.number(0)).then_some(()));
+    signal(job.runner.id(), Signal::TERM);
+    assert_eq!(job.end().code, Some(9));
+}
+
+/// An output that takes no byte until its other end is read.
+fn full_output() -> (OwnedFd, UnixStream) {
+    let (mut full, reader) = UnixStream::pair().unwrap();
+    full.set_nonblocking(true).unwrap();
+    while full.write(b".").is_ok() {}
+    full.set_nonblocking(false).unwrap();
+    (full.into(), reader)
+}
+
+#[test]
+fn a_full_standard_error_keeps_neither_the_lease_nor_the_runner() {
+    let group = Group::start(1, "std");
+    let (full, _reader) = full_output();
+    let mut run = run(&group, "db --for 1h", "kill -KILL $PPID; exec sleep 200");
+    let mut runner = run.stderr(full).spawn().unwrap();
+    assert!(group.ask("lease watch --for-events 2").done().contains("released"));
+    await_some("the runner's end", || {
+        signal(runner.id(), Signal::TERM);
+        runner.try_wait().unwrap()
+    });
+}
+
+#[test]
+fn an_acquisition_that_cannot_be_reported_in_time_fails_and_keeps_no_lease() {
+    let group = Group::start(1, "std");
+    let acquire = |time: &str| {
+        let group = format!("--timeout 40s --nodes {}", group.address(1));
+        command(&format!("lease acquire db --holder ann --wait --for {time} {group}"))
+    };
+    let full = fs::File::create("/dev/full").unwrap();
+    assert_eq!(acquire("1h").stdout(full).output().unwrap().status.code(), Some(1));
+    group.ask("lease get db").failed(1);
+
+    let (full, mut reader) = full_output();
+    let mut late = acquire("2s").stdout(full).stderr(Stdio::null()).spawn().unwrap();
+    // Granted and released; then granted, and perhaps renewed because the answer was late.
+    let mut events = 4..;
+    await_some("the lease's end", || {
+        let watch = format!("lease watch --for-events {}", events.next()?);
+        group.ask(&watch).done().contains("expired").then_some(())
+    });
+    reader.read_to_end(&mut Vec::new()).unwrap();
+    assert_eq!(end_of(&mut late).unwrap().code(), Some(1));
 }

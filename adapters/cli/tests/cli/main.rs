@@ -4,6 +4,7 @@
 mod certificates;
 mod copies;
 mod council;
+mod council_ending;
 mod describe;
 mod environment;
 mod explore;
@@ -31,6 +32,7 @@ mod restores;
 mod retired;
 mod rules;
 mod scripts;
+mod shared_key;
 mod simulations;
 mod status;
 mod supervised;

@@ -105,6 +105,11 @@ impl Nodes {
         }
     }
 
+    /// The process of a node that runs, for the caller to end.
+    pub(crate) fn take(&mut self, at: usize) -> Child {
+        self.processes[at].take().unwrap()
+    }
+
     pub(crate) fn restart(&mut self, at: usize, options: &str) {
         self.kill(at);
         let serve = if self.kind == Kind::Council { "council serve" } else { "serve" };

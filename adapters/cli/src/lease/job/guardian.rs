@@ -1,5 +1,6 @@
 //! The guardian: the parent of a job's command. It waits for nothing but the runner's orders, its children and the clock.
 
+use super::alarm::Alarm;
 use super::link::{Link, Order, Report};
 use super::processes::{Processes, has_terminal, on_signals, this_program};
 use super::timing::{Deadlines, SHORT_TICK, wait_until};
@@ -38,16 +39,17 @@ fn supervise(link: &Link, input: OwnedFd, command: &[OsString]) -> io::Result<Re
     // A signal only wakes the guardian. It is the runner that decides which ones the command gets.
     on_signals(move |_| drop(woken.try_send(None)))?;
     link.on_messages(move |order| drop(sender.send(Some(order.unwrap_or(Order::End)))))?;
-    let mut processes = Processes::adopt()?;
+    let (mut processes, mut alarm) = (Processes::adopt()?, Alarm::new()?);
     let deadlines = match orders.iter().flatten().next() {
         Some(Order::Deadlines(first)) if uptime() < first.terminate => first,
         _ => return Ok(Report::Lost),
     };
+    alarm.set(deadlines);
     let id = start(input, command)?;
     processes.own(id);
     let _ = link.send(&Report::Started(id.as_raw_pid()));
-    let (outcome, deadlines) = watch(&mut processes, &orders, deadlines);
-    end(&mut processes, &orders, deadlines);
+    let (outcome, deadlines) = watch(&mut processes, &orders, &mut alarm, deadlines);
+    end(&mut processes, &orders, &mut alarm, deadlines);
     Ok(outcome)
 }
 
@@ -69,6 +71,7 @@ fn start(input: OwnedFd, command: &[OsString]) -> io::Result<Pid> {
 fn watch(
     processes: &mut Processes,
     orders: &Receiver<Option<Order>>,
+    alarm: &mut Alarm,
     mut deadlines: Deadlines,
 ) -> (Report, Deadlines) {
     loop {
@@ -81,8 +84,12 @@ fn watch(
             return (Report::Ended(code), deadlines);
         }
         match wait_until(orders, deadlines.terminate).flatten() {
-            Some(Order::Deadlines(later)) => deadlines = later,
+            Some(Order::Deadlines(later)) => {
+                deadlines = later;
+                alarm.set(later);
+            }
             Some(Order::Signal(number)) => processes.forward(number),
+            Some(Order::Key(number)) => processes.forward_key(number),
             Some(Order::End) => return (Report::Lost, deadlines),
             None => {}
         }
@@ -90,11 +97,17 @@ fn watch(
 }
 
 /// Ends all processes that are left: by SIGTERM, and by SIGKILL after the grace, or at its deadline if that is earlier.
-fn end(processes: &mut Processes, orders: &Receiver<Option<Order>>, deadlines: Deadlines) {
+fn end(
+    processes: &mut Processes,
+    orders: &Receiver<Option<Order>>,
+    alarm: &mut Alarm,
+    deadlines: Deadlines,
+) {
     let grace = deadlines.kill.saturating_sub(deadlines.terminate);
     let kill_at = deadlines.kill.min(uptime() + grace);
+    alarm.set(Deadlines { terminate: kill_at, kill: kill_at });
     if uptime() < kill_at && !processes.are_gone() {
-        processes.signal(Signal::TERM);
+        processes.ask_to_end(Signal::TERM);
     }
     while uptime() < kill_at && !processes.are_gone() {
         if let Some(Some(Order::Signal(number))) =

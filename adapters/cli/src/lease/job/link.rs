@@ -24,6 +24,8 @@ pub(super) enum Order {
     Deadlines(Deadlines),
     /// Forward the signal with this number.
     Signal(i32),
+    /// The terminal has sent the signal with this number to the runner's process group.
+    Key(i32),
     /// The lease is lost.
     End,
 }

@@ -7,8 +7,8 @@
 use super::timing::SHORT_TICK;
 use crate::threads::boxed;
 use rustix::process::{
-    Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, test_kill_process_group,
-    wait,
+    Pid, Signal, WaitOptions, getpgid, getpid, kill_process, kill_process_group,
+    test_kill_process_group, wait,
 };
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithOrigin;
@@ -24,6 +24,8 @@ pub(super) const SIGNALLED: i32 = 128;
 const ENDING: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::QUIT];
 /// The signals whose meaning a program chooses. They are forwarded to the command alone.
 const OTHERS: [Signal; 3] = [Signal::HUP, Signal::USR1, Signal::USR2];
+/// The signals that say that a child or the clock has news.
+const WAKING: [Signal; 2] = [Signal::CHILD, Signal::CONT];
 
 /// Whether this process has a controlling terminal.
 pub(super) fn has_terminal() -> bool {
@@ -45,9 +47,16 @@ pub(super) struct Sent {
     pub(super) is_key: bool,
 }
 
-/// Catches SIGCHLD and the signals that are forwarded, and starts a thread that passes them on.
+impl Sent {
+    /// Whether it is one of the signals that are forwarded. The others only wake this process.
+    pub(super) fn is_for_command(&self) -> bool {
+        !WAKING.contains(&self.signal)
+    }
+}
+
+/// Catches the signals that wake this process and those that are forwarded, and starts a thread that passes them on.
 pub(super) fn on_signals(hear: impl Fn(Sent) + Send + 'static) -> io::Result<()> {
-    let all = ENDING.into_iter().chain(OTHERS).chain([Signal::CHILD]);
+    let all = ENDING.into_iter().chain(OTHERS).chain(WAKING);
     let caught = all.filter(|it| *it != Signal::HUP || !is_under_nohup());
     let mut signals = SignalsInfo::<WithOrigin>::new(caught.map(Signal::as_raw))?;
     let work = move || {
@@ -106,14 +115,29 @@ impl Processes {
     /// Forwards a signal that the runner has got.
     pub(super) fn forward(&self, number: i32) {
         match (Signal::from_named_raw(number), self.command) {
-            (Some(signal), _) if ENDING.contains(&signal) => self.signal(signal),
+            (Some(signal), _) if ENDING.contains(&signal) => self.ask_to_end(signal),
             (Some(signal), Some(command)) => drop(kill_process(command, signal)),
             _ => {}
         }
     }
 
+    /// Forwards the signal of a key if the command has missed it, because it has made a process group of its own, as `timeout` does.
+    pub(super) fn forward_key(&self, number: i32) {
+        let group = self.command.filter(|it| getpgid(Some(*it)) == Ok(*it));
+        if let Some((group, signal)) = group.zip(Signal::from_named_raw(number)) {
+            let _ = kill_process_group(group, signal);
+            let _ = kill_process_group(group, Signal::CONT);
+        }
+    }
+
+    /// Sends a signal to each process, and continues those that are paused, because only then can they handle it.
+    pub(super) fn ask_to_end(&self, signal: Signal) {
+        self.signal(signal);
+        self.signal(Signal::CONT);
+    }
+
     /// Sends a signal once to each process. One that has ended meanwhile is no error.
-    pub(super) fn signal(&self, signal: Signal) {
+    fn signal(&self, signal: Signal) {
         // The list comes before the signal, because a parent that ends hides its children where orphans are not adopted.
         let mut others = self.descendants();
         others.retain(|it| Some(it.group) != self.group.map(Pid::as_raw_pid));
@@ -178,14 +202,19 @@ impl Processes {
         rest.retain(|it| !self.strangers.contains(&it.id));
         let mut parents = BTreeSet::from([getpid().as_raw_pid()]);
         parents.extend(self.command.map(Pid::as_raw_pid));
-        let mut found = Vec::new();
-        while !parents.is_empty() {
-            let children: Vec<_> = rest.extract_if(.., |it| parents.contains(&it.parent)).collect();
-            parents = children.iter().map(|it| it.id).collect();
-            found.extend(children);
-        }
-        found
+        below(parents, rest)
     }
+}
+
+/// The descendants of these processes in a table, parents first.
+fn below(mut parents: BTreeSet<i32>, mut rest: Vec<Process>) -> Vec<Process> {
+    let mut found = Vec::new();
+    while !parents.is_empty() {
+        let children: Vec<_> = rest.extract_if(.., |it| parents.contains(&it.parent)).collect();
+        parents = children.iter().map(|it| it.id).collect();
+        found.extend(children);
+    }
+    found
 }
 
 /// A row of the system's table of processes.
@@ -203,9 +232,8 @@ impl Process {
 }
 
 fn listed_in_proc() -> Vec<Process> {
-    // The `/proc` of another namespace has other ids.
-    let is_ours =
-        fs::read_link("/proc/self").is_ok_and(|it| it == Path::new(&getpid().to_string()));
+    // A `/proc` without this process is that of an unrelated namespace.
+    let is_ours = Path::new("/proc/self").exists();
     let entries = fs::read_dir("/proc").ok().filter(|_| is_ours).into_iter().flatten().flatten();
     let row = |entry: fs::DirEntry| {
         let id = entry.file_name().into_string().ok().filter(|it| it.parse::<u32>().is_ok())?;
@@ -215,7 +243,23 @@ fn listed_in_proc() -> Vec<Process> {
         let numbers = line.rsplit_once(')')?.1.split_whitespace().skip(1);
         Process::parse([id.as_str()].into_iter().chain(numbers))
     };
-    entries.filter_map(row).collect()
+    let (all, own) = (entries.filter_map(row).collect(), ids_by_namespace("self", "NSpid:"));
+    let [outermost, _, ..] = own[..] else { return all };
+    // The `/proc` is that of an outer namespace, whose ids are not those that signals take.
+    let inner = |id: i32, kind| ids_by_namespace(&id.to_string(), kind).get(own.len() - 1).copied();
+    let translated = |Process { id, parent, .. }| {
+        let (parent, group) = (inner(parent, "NSpid:")?, inner(id, "NSpgid:")?);
+        Some(Process { id: inner(id, "NSpid:")?, parent, group })
+    };
+    below(BTreeSet::from([outermost]), all).into_iter().filter_map(translated).collect()
+}
+
+/// An id of a process in each namespace, from that of `/proc` to its own.
+fn ids_by_namespace(process: &str, kind: &str) -> Vec<i32> {
+    let status = fs::read(format!("/proc/{process}/status")).unwrap_or_default();
+    let status = String::from_utf8_lossy(&status);
+    let ids = status.lines().find_map(|line| line.strip_prefix(kind)).unwrap_or_default();
+    ids.split_whitespace().filter_map(|it| it.parse().ok()).collect()
 }
 
 fn listed_by_ps() -> Vec<Process> {
