@@ -7,6 +7,7 @@ use crate::recover::in_folder;
 use crate::supervised::Ended;
 use crate::verdict::{Failure, Verdict};
 use quorate::id::{GroupId, Incarnation};
+use quorate_host::backup::begun_alone;
 use quorate_host::config::Config;
 use quorate_host::hybrid;
 use quorate_host::joining::{Joining, NotJoined};
@@ -28,10 +29,26 @@ pub(crate) fn join(
     nodes: &[String],
     timeout: Duration,
 ) -> Result<(), Ended> {
-    if let Some(joining) = open(config)? {
-        log::info(request_slot(config, asker, joining, nodes, timeout)?);
+    match open(config)? {
+        Some(joining) => log::info(request_slot(config, asker, joining, nodes, timeout)?),
+        None => refuse_second_group(config, asker, nodes)?,
     }
     Ok(())
+}
+
+/// Refuses a node that would run a group of its own beside the one that it is told to join, as after a restore on every node.
+fn refuse_second_group(config: &Config, asker: &Asker, nodes: &[String]) -> Verdict {
+    let Some(own) = begun_alone(config) else { return Ok(()) };
+    let is_other = |address: &&String| {
+        let found = asker.description(address, GroupId::new(config.group.id), ONE);
+        found.and_then(|it| it.identity).is_some_and(|theirs| theirs != own)
+    };
+    let Some(address) = nodes.iter().find(is_other) else { return Ok(()) };
+    Err(Failure::Usage(format!(
+        "{} has a group of its own, and {address} belongs to another one; both would grant the same leases. Empty the folder to \
+         join, or stop the other group and leave out --join",
+        config.node.data.display()
+    )))
 }
 
 /// Opens the data folder. `None` if the node has joined before.

@@ -294,16 +294,17 @@ fn explain(
     }
     show(&format!("start it: quorate serve --config {}", file.display()))?;
     if limits != StateLimits::default() {
-        return show(&format!(
-            "no node can join a group {limits}; for more members, remove these keys from the files and run `quorate recover` here"
-        ));
+        show(&format!(
+            "the group runs {limits}; the files of the other nodes need the same values"
+        ))?;
     }
     show(&format!(
         "changes that another node has taken without a quorum are only in its data folder; before you empty that: quorate data merge \
          --config FILE --nodes {address}"
     ))?;
     show(&format!(
-        "restore or recover no other node; start the others with empty data folders: quorate serve --config FILE --join {address}"
+        "restore or recover no other node, and start none with its former data: two groups that cannot reach each other grant the same \
+         leases. Start the others with empty data folders: quorate serve --config FILE --join {address}"
     ))
 }
 

@@ -19,6 +19,7 @@ mod health;
 mod rules_number;
 mod transfer;
 
+use crate::backup::is_from_clock;
 use crate::backup::transfer::{Kept, Part, part_asked};
 use crate::book::{self, Book};
 use crate::config::Config;
@@ -259,10 +260,11 @@ type Asked<S> = (replica::Request<<S as quorate::StateMachine>::Command>, (u64, 
 
 /// Why a node refuses a request, whichever member leads.
 fn refused<S: Service>(
-    state: &S,
+    replica: &Replica<S>,
     ask: &Ask<S::Command, S::Query>,
     has_boards: bool,
 ) -> Option<&'static str> {
+    let state = replica.state();
     match ask {
         Ask::Submit(replica::Request::Command { command, .. })
             if rules::is_too_new(state, command) =>
@@ -274,7 +276,8 @@ fn refused<S: Service>(
         Ask::Submit(replica::Request::Command { command, .. }) if !S::is_for_boards(command) => {
             Some(NOT_FOR_BOARDS)
         }
-        Ask::Join { .. } => Some(NO_JOINING),
+        // Boards are founders, so a group that began anew has none.
+        Ask::Join { .. } if !is_from_clock(replica.raft().log().last().index) => Some(NO_JOINING),
         _ => None,
     }
 }
@@ -508,9 +511,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         for event in events {
             let event = match event {
                 Event::Request(connection, request) => {
-                    if let Some(why) =
-                        refused(self.core.replica().state(), &request.ask, self.has_boards)
-                    {
+                    if let Some(why) = refused(self.core.replica(), &request.ask, self.has_boards) {
                         let body = ReplyBody::Rejected(why.to_owned());
                         self.reply(connection, request.number, body, io);
                         continue;

@@ -28,9 +28,11 @@
 //! The record is kept in the file `group` of the data folder. If it is lost, the node learns it again.
 
 mod copy;
+mod inquiries;
 pub(crate) mod rivals;
 pub(crate) mod state_limits;
 
+use crate::backup::is_from_clock;
 use crate::book::{Book, Entry};
 use crate::console::{Level, Line, tell};
 use crate::disk::{self, Disk as _, RealDisk};
@@ -153,6 +155,12 @@ pub(crate) struct GroupRecord {
     asks: Option<Asking>,
     copied: Option<copy::Copied>,
     rivals: Option<rivals::Rivals>,
+    /// The highest position of the log that this node knows, the end of its own log, and whether it knows a leader.
+    reached: Index,
+    last: EntryId,
+    has_leader: bool,
+    /// Whether the [inquiries](Self::inquiries) may have changed, until the event loop takes that.
+    asks_others: bool,
     /// What peers say about the end of this node, and whether they have proved to be of its group.
     ends: BTreeMap<NodeId, (Gone, bool)>,
     /// The last lines that were logged about each peer.
@@ -207,6 +215,10 @@ impl GroupRecord {
             asks: None,
             copied: None,
             rivals: None,
+            reached: Index::ZERO,
+            last: EntryId::ZERO,
+            has_leader: false,
+            asks_others: false,
             ends: BTreeMap::new(),
             logged: BTreeMap::new(),
             addresses: BTreeMap::new(),
@@ -239,6 +251,7 @@ impl GroupRecord {
         }
         let asks = (!me.is_founded).then(Asking::default);
         let mut record = Self { host: Some(host), kept, asks, ..Self::unused(me.node, me.slot) };
+        record.reached = since;
         (record.me, record.number) = (me, number);
         record.keep_identity();
         record
@@ -449,6 +462,13 @@ impl GroupRecord {
         let is_known = knows_me && knows(book, peer.node);
         match (self.me.is_founded, peer.is_founded) {
             (true, true) if differs && !is_known => Err(Refusal::OtherGroup),
+            // Nodes can join a group with limits only if it began anew.
+            (true, true)
+                if is_from_clock(self.reached)
+                    && state_limits::differ(&self.me.founders, &peer.founders) =>
+            {
+                Err(Refusal::OtherFounders)
+            }
             (false, false) if self.me.founders != peer.founders => Err(Refusal::OtherFounders),
             // A founder that comes late must mean the same group. One that is no founder is no member either.
             (true, false) | (false, true)
@@ -531,9 +551,10 @@ impl GroupRecord {
     pub(crate) fn hear(&mut self, book: &Book, ends: &Ends, answer: &Answer) -> Result<(), NoLink> {
         let by = &answer.by;
         if ends.is_inquiry() {
-            return Err(self.hear_inquired(ends, by));
+            return Err(self.hear_inquired(book, ends, answer));
         }
         self.note_answer(ends.to);
+        self.note_stranger(ends.to, answer);
         let Some(refusal) = &answer.refusal else {
             if let Err(refusal) = self.compare(book, Some(by), true) {
                 return self.refused(book, ends, Some(by), &refusal);
@@ -549,7 +570,7 @@ impl GroupRecord {
                 return Err(NoLink::Misfit(why.to_owned()));
             }
             self.learn(by);
-            self.accepted(ends.to, by.last);
+            self.accepted(ends.to);
             return Ok(());
         };
         self.refused(book, ends, Some(by), refusal)
@@ -562,21 +583,22 @@ impl GroupRecord {
         ends: &Ends,
         welcome: &Welcome,
     ) -> Result<(), NoLink> {
-        if ends.is_inquiry() && self.rivals.is_some() {
-            // The old hello does not tell who the other node is.
+        if ends.is_inquiry() && (self.rivals.is_some() || self.copied.is_some()) {
+            // The answer to the old hello does not tell how the other node stands.
+            self.copied.iter_mut().for_each(|it| it.told_by(ends.to, EntryId::ZERO));
             return Err(NoLink::Silent);
         }
         self.note_answer(ends.to);
         if matches!(welcome, Welcome::Here { .. }) {
-            self.accepted(ends.to, EntryId::ZERO);
+            self.accepted(ends.to);
             return Ok(());
         }
         self.refused(book, ends, None, &Refusal::Hello(welcome.clone()))
     }
 
-    fn accepted(&mut self, by: NodeId, last: EntryId) {
+    fn accepted(&mut self, by: NodeId) {
         if let Some(copied) = &mut self.copied {
-            copied.accepted_by(by, last);
+            copied.accepted_by(by);
         }
         self.ends.remove(&by);
         if let Some(asks) = self.asks.as_mut().filter(|asks| !asks.accepted.contains(&by)) {
@@ -665,6 +687,10 @@ impl GroupRecord {
                 number(by.and_then(|by| by.identity)),
                 number(self.me.identity)
             ),
+            Refusal::OtherFounders if self.me.is_founded && by.is_some_and(|by| by.is_founded) => {
+                state_limits::of_joined(by.map_or(&[], |by| &by.founders), &self.me.founders)
+            }
+            Refusal::OnlyAsked(_) => "it refuses this node".to_owned(),
             Refusal::OtherFounders => {
                 format!(
                     "its configuration file names the founders {}, and the file of this node {}; make them \
@@ -714,7 +740,7 @@ impl GroupRecord {
             Refusal::Outdated => {
                 "runs with a copy of a data folder, or with older data than before".to_owned()
             }
-            Refusal::Hello(_) => return,
+            Refusal::Hello(_) | Refusal::OnlyAsked(_) => return,
         };
         let address = crate::book::written(*address);
         self.log(from.node, format!("node {} at {address} is refused: it {what}", from.node));
@@ -788,6 +814,13 @@ pub(crate) fn begin(data: &Path, identity: u64, founders: Vec<NodeId>) -> Result
 /// The identity of the group in the file of a data folder, if the node has learned it.
 pub(crate) fn identity_in(data: &Path) -> Option<u64> {
     DataFolder(data.to_path_buf()).read().and_then(decode)?.identity
+}
+
+/// The same, if this node is the only founder of the group and has met no other member.
+pub(crate) fn identity_if_alone(data: &Path, me: NodeId) -> Option<u64> {
+    let kept = DataFolder(data.to_path_buf()).read().and_then(decode)?;
+    let is_alone = kept.peers.is_empty() && state_limits::nodes(&kept.founders).eq([me]);
+    kept.identity.filter(|_| is_alone)
 }
 
 /// Why a founder does not found a group.

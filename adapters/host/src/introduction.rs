@@ -33,7 +33,8 @@ pub enum FirstFrame {
     },
     /// [`Hello::Client`]. The answer is a [`Welcome`].
     Client,
-    /// The introduction of a member: its hello, and what it is. The answer is an [`Answer`].
+    /// The introduction of a member: its hello, and what it is. The answer is an [`Answer`]. With [`Hello::Client`] it comes from a
+    /// node that is no member and only asks.
     Introduction(Hello, Description),
     /// Asks who this node is. The answer is an [`Answer`], and then the connection is closed.
     Inquiry,
@@ -110,6 +111,25 @@ pub enum Refusal {
     /// It remembers a later run of this incarnation, or entries that this run no longer has: the data folder
     /// is a copy, or older data was put back.
     Outdated,
+    /// The other node has introduced itself as no member, to learn how the group stands. No other node gets this answer.
+    #[doc(hidden)]
+    OnlyAsked(Standing),
+}
+
+/// How a node's group stands, for the decisions which of two groups goes on, and when a copy may vote.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Standing {
+    /// Whether the group can grant leases: the node knows a leader, or is the only member.
+    pub(crate) works: bool,
+    /// Whether the node gives way to no other group.
+    pub(crate) stays: bool,
+    /// How many members the group has.
+    pub(crate) members: usize,
+    /// The highest position of the log that the node knows.
+    pub(crate) reached: Index,
+    /// The last entry in the node's log now.
+    pub(crate) last: EntryId,
 }
 
 /// Whether to send a member the old hello, because its program does not understand an introduction.

@@ -225,7 +225,8 @@ impl ServerContext {
             run: Run { starts: boot, number },
             last: stored(term, last),
         };
-        let record = GroupRecord::open(host, since, me);
+        let mut record = GroupRecord::open(host, since, me);
+        record.follow(last, false);
         let group = GroupId::new(config.group.id);
         Self { group, book: SharedBook::new(book, record), door: Arc::default() }
     }
@@ -236,16 +237,17 @@ impl ServerContext {
         let book = self.book.read();
         let mut record = self.book.record();
         let (hello, description) = match frame.clone() {
+            FirstFrame::Inquiry | FirstFrame::Introduction(Hello::Client, _) => {
+                let is_node = *frame != FirstFrame::Inquiry;
+                let refusal = is_node.then(|| Refusal::OnlyAsked(record.standing(&book)));
+                let answer = FirstAnswer::Answer(Answer { by: record.described(), refusal });
+                return Received { answer, peer: Peer::Stranger, introduced: None };
+            }
             FirstFrame::Introduction(hello, description) => (hello, Some(description)),
             FirstFrame::Member { from, since, address, to, incarnation } => {
                 (Hello::Member { from, since, address, to, incarnation }, None)
             }
             FirstFrame::Client => (Hello::Client, None),
-            FirstFrame::Inquiry => {
-                let answer = Answer { by: record.described(), refusal: None };
-                let answer = FirstAnswer::Answer(answer);
-                return Received { answer, peer: Peer::Stranger, introduced: None };
-            }
         };
         let identified = match hello {
             Hello::Client => Ok((Peer::Client, None)),
@@ -289,9 +291,6 @@ impl ServerContext {
         if old.is_needed() {
             return FirstFrame::from(hello);
         }
-        if ends.is_inquiry() {
-            return FirstFrame::Inquiry;
-        }
         FirstFrame::Introduction(hello, record.me().clone())
     }
 
@@ -300,7 +299,7 @@ impl ServerContext {
     /// # Errors
     /// [`NoLink`], if the member refused the connection.
     pub fn answered(&self, ends: &Ends, answer: &Answer) -> Result<(), NoLink> {
-        self.book.moved().remove(&ends.to);
+        self.forget_move(ends);
         let book = self.book.read();
         self.book.record().hear(&book, ends, answer)
     }
@@ -311,9 +310,16 @@ impl ServerContext {
     /// # Errors
     /// As [`answered`](Self::answered).
     pub fn welcomed(&self, ends: &Ends, welcome: &Welcome) -> Result<(), NoLink> {
-        self.book.moved().remove(&ends.to);
+        self.forget_move(ends);
         let book = self.book.read();
         self.book.record().hear_old(&book, ends, welcome)
+    }
+
+    /// A member has answered on a new connection. An inquiry is no such connection.
+    fn forget_move(&self, ends: &Ends) {
+        if !ends.is_inquiry() {
+            self.book.moved().remove(&ends.to);
+        }
     }
 
     /// Logs, once, that a member was reached at another address than this node's configuration file or the

@@ -323,8 +323,13 @@ impl<S: Service, M: Core<S>> Work<S, M> {
         if raft.leads() {
             record.lead();
         }
+        record.follow(raft.log().last(), raft.leader().is_some());
         let (has_changed, newer) = (record.take_change(), record.take_newer());
+        let asks_others = record.take_change_of_inquiries();
         drop(record);
+        if asks_others {
+            self.out.inquire(self.driver.book());
+        }
         for (slot, entry) in newer {
             self.driver.expect(slot, entry, &mut self.out);
         }

@@ -5,6 +5,7 @@ use crate::program::{await_some, quorate};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 pub(crate) fn copy(from: &Path, to: &Path) {
     assert!(
@@ -16,8 +17,6 @@ pub(crate) fn copy(from: &Path, to: &Path) {
 pub(crate) fn put_back(data: &Path) {
     let saved = data.with_extension("saved");
     copy(data, &saved);
-    // While a record is open, its copy cannot get the same inode, which would pass for the original.
-    let _records = ["origin", "council/origin"].map(|it| fs::File::open(data.join(it)));
     fs::remove_dir_all(data).unwrap();
     copy(&saved, data);
     fs::remove_dir_all(saved).unwrap();
@@ -57,8 +56,38 @@ fn a_copy_votes_only_after_all_members_or_the_operator_have_accepted_it() {
 }
 
 #[test]
-fn a_copy_among_many_groups_waits_for_all_nodes() {
-    let mut group = Group::start(3, "std");
+fn a_copy_of_a_running_leader_waits_for_the_entries_that_it_has_forgotten() {
+    let mut group = Group::start(3, "tokio");
+    let leader = group.await_leader();
+    let (other, absent) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    await_some("all members in the roster", || {
+        (!group.ask("members --json").done().contains("\"life\":null")).then_some(())
+    });
+    group.kill(absent);
+    let (data, saved) = (group.data(leader), group.data(leader).with_extension("saved"));
+    copy(&data, &saved);
+    group.ask("lease acquire door --holder ann --for 1h").done();
+    group.kill(leader);
+    fs::remove_dir_all(&data).unwrap();
+    fs::rename(saved, data).unwrap();
+    group.spawn(leader);
+    await_some("the copy to wait or end", || {
+        let waits = group.log(leader).contains(&format!("waits for node {absent};"));
+        (waits || group.has_ended(leader).is_some()).then_some(())
+    });
+    // Now only the copy and the node that was absent run. Neither has the lease.
+    group.kill(other);
+    group.spawn(absent);
+    let nodes = group.addresses_without(other);
+    let ran =
+        quorate(&format!("lease acquire door --holder bob --for 1h --timeout 3s --nodes {nodes}"));
+    assert_ne!(ran.code, Some(0), "{ran:?}");
+    group.spawn(other);
+    assert!(group.ask("lease get door").done().contains("ann"));
+}
+
+/// Begins three nodes with many groups, with empty data folders, and creates group 1.
+pub(crate) fn begin_many(group: &mut Group) {
     for node in 1..=3 {
         group.kill(node);
         fs::remove_dir_all(group.data(node)).unwrap();
@@ -68,7 +97,43 @@ fn a_copy_among_many_groups_waits_for_all_nodes() {
         fs::write(group.config(node), text).unwrap();
     }
     (1..=3).for_each(|node| group.spawn(node));
-    group.ask_without(1, "group create 1").done();
+    group.ask("group create 1").done();
+}
+
+#[test]
+fn an_older_copy_among_many_groups_is_refused_however_often_it_starts() {
+    let mut group = Group::start(3, "std");
+    begin_many(&mut group);
+    group.kill(3);
+    group.ask_without(3, "lease acquire db --holder ann --for 1h").done();
+    let (data, saved) = (group.data(2), group.data(2).with_extension("saved"));
+    copy(&data, &saved);
+    // A node writes down how much log the others have ten times a second at most.
+    let began = Instant::now();
+    while began.elapsed() < Duration::from_millis(300) {
+        group.ask_without(3, "lease list").done();
+    }
+    group.ask_without(3, "lease acquire door --holder ann --for 1h").done();
+    group.ask_without(3, "lease acquire gate --holder ann --for 1h").done();
+    (1..=2).for_each(|node| group.kill(node));
+    fs::remove_dir_all(&data).unwrap();
+    fs::rename(saved, data).unwrap();
+    for start in 1..=12 {
+        group.spawn(2);
+        await_some("the start", || {
+            (group.log(2).matches("is a copy").count() == start).then_some(())
+        });
+        group.kill(2);
+    }
+    (1..=3).for_each(|node| group.spawn(node));
+    await_line(&group, 2, "is an older copy");
+    assert_eq!(group.ask_without(2, "lease acquire door --holder bob --for 1h").code, Some(1));
+}
+
+#[test]
+fn a_copy_among_many_groups_waits_for_all_nodes() {
+    let mut group = Group::start(3, "std");
+    begin_many(&mut group);
     (1..=3).for_each(|node| group.kill(node));
     put_back(&group.data(2));
     let record = fs::read(group.data(2).join("origin")).unwrap();

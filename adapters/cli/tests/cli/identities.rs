@@ -1,5 +1,6 @@
 //! Clients stay with their group, and follow members that move.
 
+use crate::copies::begin_many;
 use crate::group::{Group, on_each_runtime};
 use crate::ports::free_addresses;
 use crate::program::{PATIENCE, await_some, quorate};
@@ -50,6 +51,29 @@ fn clients_refuse_a_group_that_was_made_anew(runtime: &'static str) {
     assert_foreign(tokio.block_on(handle.propose_once(b"a new session", expire)));
     let members = tokio.block_on(handle.members());
     assert!(matches!(&members, Err(Failure::Refused(why)) if why.contains("another group")));
+}
+
+#[test]
+fn clients_of_many_groups_follow_a_replaced_node_and_refuse_other_nodes() {
+    let mut group = Group::start(3, "std");
+    begin_many(&mut group);
+    let mut client = Client::<Table>::new(&[group.address(2)], GROUP, PATIENCE).unwrap();
+    client.query(list()).unwrap();
+    let identity = client.known_group().identity();
+    group.kill(2);
+    fs::remove_dir_all(group.data(2)).unwrap();
+    group.spawn(2);
+    group.ask_without(2, "group replace 2").done();
+    await_some("the new node as a voter", || {
+        let members = group.ask_without(2, "members").out;
+        members.lines().any(|it| it.starts_with("2 ") && it.contains("voter")).then_some(())
+    });
+    group.kill(1);
+    client.query(list()).unwrap();
+    assert!(identity.is_some());
+
+    begin_many(&mut group);
+    assert_foreign(client.query(list()));
 }
 
 fn a_follower_names_a_moved_member(runtime: &'static str) {

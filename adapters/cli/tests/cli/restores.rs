@@ -1,7 +1,9 @@
 //! Restores and recoveries as operators get them wrong: on every node, with a wrong clock, and through pipes.
 
 use crate::copies::{await_line, copy};
+use crate::folder::Folder;
 use crate::group::Group;
+use crate::ports::free_addresses;
 use crate::program::{Ran, await_some, command, quorate};
 use quorate::time::Wall;
 use quorate_host::backup::{Backup, restore};
@@ -9,6 +11,7 @@ use quorate_host::config::Config;
 use quorate_host::data::Beside;
 use quorate_host::lease;
 use quorate_host::lifecycle::Clock;
+use serde_json::Value;
 use std::fs::{self, File};
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::PathBuf;
@@ -81,6 +84,58 @@ fn of_two_nodes_that_have_run_alone_the_one_with_lower_tokens_ends() {
     (1..=2).for_each(|node| group.spawn(node));
     assert_gives_way(&mut group, 1);
     assert!(group.ask("lease list").done().contains("of-2"));
+}
+
+#[test]
+fn of_two_restored_groups_with_second_members_the_one_with_lower_tokens_ends() {
+    let mut group = Group::start(4, "tokio");
+    let file = lose_all(&mut group, 4);
+    for (first, second) in [(1, 3), (2, 4)] {
+        on(&group, first, &format!("restore {}", file.display())).done();
+        group.spawn(first);
+        group.spawn_with(second, &format!(" --timeout 40s --join {}", group.address(first)));
+        await_line(&group, second, "was installed");
+        group.ask(&format!("lease acquire of-{first} --holder ann --for 1h")).done();
+        [first, second].into_iter().for_each(|node| group.kill(node));
+    }
+    (1..=4).for_each(|node| group.spawn(node));
+    [1, 3].into_iter().for_each(|node| assert_gives_way(&mut group, node));
+    assert!(group.ask("lease list").done().contains("of-2"));
+    assert_eq!([2, 4].map(|node| group.has_ended(node)), [None, None]);
+}
+
+#[test]
+fn only_an_empty_node_with_the_same_limits_joins_a_restored_group() {
+    let keys = "sessions = 64\nleases = 100";
+    let mut group = Group::start_with(1, keys, "std", false);
+    group.ask("lease acquire db --holder ann --for 1h").done();
+    let restore = format!("restore {}", lose_all(&mut group, 1).display());
+    on(&group, 1, &restore).done();
+    group.spawn(1);
+    group.await_leader();
+    let node = group.join();
+    await_some("the lease at the second node", || {
+        let status = quorate(&format!("status --json --nodes {}", group.address(node))).out;
+        let rows = status.lines().map(|it| serde_json::from_str::<Value>(it).unwrap());
+        rows.filter(|row| row["node"] == node).find(|row| row["applied"].as_u64() > Some(0))
+    });
+
+    let (other, join) = (group.config(1).with_extension("other"), group.address(1));
+    let file = |id, keys| {
+        let listen = free_addresses(1)[0];
+        let node = format!("[node]\nid = {id}\nlisten = \"{listen}\"\ndata = \"data/{id}\"\n");
+        fs::write(&other, format!("{node}[consensus_group]\n{keys}\n")).unwrap();
+    };
+    let serve = format!("serve --timeout 40s --join {join} --config {}", other.display());
+    file(8, keys);
+    quorate(&format!("{restore} --config {}", other.display())).done();
+    let ran = quorate(&serve);
+    assert!(ran.code == Some(2) && ran.err.contains("has a group of its own"), "{ran:?}");
+
+    file(9, "");
+    let mut folder = Folder::new();
+    folder.start(&serve, "log");
+    folder.await_line("log", "it runs with sessions = 64 and leases = 100, and this node without");
 }
 
 #[test]

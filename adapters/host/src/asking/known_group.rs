@@ -2,7 +2,8 @@
 //!
 //! **The rule**: a client sends a request only to a node that has the identity with which the client began, or that it knows as a
 //! member of that group. The second part exists because the identity of a group can change: two members may have drawn different
-//! numbers and then take the smaller one, and among liars the identity follows the members' keys. A node that is restored or
+//! numbers and then take the smaller one, among liars the identity follows the members' keys, and with many groups it
+//! follows the incarnations of the nodes. A node that is restored or
 //! recovered is a new incarnation, so the client does not know it.
 //!
 //! A node that does not know the question cannot be checked, and is used.

@@ -20,22 +20,22 @@ pub(crate) type KeyHashes = BTreeMap<NodeId, u64>;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Report {
     /// The identity of the group, if the node has learned it.
-    pub(super) identity: Option<u64>,
+    pub(crate) identity: Option<u64>,
     /// The last entry in the node's log.
-    pub(super) last: Index,
+    pub(crate) last: Index,
     /// The node itself.
-    pub(super) me: Listed,
+    pub(crate) me: Listed,
     /// The other members.
-    pub(super) others: Vec<Listed>,
+    pub(crate) others: Vec<Listed>,
 }
 
 /// A member in a report.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(super) struct Listed {
-    pub(super) node: NodeId,
+pub(crate) struct Listed {
+    pub(crate) node: NodeId,
     /// What no node of another group has: its incarnation, or among liars the hash of its key.
-    pub(super) mark: Option<u64>,
-    pub(super) address: String,
+    pub(crate) mark: Option<u64>,
+    pub(crate) address: String,
 }
 
 impl Report {

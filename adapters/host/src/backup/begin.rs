@@ -10,6 +10,7 @@ use crate::files::keep;
 use crate::folder::{self, Folder, Identity, LOCK, Lock, Membership, StateLimits};
 use crate::group_record::{self, state_limits::founder_for};
 use crate::log::Options;
+use crate::origin;
 use crate::protocol::{LogWrite, Service};
 use crate::snapshot::Snapshots;
 use crate::store::{
@@ -146,6 +147,13 @@ pub fn limits_of(config: &Config) -> StateLimits {
     folder::limits_in(&config.node.data).unwrap_or_default()
 }
 
+/// The identity of the group that a node has begun alone, as long as it has met no other member.
+#[doc(hidden)]
+#[must_use]
+pub fn begun_alone(config: &Config) -> Option<u64> {
+    group_record::identity_if_alone(&config.node.data, NodeId::new(config.node.id))
+}
+
 /// A node with data, whose group has lost its majority for good. Its data folder stays locked, and no byte in it changes before
 /// [`begin_group`](Self::begin_group).
 #[derive(Debug)]
@@ -205,7 +213,7 @@ impl<S: Service + Mergeable> Survivor<S> {
         })
     }
 
-    /// Gives the new group the usual limits of the state, in place of those of the lost group. Only then can nodes join it.
+    /// Gives the new group the usual limits of the state, in place of those of the lost group.
     #[must_use]
     pub fn with_usual_limits(self) -> Self {
         Self { limits: StateLimits::default(), ..self }
@@ -349,6 +357,8 @@ fn begin<S: Service>(
         folder.raise_incarnation(former)?;
         folder.expect_limits(limits)?;
         write_state(&mut folder, &state)?;
+        // A copy that is made before the first start must be noticed too.
+        origin::accept(path);
         let me = Entry {
             node: NodeId::new(config.node.id),
             incarnation: Some(Incarnation::new(folder.incarnation())),

@@ -14,8 +14,8 @@
 //! would have to commit more than a million entries a second for years to overtake the clock.) A clock that is behind
 //! the data is refused, and so is a first start with positions that are ahead of the clock.
 //!
-//! Begin the new group on one node only. Until another member has joined, that node asks the other nodes of its configuration file,
-//! and ends for good if one of them has begun a group too.
+//! Begin the new group on one node only. Until most nodes of its configuration file are members, a node asks the others, and ends
+//! for good if one of them runs in a group that goes first.
 
 mod begin;
 mod file;
@@ -25,7 +25,9 @@ mod replacing;
 pub(crate) mod transfer;
 
 pub(crate) use begin::replica_of;
-pub use begin::{Begun, Error, Survivor, finish_interrupted, limits_of, restore, restore_within};
+pub use begin::{
+    Begun, Error, Survivor, begun_alone, finish_interrupted, limits_of, restore, restore_within,
+};
 pub use file::{Backup, Damaged};
 pub(crate) use positions::is_from_clock;
 pub use transfer::Download;

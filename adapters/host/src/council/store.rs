@@ -143,8 +143,8 @@ impl fmt::Display for OpenError {
             Self::Record => f.write_str("the log holds records of another program or version"),
             Self::Copied(folder) => write!(
                 f,
-                "{} is a copy, so this member may have forgotten its votes; {IF_NEWEST}. Otherwise replace it as a member that \
-                 has lost its data",
+                "{} is a copy, so this member may have forgotten its votes; {IF_NEWEST}. Otherwise move the data folder away and \
+                 give the member a new key; with `tolerates = \"byzantine\"` also a new id, by `quorate council members`",
                 folder.display()
             ),
         }

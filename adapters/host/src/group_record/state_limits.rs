@@ -14,14 +14,35 @@ pub(crate) fn founder_for(limits: &Limits) -> Option<NodeId> {
     (!are_usual).then(|| NodeId::new(number))
 }
 
+/// The founders that are nodes.
+pub(super) fn nodes(founders: &[NodeId]) -> impl Iterator<Item = NodeId> {
+    founders.iter().copied().filter(|it| it.number() < FIRST)
+}
+
+/// The limits that one of the founders stands for, as text.
+fn limits(founders: &[NodeId]) -> Option<String> {
+    let number = founders.iter().map(|it| it.number()).find(|it| *it >= FIRST)?;
+    let (sessions, leases) = (number >> 32 & 0x7fff_ffff, number & 0xffff_ffff);
+    Some(format!(" with sessions = {sessions} and leases = {leases}"))
+}
+
+/// Whether two nodes have different limits.
+pub(super) fn differ(one: &[NodeId], other: &[NodeId]) -> bool {
+    limits(one) != limits(other)
+}
+
 /// Founders as text, with the limits that one of them may stand for.
 pub(super) fn written(founders: &[NodeId]) -> String {
-    let (limits, nodes): (Vec<&NodeId>, Vec<&NodeId>) =
-        founders.iter().partition(|it| it.number() >= FIRST);
-    let nodes: Vec<_> = nodes.iter().map(|it| it.to_string()).collect();
-    let limits = limits.first().map(|it| {
-        let (sessions, leases) = (it.number() >> 32 & 0x7fff_ffff, it.number() & 0xffff_ffff);
-        format!(" with sessions = {sessions} and leases = {leases}")
-    });
-    format!("{}{}", nodes.join(", "), limits.unwrap_or_default())
+    let nodes: Vec<_> = nodes(founders).map(|it| it.to_string()).collect();
+    format!("{}{}", nodes.join(", "), limits(founders).unwrap_or_default())
+}
+
+/// Why two members refuse each other, of which one has joined with other limits.
+pub(super) fn of_joined(theirs: &[NodeId], mine: &[NodeId]) -> String {
+    let [theirs, mine] = [theirs, mine]
+        .map(|it| limits(it).unwrap_or_else(|| " without `sessions` and `leases`".to_owned()));
+    format!(
+        "it runs{theirs}, and this node{mine}; correct the file of the node that has joined, empty its data folder, and run \
+         `quorate replace` there"
+    )
 }

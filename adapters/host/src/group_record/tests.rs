@@ -326,21 +326,45 @@ fn a_lagging_member_accepts_one_that_joined_later_if_it_is_of_the_same_group() {
     assert!(connect(&mut newer, &mut node(1, &ALL, Some(7), 7, 10)).is_err(), "another group");
 }
 
+/// Lets a node introduce itself to a member, and ask it how it stands.
+fn connect_and_ask(from: &mut Node, to: &mut Node) {
+    connect(from, to).unwrap();
+    let (by, address) = (to.record.described(), String::new());
+    let ends = Ends { group: GroupId::new(1), hello: Hello::Client, to: by.node.node, address };
+    let refusal = Some(Refusal::OnlyAsked(to.record.standing(&to.book)));
+    assert_eq!(from.record.hear(&from.book, &ends, &Answer { by, refusal }), Err(NoLink::Silent));
+}
+
 #[test]
-fn a_copy_needs_every_member_and_then_the_newest_entry_that_one_of_them_had() {
+fn a_copy_needs_every_member_and_then_the_newest_entry_that_one_of_them_has() {
     let [mut a, mut b, mut c] = [1, 2, 3].map(|id| node(id, &ALL, Some(7), 7, 50));
-    let (own, newest) = (a.record.me.last, EntryId::new(Term::new(1), Index::new(12)));
-    (b.record.me.last, c.record.me.last) = (newest, stored(Term::new(5), own));
+    let entry = |index| EntryId::new(Term::new(1), Index::new(index));
+    let (own, newest) = (a.record.me.last, entry(12));
+    // Node 2 has got the entry since it started.
+    b.record.follow(newest, false);
+    c.record.follow(own, false);
     let folder = tempfile::tempdir().unwrap();
     a.record.doubt_folder(folder.path().into());
-    connect(&mut a, &mut b).unwrap();
+    connect_and_ask(&mut a, &mut b);
     assert_eq!(a.record.admission(at(0), &a.book, newest), Founding::Asks);
     assert_eq!(
         a.record.admission(at(900), &a.book, newest),
         Founding::Asks,
         "a majority is not enough"
     );
-    connect(&mut a, &mut c).unwrap();
+    connect_and_ask(&mut a, &mut c);
+    b.record.follow(entry(20), true);
+    connect_and_ask(&mut a, &mut b);
     assert_eq!(a.record.admission(at(901), &a.book, own), Founding::Follows(newest));
     assert_eq!(a.record.admission(at(902), &a.book, newest), Founding::TakesPart);
+    assert!(a.record.inquiries(&a.book).is_empty());
+}
+
+#[test]
+fn a_copy_that_knows_no_other_member_waits_for_those_that_joined_later() {
+    let (mut a, folder) = (node(1, &[1], Some(7), 7, 50), tempfile::tempdir().unwrap());
+    a.record.doubt_folder(folder.path().into());
+    let last = a.record.me.last;
+    let verdicts = [0, 1, 2].map(|seconds| a.record.admission(at(seconds), &a.book, last));
+    assert_eq!(verdicts, [Founding::Asks, Founding::Asks, Founding::TakesPart]);
 }

@@ -52,6 +52,7 @@ impl Admission {
         let until = *self.until.get_or_insert(now.after(PATIENCE));
         self.is_over |= self.missing.is_empty() || !self.is_first && now >= until;
         if let Some(data) = self.copy.take_if(|_| self.is_over) {
+            super::copy::forget(&data);
             origin::accept(&data);
         }
         self.is_over

@@ -182,6 +182,9 @@ pub struct Known {
     /// The data folder, if it was a [copy](crate::origin) at this start.
     #[serde(skip)]
     pub(super) copy: Option<PathBuf>,
+    /// The incarnation of this node.
+    #[serde(skip)]
+    pub(super) own: Option<Incarnation>,
 }
 
 impl Known {

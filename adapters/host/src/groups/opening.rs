@@ -1,6 +1,7 @@
 //! Opens the data folder of a node with many groups, and recovers the groups.
 
 use super::config::Config;
+use super::copy;
 use super::directory::{DIRECTORY, Directory};
 use super::driver::Driver;
 use super::known::{Known, Life};
@@ -183,12 +184,15 @@ pub fn open<S: Service>(
     let mut opened = open_on(config, (folder, disk, options()), now, state)?;
     let data = &config.node.data;
     if origin::check(data, config.accept_copy) {
+        opened.life.last = copy::last_when_found(data, opened.life)?;
         let line = format!(
             "{} is a copy, so this node takes part only after every other node has accepted it; {IF_NEWEST}",
             data.display()
         );
         Line::new(Level::Warn, line).by(NodeId::new(config.node.id)).log();
         opened.known.copy = Some(data.clone());
+    } else {
+        copy::forget(data);
     }
     Ok(opened)
 }
@@ -218,7 +222,8 @@ pub fn open_on<S: Service, D: Disk>(
     })?;
     folder.record_log().map_err(OpenError::Folder)?;
     let known = contents.known.map(|bytes| postcard::from_bytes(&bytes));
-    let known: Known = known.transpose().map_err(|_| OpenError::Record)?.unwrap_or_default();
+    let mut known: Known = known.transpose().map_err(|_| OpenError::Record)?.unwrap_or_default();
+    known.own = Some(Incarnation::new(folder.incarnation()));
     if let Some(why) = &known.refused {
         return Err(OpenError::Groups(why.clone()));
     }

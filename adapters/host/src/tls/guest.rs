@@ -129,7 +129,9 @@ impl Guest {
         let from = match first {
             FirstFrame::Introduction(Hello::Member { from, .. }, _)
             | FirstFrame::Member { from, .. } => from.node,
-            FirstFrame::Inquiry if self.role(group).is_none() => {
+            FirstFrame::Inquiry | FirstFrame::Introduction(Hello::Client, _)
+                if self.role(group).is_none() =>
+            {
                 let why = format!("its certificate gives it no role in group {group}");
                 return Err(frame::Error::Forbidden(why));
             }

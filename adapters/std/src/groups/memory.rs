@@ -79,10 +79,17 @@ impl Memory {
         }
     }
 
-    /// Writes down what was [heard](Self::hear). To be called from time to time.
-    pub(super) fn save(&self) {
-        if std::mem::take(&mut *lock(&self.is_ahead)) {
+    /// Writes down what was [heard](Self::hear), and returns whether there was anything. To be called from time to time.
+    pub(super) fn save(&self) -> bool {
+        let is_ahead = std::mem::take(&mut *lock(&self.is_ahead));
+        if is_ahead {
             self.change(|_| {});
         }
+        is_ahead
+    }
+
+    /// What is remembered.
+    pub(super) fn known(&self) -> MutexGuard<'_, Known> {
+        lock(&self.known)
     }
 }

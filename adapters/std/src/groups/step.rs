@@ -23,8 +23,8 @@ use std::time::Duration;
 
 /// Two turns begin at least this long after each other. Under load more messages then share a frame, and more writes a sync.
 const PACE: Duration = Duration::from_millis(1);
-/// How often the node writes down how much log the others have.
-const SAVE: Span = Span::secs(1);
+/// The shortest time between two records of how much log the others have. A change after a longer pause is written at once.
+const SAVE: Span = Span::millis(100);
 /// How long a node waits for the others before it says so.
 const SILENT: Span = Span::secs(2);
 
@@ -117,6 +117,11 @@ pub(super) fn run<S: Service>(
             match event {
                 Event::Driver(driver::Event::Node(..)) if !takes_part => {}
                 Event::Driver(driver::Event::Request(connection, group, request))
+                    if Driver::<S>::asks_for_identity(&request) =>
+                {
+                    driver.identify(&memory.known(), group, connection, &mut wires);
+                }
+                Event::Driver(driver::Event::Request(connection, group, request))
                     if !takes_part =>
                 {
                     Driver::<S>::refuse(group, connection, request.number, &mut wires);
@@ -149,9 +154,8 @@ pub(super) fn run<S: Service>(
             if let Some(why) = wires.is_over.take() {
                 return Err(Stopped::for_good(why));
             }
-            if now.mono >= save_at {
+            if now.mono >= save_at && memory.save() {
                 save_at = now.mono.after(SAVE);
-                memory.save();
             }
         }
         wires.flush();
