@@ -9,7 +9,7 @@ use quorate::id::{EntryId, GroupId, NodeId};
 use quorate::lease::Table;
 use quorate::time::{Now, Wall};
 use quorate_host::backup::{
-    Backup, Begun, Error, Survivor, finish_interrupted, limits_of, restore_within,
+    Backup, Begun, Error, Survivor, begin_now, finish_interrupted, limits_of, restore_within,
 };
 use quorate_host::config::Config;
 use quorate_host::data::Beside;
@@ -136,6 +136,12 @@ pub(crate) fn recover(config: &Path, is_trial: bool) -> Verdict {
     }
     let begun = survivor.begin_group(now)?;
     explain("this entry was written", config, (&loaded, limits), &begun)
+}
+
+/// Lets the tokens of a group that has not run yet begin at this start.
+pub(crate) fn before_start(config: &Config) -> Verdict {
+    let begun = begin_now(config, state(limits_of(config)), Clock::default().now());
+    begun.map_err(|error| Failure::Refused(in_folder(&error, &config.node.data)))
 }
 
 /// The text of an error about the data in a folder. It begins with the folder, unless it names it already.
@@ -268,7 +274,7 @@ fn explain(
          until it runs out, with a lower fencing token than each new one"
     ))?;
     show(
-        "new fencing tokens begin at the time of this machine's clock; they are higher than all earlier ones only if that clock is \
+        "new fencing tokens begin at the time of this machine's clock when the node first starts; they are higher than all earlier ones only if that clock is \
          right, and none was ahead at an earlier restore or recovery",
     )?;
     show(&format!(

@@ -80,6 +80,7 @@ pub(crate) fn run(
     if !join.is_empty() {
         join::join(&config, &asker, join, timeout)?;
     }
+    crate::recover::before_start(&config)?;
     let (unused, identity) = (settings.unused.clone(), settings.identity.clone());
     let ended = match runtime {
         Runtime::Std => on_std(&config, settings, record),

@@ -816,7 +816,12 @@ pub(crate) fn identity_in(data: &Path) -> Option<u64> {
     DataFolder(data.to_path_buf()).read().and_then(decode)?.identity
 }
 
-/// The same, if this node is the only founder of the group and has met no other member.
+/// Whether the file of a data folder says that its node must not start again.
+pub(crate) fn is_outdated(data: &Path) -> bool {
+    DataFolder(data.to_path_buf()).read().and_then(decode).is_some_and(|it| it.outdated.is_some())
+}
+
+/// The identity in that file, if this node is the only founder of the group and has met no other member.
 pub(crate) fn identity_if_alone(data: &Path, me: NodeId) -> Option<u64> {
     let kept = DataFolder(data.to_path_buf()).read().and_then(decode)?;
     let is_alone = kept.peers.is_empty() && state_limits::nodes(&kept.founders).eq([me]);

@@ -46,11 +46,12 @@ fn of_nodes_that_were_each_restored_one_goes_on() {
     for node in 1..=3 {
         on(&group, node, &format!("restore {}", file.display())).done();
     }
-    // Node 3 has the highest tokens, so no node that starts with it or after it goes on.
-    group.spawn(3);
-    await_some("node 3", || (group.log(3).matches("listens on").count() == 2).then_some(()));
-    [1, 2].into_iter().for_each(|node| group.spawn(node));
-    [1, 2].into_iter().for_each(|node| assert_gives_way(&mut group, node));
+    (1..=3).for_each(|node| group.spawn(node));
+    let ended = await_some("the end of two nodes", || {
+        let ended: Vec<_> = (1..=3).filter(|node| group.has_ended(*node).is_some()).collect();
+        (ended.len() > 1).then_some(ended)
+    });
+    ended.into_iter().for_each(|node| assert_gives_way(&mut group, node));
     group.ask("lease acquire door --holder ann --for 1h").done();
 }
 
@@ -74,8 +75,11 @@ fn a_recovered_node_that_starts_later_ends_for_good() {
 fn of_two_nodes_that_have_run_alone_the_one_with_lower_tokens_ends() {
     let mut group = Group::start(2, "std");
     let file = lose_all(&mut group, 2);
-    for node in 1..=2 {
+    // Tokens follow the order of the first starts, not that of the restores.
+    for node in [2, 1] {
         on(&group, node, &format!("restore {}", file.display())).done();
+    }
+    for node in 1..=2 {
         group.spawn(node);
         group.await_leader();
         group.ask(&format!("lease acquire of-{node} --holder ann --for 1h")).done();

@@ -159,14 +159,14 @@ pub fn begun_alone(config: &Config) -> Option<u64> {
 #[derive(Debug)]
 pub struct Survivor<S: Service + Mergeable> {
     config: Config,
-    replica: Replica<S>,
+    pub(super) replica: Replica<S>,
     /// The changes that the node has taken without a quorum.
     aside: Option<Document<S::Place, S::Data>>,
     book: Book,
     /// The limits of the new group.
     limits: StateLimits,
     /// None if the folder has no file for the lock. Then no node uses it.
-    lock: Option<Lock>,
+    pub(super) lock: Option<Lock>,
 }
 
 impl<S: Service + Mergeable> Survivor<S> {
@@ -343,12 +343,7 @@ fn begin<S: Service>(
     if at <= replica.applied().entry.index || behind > hlc::Config::default().max_offset {
         return Err(Error::Clock);
     }
-    replica.begin_group(at, prepare)?;
-    let mut state = Vec::new();
-    replica.write_backup(&mut state).map_err(|_| Error::State)?;
-    if state.len() > Limits::default().snapshot {
-        return Err(Error::State);
-    }
+    let state = first_state(&mut replica, at, prepare)?;
     let identity = random();
     let address = written(address_of(&config.node)?);
     let former = replace(&config.node.data, |path| {
@@ -379,8 +374,20 @@ fn begin<S: Service>(
     Ok(Begun { identity, former, unmerged: None })
 }
 
+/// The first snapshot of a group whose positions begin after `at`.
+pub(super) fn first_state<S: Service>(
+    replica: &mut Replica<S>,
+    at: Index,
+    prepare: impl FnOnce(&mut S) -> Result<(), Error>,
+) -> Result<Vec<u8>, Error> {
+    replica.begin_group(at, prepare)?;
+    let mut state = Vec::new();
+    replica.write_backup(&mut state).map_err(|_| Error::State)?;
+    if state.len() > Limits::default().snapshot { Err(Error::State) } else { Ok(state) }
+}
+
 /// Saves the first snapshot of a group, and begins a log that continues after it.
-fn write_state(folder: &mut Folder, state: &[u8]) -> Result<(), Error> {
+pub(super) fn write_state(folder: &mut Folder, state: &[u8]) -> Result<(), Error> {
     let base = base_of(state).map_err(|_| Error::State)?;
     let snapshots = Snapshots::open(folder.disk("snapshots")?).map_err(OpenError::Snapshot)?;
     keep(&snapshots, &base.snapshot, state).map_err(OpenError::Snapshot)?;

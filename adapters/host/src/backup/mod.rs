@@ -12,13 +12,15 @@
 //! Log positions of the new group begin at the present time, in microseconds since 1970. So they are higher than those
 //! of the former group, and no fencing token is given twice, also if one backup is restored several times. (A group
 //! would have to commit more than a million entries a second for years to overtake the clock.) A clock that is behind
-//! the data is refused, and so is a first start with positions that are ahead of the clock.
+//! the data is refused, and so is a first start with positions that are ahead of the clock. [`begin_now`] moves
+//! them to the time of the first start.
 //!
 //! Begin the new group on one node only. Until most nodes of its configuration file are members, a node asks the others, and ends
 //! for good if one of them runs in a group that goes first.
 
 mod begin;
 mod file;
+mod first_start;
 pub(crate) mod overlay;
 pub(crate) mod positions;
 mod replacing;
@@ -29,5 +31,6 @@ pub use begin::{
     Begun, Error, Survivor, begun_alone, finish_interrupted, limits_of, restore, restore_within,
 };
 pub use file::{Backup, Damaged};
+pub use first_start::begin_now;
 pub(crate) use positions::is_from_clock;
 pub use transfer::Download;

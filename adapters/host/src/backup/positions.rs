@@ -14,11 +14,19 @@ use std::path::Path;
 /// Counting does not reach this position, and each clock that is set has passed it: 1974, in microseconds.
 const FROM_CLOCK: u64 = 1 << 47;
 /// If more time seems to have passed between the beginning of a group and its first start, the log asks about the clock.
-const LONG_AGO: Span = Span::secs(600);
+pub(super) const LONG_AGO: Span = Span::secs(600);
 
 /// Whether this is a position of a group that was restored or recovered.
 pub(crate) const fn is_from_clock(index: Index) -> bool {
     index.number() >= FROM_CLOCK
+}
+
+/// Whether the replica is the only founder of its group, and has never taken part.
+pub(super) fn is_new<S: Service>(replica: &Replica<S>) -> bool {
+    let raft = replica.raft();
+    raft.config().since == Index::ZERO
+        && raft.vote().is_none()
+        && raft.configuration().members().len() == 1
 }
 
 /// Refuses the first start of a group whose positions are ahead of the clock. Once it may have given tokens, this only warns.
@@ -32,9 +40,7 @@ pub(crate) fn check<S: Service>(
     let Some(wall) = now.wall.filter(|_| is_from_clock(last)) else { return Ok(()) };
     let ahead = Span::micros(last.number().saturating_sub(wall.as_micros()));
     let behind = Span::micros(wall.as_micros().saturating_sub(last.number()));
-    let is_new = raft.config().since == Index::ZERO
-        && raft.vote().is_none()
-        && raft.configuration().members().len() == 1;
+    let is_new = is_new(replica);
     let line = if ahead > hlc::Config::default().max_offset {
         if is_new {
             return Err(OpenError::Positions { folder: data.to_owned(), ahead });
