@@ -33,6 +33,9 @@ pub(super) enum Packet {
     Persisted(Receipt),
 }
 
+/// When each member has answered a request, and what.
+type Replies = BTreeMap<usize, (u64, Option<Response>)>;
+
 pub(super) struct Net {
     pub(super) now: u64,
     pub(super) members: Vec<Council<Table>>,
@@ -49,7 +52,7 @@ pub(super) struct Net {
     payloads: BTreeMap<Digest, Vec<Asked>>,
     states: BTreeMap<Digest, Vec<u8>>,
     /// For each client and number: who has answered, and when.
-    replies: BTreeMap<(u64, u64), BTreeMap<usize, (u64, Option<Response>)>>,
+    replies: BTreeMap<(u64, u64), Replies>,
 }
 
 pub(super) fn slot(at: usize) -> Slot {
