@@ -64,13 +64,9 @@ fn clients_of_many_groups_follow_a_replaced_node_and_refuse_other_nodes() {
     fs::remove_dir_all(group.data(2)).unwrap();
     group.spawn(2);
     group.ask_without(2, "group replace 2").done();
-    await_some("the new node as a voter", || {
-        let members = group.ask_without(2, "members").out;
-        members.lines().any(|it| it.starts_with("2 ") && it.contains("voter")).then_some(())
-    });
-    group.kill(1);
+    await_some("the new node to lead", || (group.ask("transfer 2").code == Some(0)).then_some(()));
     client.query(list()).unwrap();
-    assert!(identity.is_some());
+    assert_ne!(client.known_group().identity(), identity);
 
     begin_many(&mut group);
     assert_foreign(client.query(list()));
