@@ -874,7 +874,7 @@ fn payload_of(world: &World, count: usize) -> Vec<u8> {
 }
 
 fn vote_for(payload: &[u8], index: u64, phase: Phase) -> Message {
-    let stamp = Stamp::at_millis(1_790_000_000_000);
+    let stamp = Stamp::at_millis(1_790_000_001_000);
     let value = Value { digest: payload_digest(payload), stamp };
     Message::Vote(Vote { phase, view: View::ZERO, index: Index::new(index), value })
 }
