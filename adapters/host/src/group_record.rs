@@ -32,7 +32,6 @@ mod inquiries;
 pub(crate) mod rivals;
 pub(crate) mod state_limits;
 
-use crate::backup::is_from_clock;
 use crate::book::{Book, Entry};
 use crate::console::{Level, Line, tell};
 use crate::disk::{self, Disk as _, RealDisk};
@@ -462,11 +461,8 @@ impl GroupRecord {
         let is_known = knows_me && knows(book, peer.node);
         match (self.me.is_founded, peer.is_founded) {
             (true, true) if differs && !is_known => Err(Refusal::OtherGroup),
-            // Nodes can join a group with limits only if it began anew.
-            (true, true)
-                if is_from_clock(self.reached)
-                    && state_limits::differ(&self.me.founders, &peer.founders) =>
-            {
+            // A node that has joined with other limits would have another state.
+            (true, true) if state_limits::differ(&self.me.founders, &peer.founders) => {
                 Err(Refusal::OtherFounders)
             }
             (false, false) if self.me.founders != peer.founders => Err(Refusal::OtherFounders),

@@ -103,7 +103,7 @@ pub enum OpenError {
         /// By how much.
         behind: Span,
     },
-    /// The group was restored or recovered by a clock that was ahead of the present one, and has not run yet.
+    /// The group was restored, recovered or first started by a clock that was ahead of the present one, and has given no token yet.
     Positions {
         /// The data folder.
         folder: PathBuf,
@@ -142,7 +142,7 @@ impl fmt::Display for OpenError {
             ),
             Self::Positions { folder, ahead } => write!(
                 f,
-                "{} was restored or recovered by a clock that was at least {} ahead of the present one, so a later restore would \
+                "{} was restored, recovered or first started by a clock that was at least {} ahead of the present one, so a later restore would \
                  give lower fencing tokens; set the clock right if it is wrong now. Otherwise restore again into an empty folder, or \
                  recover again with the content of the subfolder before-N",
                 folder.display(),

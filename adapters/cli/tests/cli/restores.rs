@@ -109,6 +109,27 @@ fn of_two_restored_groups_with_second_members_the_one_with_lower_tokens_ends() {
 }
 
 #[test]
+fn members_whose_files_name_no_others_do_not_end_both_restored_groups() {
+    let mut group = Group::start(4, "std");
+    let file = lose_all(&mut group, 4);
+    for (first, second) in [(1, 3), (2, 4)] {
+        let config = fs::read_to_string(group.config(second)).unwrap();
+        fs::write(group.config(second), config.split_once("[[member]]").unwrap().0).unwrap();
+        on(&group, first, &format!("restore {}", file.display())).done();
+        group.spawn(first);
+        group.spawn_with(second, &format!(" --timeout 40s --join {}", group.address(first)));
+        await_line(&group, second, "was installed");
+        group.ask(&format!("lease acquire of-{first} --holder ann --for 1h")).done();
+        [first, second].into_iter().for_each(|node| group.kill(node));
+    }
+    (1..=4).for_each(|node| group.spawn(node));
+    assert_gives_way(&mut group, 1);
+    group.kill(3);
+    assert!(group.ask("lease list").done().contains("of-2"));
+    assert_eq!([2, 4].map(|node| group.has_ended(node)), [None, None]);
+}
+
+#[test]
 fn only_an_empty_node_with_the_same_limits_joins_a_restored_group() {
     let keys = "sessions = 64\nleases = 100";
     let mut group = Group::start_with(1, keys, "std", false);

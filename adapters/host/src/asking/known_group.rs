@@ -1,7 +1,7 @@
 //! The group that a client stays with.
 //!
-//! **The rule**: a client sends a request only to a node that has the identity with which the client began, or that it knows as a
-//! member of that group. The second part exists because the identity of a group can change: two members may have drawn different
+//! **The rule**: a client sends a request only to a node that has the identity with which the client began, or that is or lists a
+//! member that the client knows. The second part exists because the identity of a group can change: two members may have drawn different
 //! numbers and then take the smaller one, among liars the identity follows the members' keys, and with many groups it
 //! follows the incarnations of the nodes. A node that is restored or
 //! recovered is a new incarnation, so the client does not know it.
@@ -150,10 +150,12 @@ impl KnownGroup {
 impl Known {
     /// The rule of this module.
     fn check(&self, report: &Report, is_source: bool) -> Result<(), Trouble> {
-        let Listed { node, mark, .. } = report.me;
-        let is_member = self.members.iter().any(|it| (it.node, it.mark) == (node, mark));
+        let is_known =
+            |one: &Listed| self.members.iter().any(|it| (it.node, it.mark) == (one.node, one.mark));
+        let has_known_member = report.others.iter().any(|it| it.mark.is_some() && is_known(it));
         match (self.first, report.identity) {
-            _ if is_member => Ok(()),
+            _ if is_known(&report.me) => Ok(()),
+            (_, Some(_)) if has_known_member => Ok(()),
             (None, None) => Ok(()),
             (None, Some(_)) if is_source => Ok(()),
             (None, Some(_)) => Err(Trouble::passing(
@@ -227,6 +229,10 @@ pub(super) mod tests {
         assert_eq!(admit(&known, Some(5), &[(2, 20, "b")]), Ok(Admitted::Member), "a smaller one");
         assert_eq!(admit(&known, Some(5), &[(4, 40, "e")]), Ok(Admitted::Member));
         assert_eq!(admit(&known, Some(7), &[(1, 10, "a")]), Ok(Admitted::Member));
+
+        assert_eq!(admit(&known, Some(6), &[(2, 22, "b"), (1, 11, "a")]), Err(true));
+        let replaced = admit(&known, Some(6), &[(2, 22, "b"), (1, 10, "a")]);
+        assert_eq!(replaced, Ok(Admitted::Member), "it has a member that the client knows");
     }
 
     #[test]

@@ -6,7 +6,8 @@ use super::overlay::Overlay;
 use super::positions::{LONG_AGO, is_from_clock, is_new};
 use crate::config::Config;
 use crate::console::{Level, Line};
-use crate::folder::{Folder, Identity};
+use crate::disk::RealDisk;
+use crate::folder::{self, Folder, Identity};
 use crate::group_record;
 use crate::observer::readable;
 use crate::protocol::Service;
@@ -30,19 +31,21 @@ pub fn begin_now<S: Service + Mergeable>(config: &Config, state: S, now: Now) ->
     if begun_alone(config).is_none() || group_record::is_outdated(data) || began_anew().is_none() {
         return Ok(());
     }
-    // The start says what is wrong with a folder or a clock.
+    // The start says what is wrong with a folder or a clock. A survivor takes the lock only if its file exists.
+    drop(folder::lock(data, ""));
     let (Ok(survivor), Some(wall)) = (Survivor::open(config, state, now), now.wall) else {
         return Ok(());
     };
-    let Survivor { mut replica, lock, .. } = survivor;
+    // Without the lock, another start could grant a lease between this check and the write.
+    let Survivor { mut replica, lock: Some(_lock), .. } = survivor else { return Ok(()) };
     let (began, at) = (replica.raft().log().last().index, Index::new(wall.as_micros()));
     if !is_new(&replica) || at <= began {
         return Ok(());
     }
     let state = first_state(&mut replica, at, |_| Ok(()))?;
-    drop(lock);
     let identity = Identity { group: config.group.id, node: config.node.id };
-    write_state(&mut Folder::open(data, identity)?, &state)?;
+    let disk = RealDisk::open(data).map_err(folder::Error::from)?;
+    write_state(&mut Folder::open_at(data.clone(), disk, identity, 0)?, &state)?;
     let passed = Span::micros(at.number() - began.number());
     if passed > LONG_AGO {
         let line = format!(

@@ -188,9 +188,11 @@ impl GroupRecord {
     /// How this node's group stands.
     pub(crate) fn standing(&self, book: &Book) -> Standing {
         let members = book.others().count() + 1;
+        // A node that has joined with a file that names no others does not know whether the founder gives way.
+        let speaks_for_all = !is_from_clock(self.reached) || self.me.slot == Slot::new(0);
         Standing {
             works: (self.has_leader || members == 1) && self.kept.outdated.is_none(),
-            stays: self.rivals.as_ref().is_none_or(|it| it.has_majority(book)),
+            stays: self.rivals.as_ref().map_or(speaks_for_all, |it| it.has_majority(book)),
             members,
             reached: self.reached,
             last: self.last,

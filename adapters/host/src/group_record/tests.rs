@@ -252,6 +252,11 @@ fn founders_with_other_limits_of_the_state_refuse_each_other() {
     assert!(misfit(connect(&mut a, &mut c)).contains("names the founders 1, 2, 3, and the file"));
     let mut same = with(2, limits(8, 16));
     assert!(connect(&mut a, &mut same).is_ok());
+
+    let [mut member, mut joined] = [1, 2].map(|id| node(id, &ALL, Some(7), 7, 5));
+    joined.record.me.founders.extend(limits(8, 2));
+    let why = misfit(connect(&mut joined, &mut member));
+    assert!(why.contains("and this node with sessions = 8 and leases = 2"), "{why}");
 }
 
 #[test]
