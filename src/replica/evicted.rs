@@ -4,8 +4,7 @@
 //! still needs its response. So does a program whose key another one uses too.
 //! No snapshot has these responses and no command depends on them, so they may differ between members.
 
-use super::session::{Sessions, client_behind};
-use super::{Body, Request};
+use super::session::Sessions;
 use crate::bounded::List;
 use crate::codec::Codec;
 use crate::id::ClientId;
@@ -38,17 +37,14 @@ impl<R> Evicted<R> {
         let _ = self.0.push((session, sequence, response));
     }
 
-    /// Keeps the response that this entry is about to replace, if it is a critical command.
+    /// Keeps the response that the next command of this session replaces.
     #[cold]
-    pub(super) fn keep_replaced<C>(&mut self, sessions: &Sessions<R>, body: &Body<C>)
+    pub(super) fn keep_replaced(&mut self, sessions: &Sessions<R>, session: ClientId)
     where
         R: Clone + Codec,
     {
-        if let Body::Request(Request::Command { client, .. }) = body
-            && client_behind(*client).is_some()
-            && let Some((sequence, response)) = sessions.last(*client)
-        {
-            self.keep(*client, sequence, response.clone());
+        if let Some((sequence, response)) = sessions.last(session) {
+            self.keep(session, sequence, response.clone());
         }
     }
 

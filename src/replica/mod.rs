@@ -959,8 +959,11 @@ impl<S: StateMachine> Replica<S> {
                 run_end = EntryId::new(run.term, run.last);
             }
             let at = Position { entry: EntryId::new(run_end.term, index), stamp: entry.stamp };
-            if let Some(evicted) = &mut self.evicted {
-                evicted.keep_replaced(&self.sessions, &entry.body);
+            if let Body::Request(Request::Command { client, .. }) = entry.body
+                && client_behind(client).is_some()
+                && let Some(evicted) = &mut self.evicted
+            {
+                evicted.keep_replaced(&self.sessions, client);
             }
             if let Body::Roster(command) = &entry.body {
                 if self.roster.apply(index, command) {
