@@ -35,7 +35,7 @@ impl<S: StateMachine> Duplicate<S> {
             let index = applied.index.next();
             applied = EntryId::new(log.term_at(index)?, index);
             let at = Position { entry: applied, stamp: entry.stamp };
-            self.sessions.apply(&mut self.state, at, &entry.body, most, &mut 0);
+            self.sessions.apply(&mut self.state, at, &entry.body, most, &mut 0, &mut None);
         }
         self.applied = Some(applied);
         (applied == last).then_some(&self.state)

@@ -4,9 +4,7 @@
 //! still needs its response. So does a program whose key another one uses too.
 //! No snapshot has these responses and no command depends on them, so they may differ between members.
 
-use super::session::Sessions;
 use crate::bounded::List;
-use crate::codec::Codec;
 use crate::id::ClientId;
 use crate::limits::MOST;
 
@@ -25,6 +23,7 @@ impl<R> Evicted<R> {
     }
 
     /// Keeps a response, if necessary in the place of the session's oldest one. A replica that applies its log again brings older ones too.
+    #[cold]
     pub(super) fn keep(&mut self, session: ClientId, sequence: u64, response: R) {
         if self.0.iter().any(|it| it.0 == session && it.1 >= sequence) {
             return;
@@ -35,17 +34,6 @@ impl<R> Evicted<R> {
             self.0.remove(at);
         }
         let _ = self.0.push((session, sequence, response));
-    }
-
-    /// Keeps the response that the next command of this session replaces.
-    #[cold]
-    pub(super) fn keep_replaced(&mut self, sessions: &Sessions<R>, session: ClientId)
-    where
-        R: Clone + Codec,
-    {
-        if let Some((sequence, response)) = sessions.last(session) {
-            self.keep(session, sequence, response.clone());
-        }
     }
 
     pub(super) fn response(&self, session: ClientId, sequence: u64) -> Option<&R> {

@@ -959,19 +959,18 @@ impl<S: StateMachine> Replica<S> {
                 run_end = EntryId::new(run.term, run.last);
             }
             let at = Position { entry: EntryId::new(run_end.term, index), stamp: entry.stamp };
-            if let Body::Request(Request::Command { client, .. }) = entry.body
-                && client_behind(client).is_some()
-                && let Some(evicted) = &mut self.evicted
-            {
-                evicted.keep_replaced(&self.sessions, client);
-            }
             if let Body::Roster(command) = &entry.body {
                 if self.roster.apply(index, command) {
                     out.event(Event::RosterChanged { at: index });
                 }
-            } else if let Some((client, session)) =
-                self.sessions.apply(&mut self.state, at, &entry.body, most, &mut next_session)
-            {
+            } else if let Some((client, session)) = self.sessions.apply(
+                &mut self.state,
+                at,
+                &entry.body,
+                most,
+                &mut next_session,
+                &mut self.evicted,
+            ) {
                 self.evicted_in_step |= session.used > before;
                 if let (Some(evicted), Some(_), Some((sequence, response))) =
                     (&mut self.evicted, client_behind(client), session.into_last())

@@ -7,6 +7,7 @@
 //! under an identifier whose session was evicted, because a delayed copy of an old command would then be
 //! applied. [`client`](crate::client) uses a new identifier for each session.
 
+use super::evicted::Evicted;
 use super::oldest::Oldest;
 use super::{Body, Request};
 use crate::bounded::Map;
@@ -43,6 +44,14 @@ pub(super) struct Session<R> {
 }
 
 impl<R> Session<R> {
+    /// Gives up the last response, which the next command is about to replace.
+    #[cold]
+    fn pass_response(&mut self, session: ClientId, kept: &mut Option<Evicted<R>>) {
+        if let (Some(kept), Some(response)) = (kept, self.response.take()) {
+            kept.keep(session, self.sequence, response);
+        }
+    }
+
     /// The number of the last command, and its response.
     pub(super) fn into_last(self) -> Option<(u64, R)> {
         Some((self.sequence, self.response?))
@@ -82,6 +91,7 @@ impl<R: Codec> Sessions<R> {
     }
 
     /// Applies an entry to the state, a command only if its session has not seen it. Returns what [`open`](Self::open) returns.
+    /// The response that a critical command replaces goes to `kept`.
     #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn apply<S: StateMachine<Response = R>>(
         &mut self,
@@ -90,6 +100,7 @@ impl<R: Codec> Sessions<R> {
         body: &Body<S::Command>,
         most: usize,
         next: &mut usize,
+        kept: &mut Option<Evicted<R>>,
     ) -> Option<(ClientId, Session<R>)> {
         match body {
             Body::Barrier => state.leader_changed(at),
@@ -102,8 +113,11 @@ impl<R: Codec> Sessions<R> {
             }
             Body::Request(Request::Command { client, sequence, command }) => {
                 if let Some(session) = self.for_next_command(*client, *sequence, next) {
-                    let client = client_behind(*client).unwrap_or(*client);
-                    let response = state.apply_for(client, at, command);
+                    let behind = client_behind(*client);
+                    if behind.is_some() {
+                        session.pass_response(*client, kept);
+                    }
+                    let response = state.apply_for(behind.unwrap_or(*client), at, command);
                     session.answer(*sequence, response, at.entry.index);
                 }
             }
@@ -153,12 +167,6 @@ impl<R: Codec> Sessions<R> {
     ) -> Option<&mut Session<R>> {
         let session = self.sessions.get_mut_near(&client, next);
         session.filter(|session| sequence > session.sequence)
-    }
-
-    /// The number of a session's last command, and its response.
-    pub(super) fn last(&self, client: ClientId) -> Option<(u64, &R)> {
-        let session = self.sessions.get(&client)?;
-        Some((session.sequence, session.response.as_ref()?))
     }
 
     pub(super) fn outcome(&self, client: ClientId, sequence: u64) -> Outcome<'_, R> {
