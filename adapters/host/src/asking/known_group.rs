@@ -49,6 +49,7 @@ enum Source {
 /// Why a client may use a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub enum Admitted {
     /// It belongs to the group.
     Member,
@@ -61,12 +62,14 @@ pub enum Admitted {
 impl KnownGroup {
     /// The group of a node in this process.
     #[must_use]
+    #[doc(hidden)]
     pub fn of_node(node: &ServerContext) -> Self {
         let source = Source::Node(node.book.clone());
         Self(Arc::new(Mutex::new(Known { source, ..Known::default() })))
     }
 
     /// Takes the first identity only from the node at this address. Until that node has said one, nodes that have one are not used.
+    #[doc(hidden)]
     pub fn learn_only_from(&self, address: &str) {
         self.known().source = Source::Address(address.to_owned());
     }
@@ -79,12 +82,14 @@ impl KnownGroup {
 
     /// These addresses, and then those of the members that are not among them.
     #[must_use]
+    #[doc(hidden)]
     pub fn addresses_after(&self, given: &[String]) -> Vec<String> {
         let members = self.members().into_iter().map(|(_, address)| address);
         given.iter().cloned().chain(members.filter(|it| !given.contains(it))).collect()
     }
 
     /// Makes the clients ask each node again, together with their next request to it.
+    #[doc(hidden)]
     pub fn ask_again(&self) {
         self.known().ask_again();
     }
@@ -94,6 +99,7 @@ impl KnownGroup {
     ///
     /// # Errors
     /// [`Trouble`], if it may not. It is lasting if the node belongs to another group. Close the connection.
+    #[doc(hidden)]
     pub fn admit<R, A>(
         &self,
         address: &str,

@@ -79,6 +79,7 @@ impl<S: Service> Asking<S> {
     }
 
     /// Records the number of a node that has accepted a new connection of this client.
+    #[doc(hidden)]
     pub fn reached(&mut self, node: u8, id: NodeId) {
         if let Some(node) = self.nodes.get_mut(usize::from(node)) {
             (node.id, node.check) = (Some(id), Check::Due);
@@ -89,6 +90,7 @@ impl<S: Service> Asking<S> {
     /// Whether the host must ask a node under [`trouble::IDENTITY`] before it writes the frame of
     /// [`Next::Send`](super::Next::Send). It passes the answer to [`identified`](Self::identified).
     #[must_use]
+    #[doc(hidden)]
     pub fn must_identify(&self, node: u8) -> bool {
         self.nodes.get(usize::from(node)).is_some_and(|it| !matches!(it.check, Check::Passed(..)))
     }
@@ -97,6 +99,7 @@ impl<S: Service> Asking<S> {
     ///
     /// # Errors
     /// [`Trouble`]. Close the connection, and report [`Heard::NotReached`].
+    #[doc(hidden)]
     pub fn identified(
         &mut self,
         now: Now,
