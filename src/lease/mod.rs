@@ -33,7 +33,8 @@
 //!
 //! In a group with Raft, if civil clocks are set forward, even all at once, stamps do not follow while a lease is held
 //! ([`StateMachine::MEASURES_TIME`](crate::StateMachine::MEASURES_TIME)). They gain at most one part
-//! in 4000 on the monotonic clocks, which is part of the drift that holders assume.
+//! in 4000 on the monotonic clocks, which is part of the drift that holders assume. A council
+//! follows its civil clocks, so its leases end early if the clocks of a quorum are set forward.
 //!
 //! Three cases are not covered. The first is a leader whose clock is off by more than `m`. (A leader
 //! without a clock takes the time from the stamps that it has received, and these must not be off
