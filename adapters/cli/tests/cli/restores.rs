@@ -90,19 +90,24 @@ fn of_two_nodes_that_have_run_alone_the_one_with_lower_tokens_ends() {
     assert!(group.ask("lease list").done().contains("of-2"));
 }
 
-#[test]
-fn of_two_restored_groups_with_second_members_the_one_with_lower_tokens_ends() {
-    let mut group = Group::start(4, "tokio");
-    let file = lose_all(&mut group, 4);
+/// Restores nodes 1 and 2 one after the other, and lets 3 and 4 join them. Then starts all four.
+fn start_two_restored_groups(group: &mut Group) {
+    let file = lose_all(group, 4);
     for (first, second) in [(1, 3), (2, 4)] {
-        on(&group, first, &format!("restore {}", file.display())).done();
+        on(group, first, &format!("restore {}", file.display())).done();
         group.spawn(first);
         group.spawn_with(second, &format!(" --timeout 40s --join {}", group.address(first)));
-        await_line(&group, second, "was installed");
+        await_line(group, second, "was installed");
         group.ask(&format!("lease acquire of-{first} --holder ann --for 1h")).done();
         [first, second].into_iter().for_each(|node| group.kill(node));
     }
     (1..=4).for_each(|node| group.spawn(node));
+}
+
+#[test]
+fn of_two_restored_groups_with_second_members_the_one_with_lower_tokens_ends() {
+    let mut group = Group::start(4, "tokio");
+    start_two_restored_groups(&mut group);
     [1, 3].into_iter().for_each(|node| assert_gives_way(&mut group, node));
     assert!(group.ask("lease list").done().contains("of-2"));
     assert_eq!([2, 4].map(|node| group.has_ended(node)), [None, None]);
@@ -111,18 +116,11 @@ fn of_two_restored_groups_with_second_members_the_one_with_lower_tokens_ends() {
 #[test]
 fn members_whose_files_name_no_others_do_not_end_both_restored_groups() {
     let mut group = Group::start(4, "std");
-    let file = lose_all(&mut group, 4);
-    for (first, second) in [(1, 3), (2, 4)] {
-        let config = fs::read_to_string(group.config(second)).unwrap();
-        fs::write(group.config(second), config.split_once("[[member]]").unwrap().0).unwrap();
-        on(&group, first, &format!("restore {}", file.display())).done();
-        group.spawn(first);
-        group.spawn_with(second, &format!(" --timeout 40s --join {}", group.address(first)));
-        await_line(&group, second, "was installed");
-        group.ask(&format!("lease acquire of-{first} --holder ann --for 1h")).done();
-        [first, second].into_iter().for_each(|node| group.kill(node));
+    for node in [3, 4] {
+        let config = fs::read_to_string(group.config(node)).unwrap();
+        fs::write(group.config(node), config.split_once("[[member]]").unwrap().0).unwrap();
     }
-    (1..=4).for_each(|node| group.spawn(node));
+    start_two_restored_groups(&mut group);
     assert_gives_way(&mut group, 1);
     group.kill(3);
     assert!(group.ask("lease list").done().contains("of-2"));
