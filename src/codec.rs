@@ -46,7 +46,7 @@ pub struct Malformed;
 /// }
 /// ```
 #[diagnostic::on_unimplemented(
-    note = "implement `quorate::codec::Codec` for it, or wrap it in `quorate_host::codec::Serde` if it \
+    note = "implement `quorate::codec::Codec` for it, or wrap it in `quorate_host::service::codec::Serde` if it \
             implements serde's traits"
 )]
 pub trait Codec: Sized {

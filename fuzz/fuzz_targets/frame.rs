@@ -2,13 +2,13 @@
 //! what is read back.
 #![no_main]
 
+use quorate_host::wire::short;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::service::lease::{Answer, Query};
+use quorate_host::wire::protocol::{Hello, MemberMessage, Reply, Request, Welcome};
 use libfuzzer_sys::fuzz_target;
 use quorate::id::GroupId;
 use quorate::lease::{Command, Response};
-use quorate_host::frame::{self, Kind};
-use quorate_host::lease::{Answer, Query};
-use quorate_host::protocol::{Hello, MemberMessage, Reply, Request, Welcome};
-use quorate_host::short;
 use serde::{Serialize, de::DeserializeOwned};
 
 const GROUP: GroupId = GroupId::new(1);

@@ -2,6 +2,8 @@
 //! any bytes, and what was signed with some of its bytes changed.
 #![no_main]
 
+use quorate_host::group::council::{Packet, check};
+use quorate_host::signing::{Accusation, Certificate, Keys, Proofs, Rejected, Reply, Request, Roll, Signed, SignedNewView, SignedPrepared, SignedStable, SignedViewChange, Signer, Verifier, payload_digest, state_digest};
 use libfuzzer_sys::fuzz_target;
 use quorate::bounded::List;
 use quorate::hlc::Stamp;
@@ -9,12 +11,6 @@ use quorate::id::{ClientId, Digest, GroupId, Index, Members, Slot, View};
 use quorate::lease::{Command, Name, Table, Token};
 use quorate::pbft::{
     Checkpoint, Claims, Config, Message, Phase, Prepared, Stable, Status, Value, ViewChange, Vote,
-};
-use quorate_host::council::{Packet, check};
-use quorate_host::signing::{
-    Accusation, Certificate, Keys, Proofs, Rejected, Reply, Request, Roll, Signed, SignedNewView,
-    SignedPrepared, SignedStable, SignedViewChange, Signer, Verifier, payload_digest,
-    state_digest,
 };
 use serde::de::DeserializeOwned;
 use std::sync::OnceLock;
@@ -78,7 +74,7 @@ impl World {
         let name = Name::new("a").expect("a short name");
         let request = |sequence| {
             let command = Command::Release { scope: name.clone(), token: Token::ZERO };
-            let asked = quorate_host::council::Asked::<_, quorate_host::lease::Query>::Command(command);
+            let asked = quorate_host::group::council::Asked::<_, quorate_host::service::lease::Query>::Command(command);
             let bytes = asked.to_bytes().expect("it has a form");
             Request::sign(&keys(9), &scope, client, sequence, &bytes).expect("it is short")
         };

@@ -2,10 +2,10 @@
 //! order, or the log is refused by a typed error; and any bytes as a segment never panic.
 #![no_main]
 
+use quorate_host::disk::log::{Log, Options, Record};
 use arbitrary::Arbitrary;
 use libfuzzer_sys::fuzz_target;
 use quorate::rng::Rng;
-use quorate_host::log::{Log, Options, Record};
 use quorate_sim::disk::SimDisk;
 
 #[derive(Arbitrary, Debug)]

@@ -14,7 +14,7 @@ use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum, value_parse
 use quorate::data::Text;
 use quorate::lease::Name;
 use quorate_host::config::LEASE_DRIFTS;
-use quorate_host::rules::Policy;
+use quorate_host::service::rules::Policy;
 use quorate_host::tls::{Identity, Role};
 use quorate_std::ask::Asker;
 use std::ffi::OsString;
@@ -475,7 +475,7 @@ fn drift(text: &str) -> Result<u32, String> {
 }
 
 pub(crate) fn name(text: &str) -> Result<Name, String> {
-    quorate_host::names::fit(text).map_err(|error| error.to_string())
+    quorate_host::service::names::fit(text).map_err(|error| error.to_string())
 }
 
 fn short_text(text: &str) -> Result<Text, String> {

@@ -9,9 +9,9 @@ use quorate::data::{Command, Response, Text};
 use quorate::id::GroupId;
 use quorate::lease::{Name, Table};
 use quorate::time::Span;
-use quorate_host::data::{Answer, Beside, Entry, Query};
-use quorate_host::degraded::client::Aged;
-use quorate_host::extended::Extended;
+use quorate_host::client::degraded::Aged;
+use quorate_host::service::data::{Answer, Beside, Entry, Query};
+use quorate_host::service::either::Extended;
 use quorate_std::client::Client;
 use serde::Serialize;
 

@@ -6,11 +6,11 @@ use crate::verdict::{Failure, Verdict};
 use clap::CommandFactory as _;
 use clap_complete::Shell;
 use quorate::id::{GroupId, NodeId};
-use quorate_host::config::is_of_council;
+use quorate_host::config::{is_of_council, settings};
+use quorate_host::group::{cluster, council, hybrid};
 use quorate_host::signing::{Keys, KeysError};
-use quorate_host::store::address_of;
+use quorate_host::storage::store::address_of;
 use quorate_host::tls::Identity;
-use quorate_host::{council, groups, hybrid, settings};
 use std::fmt::Display;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -24,8 +24,9 @@ pub(crate) fn check(file: &Path, identity: Option<Identity>) -> Verdict {
         return Err(usage(&"this kind of node has its certificate in [tls]; leave out --identity"));
     }
     let (config, settings) = settings::load(file).map_err(|error| usage(&error))?;
-    let tolerates = hybrid::Config::load(file).map_err(|error| usage(&error))?;
-    let many = groups::config::Config::load(file).map_err(|error| usage(&error))?;
+    let tolerates =
+        quorate_host::config::hybrid::Config::load(file).map_err(|error| usage(&error))?;
+    let many = quorate_host::config::cluster::Config::load(file).map_err(|error| usage(&error))?;
     if let Some(config) = many {
         let (id, listen, nodes) = (config.node.id, &config.node.listen, config.nodes.len());
         show(&format!(
@@ -57,10 +58,12 @@ pub(crate) fn check(file: &Path, identity: Option<Identity>) -> Verdict {
 }
 
 fn check_council(file: &Path, identity: Option<&Identity>) -> Verdict {
-    let config = council::config::Config::load(file).map_err(|error| usage(&error))?;
+    let config =
+        quorate_host::config::council::Config::load(file).map_err(|error| usage(&error))?;
     let certificate = check_certificate(identity, config.group, None)?;
     let key = check_key(&config)?;
-    let council::config::Config { me, group, listen, members, clients, data, .. } = &config;
+    let quorate_host::config::council::Config { me, group, listen, members, clients, data, .. } =
+        &config;
     show(&format!("member {me} of Byzantine group {group} listens on {listen} (council serve)"))?;
     show(&format!("the file lists members: {}, and clients: {}", members.len(), clients.len()))?;
     certificate.iter().chain(&key).try_for_each(|line| show(line))?;
@@ -81,7 +84,7 @@ fn check_certificate(
 
 /// Checks the key with which a member signs. Returns a line if it cannot be read: the file may be checked on another machine, or
 /// by another user.
-fn check_key(config: &council::config::Config) -> Result<Option<String>, Failure> {
+fn check_key(config: &quorate_host::config::council::Config) -> Result<Option<String>, Failure> {
     let file = config.data.join("key");
     let name = file.display();
     let unchecked =

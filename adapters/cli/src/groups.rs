@@ -5,8 +5,9 @@ use crate::output::{Waiting, show, show_json};
 use crate::verdict::{Failure, Verdict};
 use clap::{Args, Subcommand};
 use quorate::id::{GroupId, NodeId};
-use quorate_host::groups::directory::{
-    Answer, Command, DIRECTORY, Directory, MOST, Query, REPLACEMENTS, Response,
+use quorate_host::config::cluster::REPLACEMENTS;
+use quorate_host::group::cluster::directory::{
+    Answer, Command, DIRECTORY, Directory, MOST, Query, Response,
 };
 use quorate_std::client::Client;
 use serde::Serialize;

@@ -7,14 +7,13 @@ use crate::recover::in_folder;
 use crate::supervised::Ended;
 use crate::verdict::{Failure, Verdict};
 use quorate::id::{GroupId, Incarnation};
-use quorate_host::backup::begun_alone;
-use quorate_host::config::Config;
-use quorate_host::hybrid;
-use quorate_host::joining::{Joining, NotJoined};
-use quorate_host::lasting::Lasting as _;
-use quorate_host::protocol::Member;
-use quorate_host::settings;
-use quorate_host::store::OpenError;
+use quorate_host::client::join::{Joining, NotJoined};
+use quorate_host::config::{Config, settings};
+use quorate_host::group::hybrid;
+use quorate_host::start::lasting::Lasting as _;
+use quorate_host::storage::backup::begun_alone;
+use quorate_host::storage::store::OpenError;
+use quorate_host::wire::protocol::Member;
 use quorate_std::ask::Asker;
 use std::path::Path;
 use std::time::Duration;
@@ -65,7 +64,10 @@ fn open(config: &Config) -> Result<Option<Joining>, Ended> {
 pub(crate) fn replace(file: &Path, nodes: &[String], timeout: Duration) -> Verdict {
     let loaded = settings::load(file).map_err(|error| Failure::Usage(error.to_string()));
     let (config, settings) = loaded?;
-    if hybrid::Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?.is_some() {
+    if quorate_host::config::hybrid::Config::load(file)
+        .map_err(|error| Failure::Usage(error.to_string()))?
+        .is_some()
+    {
         return Err(Failure::Usage(format!(
             "{}: in a group that tolerates lying members, a node that lost its data needs a new id and a new key, and takes the \
              place of the old one with `quorate council members`; if the group was founded with Raft alone, write \

@@ -19,11 +19,11 @@ use quorate::hlc::Stamp;
 use quorate::id::{GroupId, Index};
 use quorate::lease::{Command, Name, Response, Table, Token, custody, holder};
 use quorate::time::Span;
-use quorate_host::council::config::Config;
-use quorate_host::council::{Answered, Asked};
-use quorate_host::hybrid::{self, Certified};
-use quorate_host::lease::{Answer, Lease, Query};
-use quorate_host::lifecycle::uptime;
+use quorate_host::clock::uptime;
+use quorate_host::config::council::Config;
+use quorate_host::group::council::{Answered, Asked};
+use quorate_host::group::hybrid::{self, Certified};
+use quorate_host::service::lease::{Answer, Lease, Query};
 use quorate_std::ask::Asker;
 use quorate_std::client::Client;
 use quorate_std::council;
@@ -74,7 +74,7 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
             timeout,
             json,
         } => {
-            let config = hybrid::Config::load(&council);
+            let config = quorate_host::config::hybrid::Config::load(&council);
             let config = config.map_err(|error| Failure::Usage(error.to_string()))?;
             let Some(config) = config else {
                 let line = format!(
@@ -134,7 +134,7 @@ enum LeaseClient {
 impl LeaseClient {
     fn connect(group: &LeaseGroup) -> Result<Self, Failure> {
         if let (Some(file), Some(key)) = (&group.council, &group.key) {
-            if let Ok(Some(config)) = hybrid::Config::load(file) {
+            if let Ok(Some(config)) = quorate_host::config::hybrid::Config::load(file) {
                 let asker = Asker::new(group.identity.clone());
                 let council = members::council(&config, &asker, group.timeout)?;
                 let client = asking::connect(&council, asker.identity(), key, group.timeout)?;

@@ -6,8 +6,8 @@
 use crate::output::plain;
 use crate::threads::boxed;
 use crate::verdict::Failure;
-use quorate_host::console::{Level, Line};
-use quorate_host::lifecycle::Stopped;
+use quorate_host::group::Stopped;
+use quorate_host::logging::{Level, Line};
 use serde_json::{Map, Value};
 use std::fmt;
 use std::fs::File;

@@ -30,7 +30,7 @@ mod verdict;
 
 use arguments::Command;
 use demo::torture::Place;
-use quorate_host::store::random;
+use quorate_host::clock::random;
 use std::process::ExitCode;
 use verdict::conclude;
 

@@ -4,7 +4,7 @@ use crate::arguments::Group;
 use crate::output::{Waiting, plain, show, show_json, table};
 use crate::verdict::{Failure, Verdict};
 use quorate::id::{GroupId, NodeId};
-use quorate_host::protocol::Member;
+use quorate_host::wire::protocol::Member;
 use quorate_std::client::Failure as NoAnswer;
 
 /// Lists the members as the first node that answers knows them. Another node can be a little behind.

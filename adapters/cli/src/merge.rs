@@ -7,13 +7,14 @@ use crate::verdict::{Failure, Verdict};
 use quorate::data::Response;
 use quorate::id::GroupId;
 use quorate::lease::Table;
-use quorate_host::config::Config;
-use quorate_host::console::tell;
-use quorate_host::data::Beside;
-use quorate_host::degraded::{Changes, Unmerged};
-use quorate_host::extended::Extended;
+use quorate_host::config::{Config, settings};
+use quorate_host::group::hybrid;
+use quorate_host::logging::tell;
+use quorate_host::service::data::Beside;
+use quorate_host::service::either::Extended;
+use quorate_host::service::lease;
+use quorate_host::storage::unmerged::{Changes, Unmerged};
 use quorate_host::tls::Identity;
-use quorate_host::{hybrid, lease, settings};
 use quorate_std::client::Client;
 use std::path::Path;
 use std::time::Duration;
@@ -26,7 +27,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Merges the changes of the node with this configuration file.
 pub(crate) fn run(file: &Path, group: &Group) -> Verdict {
     let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
-    if hybrid::Config::load(file).map_err(|error| usage(&error))?.is_some() {
+    if quorate_host::config::hybrid::Config::load(file).map_err(|error| usage(&error))?.is_some() {
         return Err(Failure::Usage(format!(
             "{}: a group with `tolerates = \"byzantine\"` merges only the changes of its members; start the node while it is one",
             file.display()

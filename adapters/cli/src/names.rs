@@ -1,8 +1,8 @@
-//! Names as the user has written them. The group stores a long one [shortened](quorate_host::names::fit).
+//! Names as the user has written them. The group stores a long one [shortened](quorate_host::service::names::fit).
 
 use crate::output::{plain, tell};
 use quorate::lease::Name;
-use quorate_host::names::{KEPT, fit};
+use quorate_host::service::names::{KEPT, fit};
 use serde::{Serialize, Serializer};
 use std::fmt;
 

@@ -8,16 +8,17 @@ use quorate::hlc::Stamp;
 use quorate::id::{EntryId, GroupId, NodeId};
 use quorate::lease::Table;
 use quorate::time::{Now, Wall};
-use quorate_host::backup::{
+use quorate_host::clock::Clock;
+use quorate_host::config::{Config, settings};
+use quorate_host::disk::folder::{self, StateLimits};
+use quorate_host::group::{cluster, hybrid};
+use quorate_host::service::data::Beside;
+use quorate_host::service::{Service as _, lease};
+use quorate_host::start::StartError;
+use quorate_host::storage::backup::{
     Backup, Begun, Error, Survivor, begin_now, finish_interrupted, limits_of, restore_within,
 };
-use quorate_host::config::Config;
-use quorate_host::data::Beside;
-use quorate_host::folder::StateLimits;
-use quorate_host::lifecycle::{Clock, StartError};
-use quorate_host::protocol::Service as _;
-use quorate_host::store::OpenError;
-use quorate_host::{folder, groups, hybrid, lease, settings};
+use quorate_host::storage::store::OpenError;
 use quorate_std::ask::Asker;
 use std::fmt::Display;
 use std::fs::File;
@@ -181,14 +182,14 @@ fn state(limits: StateLimits) -> Beside<Table> {
 /// The configuration of the node, the limits in its file, and what asks others over TLS if the file has a certificate.
 fn load(file: &Path) -> Result<(Config, StateLimits, Asker), Failure> {
     let usage = |error: &dyn Display| Failure::Usage(error.to_string());
-    if hybrid::Config::load(file).map_err(|error| usage(&error))?.is_some() {
+    if quorate_host::config::hybrid::Config::load(file).map_err(|error| usage(&error))?.is_some() {
         let line = format!(
             "{}: a group with `tolerates = \"byzantine\"` has no backups, because one node may lie about its state",
             file.display()
         );
         return Err(Failure::Usage(line));
     }
-    if groups::config::Config::load(file).map_err(|error| usage(&error))?.is_some() {
+    if quorate_host::config::cluster::Config::load(file).map_err(|error| usage(&error))?.is_some() {
         return Err(Failure::Usage(format!(
             "{}: a node with [groups] cannot be restored or recovered; if it has lost its data, use `quorate group replace`",
             file.display()

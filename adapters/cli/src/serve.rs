@@ -10,18 +10,19 @@ use crate::threads::task;
 use crate::verdict::Failure;
 use quorate::StateMachine;
 use quorate::lease::Custody;
+use quorate_host::clock::Pulse;
 use quorate_host::config::Config;
-use quorate_host::council::runtime::{self, Logger};
-use quorate_host::data::Beside;
-use quorate_host::folder::StateLimits;
-use quorate_host::groups;
-use quorate_host::health::Pulse;
-use quorate_host::hybrid::{self, PacketRewriter};
-use quorate_host::lease;
-use quorate_host::lifecycle::{StartError, Stopped};
-use quorate_host::recording::file::recorder;
-use quorate_host::rules::Policy;
-use quorate_host::settings::{self, Settings};
+use quorate_host::config::settings::{self, Settings};
+use quorate_host::council::runtime;
+use quorate_host::disk::folder::StateLimits;
+use quorate_host::group::hybrid::{self, PacketRewriter};
+use quorate_host::group::{Stopped, cluster};
+use quorate_host::logging::Logger;
+use quorate_host::observer::recording::file::recorder;
+use quorate_host::service::data::Beside;
+use quorate_host::service::lease;
+use quorate_host::service::rules::Policy;
+use quorate_host::start::StartError;
 use quorate_std::ask::Asker;
 use std::io;
 use std::net::SocketAddr;
@@ -52,7 +53,7 @@ pub(crate) fn run(
                     --force-rules";
         return Err(Failure::Usage(line.to_owned()).into());
     }
-    let groups = groups::config::Config::load(file);
+    let groups = quorate_host::config::cluster::Config::load(file);
     if let Some(mut config) = groups.map_err(|error| Failure::Usage(error.to_string()))? {
         if record.is_some() || http.is_some() || !join.is_empty() || runtime != Runtime::Std {
             let line = "a node with [groups] has none of --record, --http, --join and --runtime tokio; leave them out";
@@ -69,8 +70,8 @@ pub(crate) fn run(
     let _http = http
         .map(|address| crate::http::start(&config, settings.identity.as_ref(), address, &pulse))
         .transpose()?;
-    if let Some(config) =
-        hybrid::Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?
+    if let Some(config) = quorate_host::config::hybrid::Config::load(file)
+        .map_err(|error| Failure::Usage(error.to_string()))?
     {
         if !join.is_empty() {
             crate::council::members::join(&config, &asker, join, timeout)?;
@@ -124,7 +125,7 @@ fn print_address(config: &Config, address: SocketAddr) {
 
 /// Runs a node of a group that tolerates lying members.
 fn on_hybrid(
-    config: &hybrid::Config,
+    config: &quorate_host::config::hybrid::Config,
     settings: Settings,
     record: Option<&Path>,
     runtime: Runtime,
@@ -135,15 +136,15 @@ fn on_hybrid(
         return Err(Failure::Usage(line.to_owned()).into());
     }
     let id = config.node.node.id;
-    let refused = |error: &runtime::StartError| match error {
-        runtime::StartError::Hybrid(error) => Failure::Refused(in_folder(
+    let refused = |error: &quorate_host::start::council::StartError| match error {
+        quorate_host::start::council::StartError::Hybrid(error) => Failure::Refused(in_folder(
             error,
             config.council.data.parent().unwrap_or(&config.council.data),
         )),
         error => Failure::Refused(error.to_string()),
     };
     loop {
-        let logger = runtime::logger(format!("node {id}"));
+        let logger = quorate_host::logging::logger(format!("node {id}"));
         let leases = lease::custody(config.holders.iter().copied());
         let leases = leases.map_err(|error| Failure::Usage(error.to_string()))?;
         let state = (settings.clone(), Beside::new(leases));
@@ -168,15 +169,15 @@ fn on_hybrid(
 
 /// What a node of such a group replicates.
 pub(crate) type State = Beside<Custody>;
-type HybridEnded = Result<Result<(), Stopped>, runtime::StartError>;
+type HybridEnded = Result<Result<(), Stopped>, quorate_host::start::council::StartError>;
 
 fn hybrid_on_std(
-    config: &hybrid::Config,
+    config: &quorate_host::config::hybrid::Config,
     (settings, state): (Settings, State),
     liar: Option<PacketRewriter<<State as StateMachine>::Command>>,
     log: Logger,
 ) -> HybridEnded {
-    let threads = runtime::StartError::Threads;
+    let threads = quorate_host::start::council::StartError::Threads;
     // This runtime only waits for a signal.
     let signals = Builder::new_multi_thread().worker_threads(1).enable_io().build();
     let signals = signals.map_err(threads)?;
@@ -192,12 +193,12 @@ fn hybrid_on_std(
 }
 
 fn hybrid_on_tokio(
-    config: &hybrid::Config,
+    config: &quorate_host::config::hybrid::Config,
     (settings, state): (Settings, State),
     liar: Option<PacketRewriter<<State as StateMachine>::Command>>,
     log: Logger,
 ) -> HybridEnded {
-    let threads = runtime::StartError::Threads;
+    let threads = quorate_host::start::council::StartError::Threads;
     let runtime = Builder::new_multi_thread().enable_all().build().map_err(threads)?;
     runtime.block_on(async {
         let signal = stop_signal().map_err(threads)?;
@@ -235,10 +236,10 @@ fn on_std(
 }
 
 /// Runs a node with many groups. One that takes the place of a node that lost its data starts twice.
-fn on_groups(config: &groups::config::Config) -> Result<(), Ended> {
+fn on_groups(config: &quorate_host::config::cluster::Config) -> Result<(), Ended> {
     loop {
         match run_groups(config)? {
-            Err(Stopped(why)) if why == groups::HAS_MOVED => log::info(why),
+            Err(Stopped(why)) if why == cluster::HAS_MOVED => log::info(why),
             ended => break ended.map_err(Ended::logged)?,
         }
     }
@@ -246,7 +247,9 @@ fn on_groups(config: &groups::config::Config) -> Result<(), Ended> {
     Ok(())
 }
 
-fn run_groups(config: &groups::config::Config) -> Result<Result<(), Stopped>, Ended> {
+fn run_groups(
+    config: &quorate_host::config::cluster::Config,
+) -> Result<Result<(), Stopped>, Ended> {
     let refused = |error: StartError| not_started(&error, naming_folder(&error, &config.node.data));
     // This runtime only waits for a signal.
     let signals = Builder::new_multi_thread().worker_threads(1).enable_io().build();

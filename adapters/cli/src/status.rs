@@ -14,8 +14,8 @@ use crate::verdict::{Failure, Verdict};
 use leading::{Claim, Leading};
 use others::Others;
 use quorate::id::GroupId;
-use quorate_host::protocol::Status;
-use quorate_host::trouble;
+use quorate_host::wire::diagnostics;
+use quorate_host::wire::protocol::Status;
 use quorate_std::client::Failure as NoStatus;
 use rules::Rules;
 use serde::Serialize;
@@ -136,12 +136,13 @@ fn ask(group: &Group, nodes: &[String]) -> Vec<Row> {
             let said = status.is_ok().then(|| asker.answer(address, number, group.timeout, what));
             said.and_then(Result::ok).flatten()
         };
-        let (trouble, epoch) = (said(trouble::NUMBER), said(trouble::EPOCH));
+        let (trouble, epoch) = (said(diagnostics::NUMBER), said(diagnostics::EPOCH));
         // Only a node of such a group knows the question.
-        let council = epoch.as_ref().and_then(|_| said(trouble::COUNCIL));
-        let degraded = said(trouble::DEGRADED);
-        let unused = said(trouble::UNUSED).unwrap_or_default().lines().map(plain).collect();
-        let figures = said(trouble::FIGURES).map(|text| read_figures(&text)).unwrap_or_default();
+        let council = epoch.as_ref().and_then(|_| said(diagnostics::COUNCIL));
+        let degraded = said(diagnostics::DEGRADED);
+        let unused = said(diagnostics::UNUSED).unwrap_or_default().lines().map(plain).collect();
+        let figures =
+            said(diagnostics::FIGURES).map(|text| read_figures(&text)).unwrap_or_default();
         let described = status.as_ref().ok().and_then(|_| {
             asker.description(address, number, group.timeout).filter(|it| it.is_founded)
         });

@@ -3,8 +3,8 @@
 use crate::log;
 use crate::verdict::{Failure, conclude, conclude_with};
 use clap::Args;
-use quorate_host::lasting::Lasting;
-use quorate_host::lifecycle::Stopped;
+use quorate_host::group::Stopped;
+use quorate_host::start::lasting::Lasting;
 use std::process::ExitCode;
 
 /// The exit code of a node that is refused for good: `EX_CONFIG` of `sysexits.h`.

@@ -68,131 +68,38 @@ compile_error!(
 );
 
 #[cfg(feature = "node")]
-pub mod admin;
+pub mod client;
 #[cfg(feature = "node")]
-pub mod app;
-#[cfg(feature = "node")]
-pub mod asking;
-#[cfg(feature = "node")]
-pub mod backup;
-#[cfg(feature = "node")]
-pub mod book;
-#[cfg(feature = "node")]
-pub mod codec;
+pub mod clock;
 #[cfg(feature = "node")]
 pub mod config;
-#[cfg(feature = "node")]
-pub mod connections;
-#[cfg(feature = "node")]
-pub mod console;
-#[cfg(feature = "node")]
-pub mod council;
-#[cfg(feature = "node")]
-pub mod data;
-#[cfg(feature = "node")]
-pub mod degraded;
 pub mod disk;
 #[cfg(feature = "node")]
-pub mod driver;
+pub mod group;
+#[cfg(not(quorate_without_legacy))]
+mod legacy;
 #[cfg(feature = "node")]
-pub mod extended;
-#[cfg(feature = "node")]
-pub mod files;
-pub mod folder;
-#[cfg(feature = "node")]
-pub mod frame;
-#[cfg(feature = "node")]
-mod group_record;
-#[cfg(feature = "node")]
-pub mod groups;
-#[cfg(feature = "node")]
-pub mod health;
-#[cfg(feature = "node")]
-pub mod hybrid;
-#[cfg(feature = "node")]
-pub mod inbox;
-#[cfg(feature = "node")]
-pub mod introduction;
-#[cfg(feature = "node")]
-pub mod joining;
-#[cfg(feature = "node")]
-pub mod lasting;
-#[cfg(feature = "node")]
-pub mod lease;
-#[cfg(feature = "node")]
-#[doc(hidden)]
-pub mod lease_page;
-#[cfg(feature = "node")]
-pub mod lifecycle;
-pub mod log;
-#[cfg(feature = "node")]
-pub mod names;
+pub mod logging;
 #[cfg(feature = "node")]
 pub mod observer;
 #[cfg(feature = "node")]
-mod origin;
-pub mod passing;
-#[cfg(feature = "node")]
-pub mod protocol;
-#[cfg(feature = "node")]
-mod queries;
-mod real_disk;
-#[cfg(feature = "node")]
-pub mod recording;
-#[cfg(feature = "node")]
-pub mod rules;
-#[cfg(feature = "node")]
 pub mod server;
 #[cfg(feature = "node")]
-pub mod settings;
-#[cfg(feature = "node")]
-pub mod short;
+pub mod service;
 #[cfg(feature = "node")]
 pub mod signing;
-pub mod snapshot;
 #[cfg(feature = "node")]
-pub mod store;
+pub mod start;
+#[cfg(feature = "node")]
+pub mod storage;
+#[cfg(feature = "node")]
+pub mod stream;
 pub mod text;
 #[cfg(feature = "node")]
 pub mod tls;
 #[cfg(feature = "node")]
-mod transfer;
-#[cfg(feature = "node")]
-pub mod trouble;
-#[cfg(feature = "node")]
-mod uptime;
-#[cfg(feature = "node")]
-pub mod work;
-#[cfg(feature = "node")]
-pub mod writing;
+pub mod wire;
 
-/// The former name of [`connections`].
-#[cfg(feature = "node")]
-#[deprecated(note = "renamed to `connections`")]
-pub mod door {
-    pub use crate::connections::*;
-    pub use crate::connections::{ConnectionTable as Door, Peer as Guest};
-}
-
-/// The former name of [`server`].
-#[cfg(feature = "node")]
-#[deprecated(note = "renamed to `server`")]
-pub mod guests {
-    pub use crate::server::ServerContext as House;
-    pub use crate::server::*;
-}
-
-/// The former name of [`admin`].
-#[cfg(feature = "node")]
-#[deprecated(note = "renamed to `admin`")]
-pub mod errand {
-    pub use crate::admin::AdminRequest as Errand;
-    pub use crate::admin::*;
-}
-
-/// The former name of [`lifecycle`].
-#[cfg(feature = "node")]
-#[deprecated(note = "renamed to `lifecycle`")]
-pub mod life {
-    pub use crate::lifecycle::*;
-}
+#[cfg(not(quorate_without_legacy))]
+#[doc(hidden)]
+pub use legacy::paths::*;

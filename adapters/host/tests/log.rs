@@ -1,10 +1,10 @@
 //! Tests of the log, the snapshots and the data folder, mostly on a simulated disk that crashes, fails and
 //! loses everything that was not synced.
 
+use quorate_host::disk::folder::{self, Folder, Identity, Membership};
+use quorate_host::disk::log::{self, Error, Log, Options, Record, Recovered};
+use quorate_host::disk::snapshot::{self, Key, Snapshots};
 use quorate_host::disk::{self, Disk, RealDisk};
-use quorate_host::folder::{self, Folder, Identity, Membership};
-use quorate_host::log::{self, Error, Log, Options, Record, Recovered};
-use quorate_host::snapshot::{self, Key, Snapshots};
 use quorate_sim::disk::{Rng, SimDisk};
 use std::path::Path;
 use std::process::Command;

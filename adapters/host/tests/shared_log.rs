@@ -5,9 +5,9 @@ use quorate::raft::{Config, Output, Raft, Receipt, Snapshot};
 use quorate::time::Now;
 use quorate::{Machine as _, raft};
 use quorate_host::disk::Disk as _;
-use quorate_host::groups::shared_log::{Contents, SharedLog, Task};
-use quorate_host::log::{Error, Options};
-use quorate_host::store::{self, DiskFailed, Done, OpenError};
+use quorate_host::disk::log::{Error, Options};
+use quorate_host::storage::shared_log::{Contents, SharedLog, Task};
+use quorate_host::storage::store::{self, DiskFailed, Done, OpenError};
 use quorate_sim::disk::{Rng, SimDisk};
 use std::collections::BTreeMap;
 

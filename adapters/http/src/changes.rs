@@ -6,7 +6,8 @@ use crate::call::{Call, Needs};
 use axum::extract::Query;
 use quorate::id::Index;
 use quorate::lease::{Change, Event, Name, Token};
-use quorate_host::lease::{Answer as Said, Following, NoCursor, Query as Wanted, Watched};
+use quorate_host::client::lease::{Following, NoCursor, Watched};
+use quorate_host::service::lease::{Answer as Said, Query as Wanted};
 use serde::{Deserialize, Serialize};
 
 pub(crate) const PATH: &str = "/changes";

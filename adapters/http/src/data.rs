@@ -11,8 +11,8 @@ use quorate::crdt::Error;
 use quorate::data::{Command, Response};
 use quorate::lease::Name;
 use quorate::time::Span;
-use quorate_host::data::{Answer as Said, Entry, Query as Wanted};
-use quorate_host::extended::Extended;
+use quorate_host::service::data::{Answer as Said, Entry, Query as Wanted};
+use quorate_host::service::either::Extended;
 use serde::{Deserialize, Serialize};
 
 #[derive(Deserialize)]

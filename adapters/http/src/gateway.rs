@@ -1,10 +1,17 @@
 //! What all requests share: the clients of the group.
 
+use crate::acquire;
 use crate::answer::Refusal;
 use crate::call::Turns;
+use crate::changes;
+use crate::data;
+use crate::events;
+use crate::health;
+use crate::leases;
+use crate::metrics;
 use crate::names::{Action, by_name};
+use crate::node;
 use crate::waiting::Waiters;
-use crate::{acquire, changes, data, events, health, leases, metrics, node};
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
@@ -17,8 +24,8 @@ use axum::routing::{get, post, put};
 use futures_util::StreamExt as _;
 use quorate::id::GroupId;
 use quorate::lease::Table;
-use quorate_host::asking::KnownGroup;
-use quorate_host::data::Beside;
+use quorate_host::client::session::KnownGroup;
+use quorate_host::service::data::Beside;
 use quorate_host::tls::{Guest, Identity, Role};
 use quorate_tokio::{Asker, Failure, Handle};
 use std::sync::Arc;

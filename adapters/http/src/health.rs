@@ -3,17 +3,19 @@
 mod voters;
 
 use crate::gateway::Gateway;
-use crate::node::Row;
+use crate::metrics;
+use crate::node::{self, Row};
 use crate::shared::Shared;
-use crate::{metrics, node};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::future::join;
 use quorate::lease::Name;
-use quorate_host::health::{Pulse, Readiness};
-use quorate_host::lease::Query;
-use quorate_host::{tls, trouble};
+use quorate_host::clock::Pulse;
+use quorate_host::observer::health::Readiness;
+use quorate_host::service::lease::Query;
+use quorate_host::tls;
+use quorate_host::wire::diagnostics;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -43,7 +45,7 @@ pub(crate) struct Health {
 
 impl Gateway {
     /// The same gateway for a node in this process that has a clone of `pulse` in its
-    /// [settings](quorate_host::settings::Settings::pulse). `/livez` then needs no connection to the node.
+    /// [settings](quorate_host::config::settings::Settings::pulse). `/livez` then needs no connection to the node.
     #[must_use]
     pub fn with_pulse(mut self, pulse: Pulse) -> Self {
         self.health.pulse = Some(pulse);
@@ -97,7 +99,7 @@ pub(crate) async fn readiness(gateway: &Gateway) -> Result<(), String> {
 
 async fn ask_ready(gateway: &Gateway) -> Readiness {
     let Gateway { asker, node, group, .. } = gateway;
-    let own = asker.answer(node, *group, node::PATIENCE, trouble::READY).await;
+    let own = asker.answer(node, *group, node::PATIENCE, diagnostics::READY).await;
     // A node of an older version has only its status.
     let own = own.map(|text| Readiness::read(&text)).unwrap_or_default();
     let why = match asker.status(node, *group, node::PATIENCE).await {

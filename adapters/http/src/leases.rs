@@ -10,8 +10,7 @@ use quorate::hlc::Stamp;
 use quorate::id::Index;
 use quorate::lease::{Command, Config, Name, Response, Token};
 use quorate::time::Span;
-use quorate_host::lease::{Answer as Said, Lease, Query as Wanted};
-use quorate_host::lease_page;
+use quorate_host::service::lease::{Answer as Said, Lease, Query as Wanted, page};
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, SystemTime};
 
@@ -140,8 +139,8 @@ impl Reader {
         limit: usize,
     ) -> Result<Vec<Lease>, Refusal> {
         if after.is_some() || limit < usize::MAX {
-            let page = self.read(lease_page::query(prefix, after, limit)).await?;
-            if let Some(leases) = lease_page::leases_in(page) {
+            let page = self.read(page::query(prefix, after, limit)).await?;
+            if let Some(leases) = page::leases_in(page) {
                 return Ok(leases);
             }
         }

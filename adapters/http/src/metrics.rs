@@ -14,7 +14,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::{Registry, Unit};
-use quorate_host::protocol::Status;
+use quorate_host::wire::protocol::Status;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;

@@ -9,7 +9,7 @@ use axum::routing::{MethodRouter, any};
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use quorate::lease::Name;
-use quorate_host::names::{KEPT, LONGEST, fit};
+use quorate_host::service::names::{KEPT, LONGEST, fit};
 use std::sync::Arc;
 
 /// The header that says how many shortened names of a list may not begin with the prefix.

@@ -5,8 +5,8 @@ use crate::gateway::Gateway;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use quorate::id::GroupId;
-use quorate_host::protocol::Status;
-use quorate_host::trouble;
+use quorate_host::wire::diagnostics;
+use quorate_host::wire::protocol::Status;
 use quorate_tokio::{Asker, Failure};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -83,8 +83,8 @@ async fn row(asker: &Asker, node: Option<u64>, address: String, group: GroupId) 
             node: None,
             status: Some(status),
             error: None,
-            trouble: asker.answer(&address, group, PATIENCE, trouble::NUMBER).await,
-            degraded: asker.answer(&address, group, PATIENCE, trouble::DEGRADED).await,
+            trouble: asker.answer(&address, group, PATIENCE, diagnostics::NUMBER).await,
+            degraded: asker.answer(&address, group, PATIENCE, diagnostics::DEGRADED).await,
             figures: figures(asker, &address, group).await,
             address,
         },
@@ -112,7 +112,8 @@ fn reason(failure: Failure) -> String {
 
 /// The figures of a node by name.
 pub(crate) async fn figures(asker: &Asker, address: &str, group: GroupId) -> BTreeMap<String, u64> {
-    let text = asker.answer(address, group, PATIENCE, trouble::FIGURES).await.unwrap_or_default();
+    let text =
+        asker.answer(address, group, PATIENCE, diagnostics::FIGURES).await.unwrap_or_default();
     let figure = |line: &str| {
         let (name, value) = line.split_once(' ')?;
         Some((name.to_owned(), value.parse().ok()?))

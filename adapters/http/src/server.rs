@@ -16,7 +16,7 @@ use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use quorate_host::console::tell;
+use quorate_host::logging::tell;
 use quorate_host::tls::{Guest, Identity, explain};
 use std::convert::Infallible;
 use std::future::pending;

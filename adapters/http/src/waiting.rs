@@ -4,7 +4,7 @@ use crate::answer::Refusal;
 use crate::gateway::Gateway;
 use crate::peer::Peer;
 use quorate::lease::{Name, Response};
-use quorate_host::lease::{Answer, Lease, Query};
+use quorate_host::service::lease::{Answer, Lease, Query};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;

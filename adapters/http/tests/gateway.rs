@@ -8,8 +8,8 @@ mod grants;
 mod names;
 
 use quorate_host::config::Config;
-use quorate_host::data::Beside;
-use quorate_host::lease::table;
+use quorate_host::service::data::Beside;
+use quorate_host::service::lease::table;
 use quorate_http::{Gateway, serve};
 use quorate_tokio::{GroupId, Node};
 use std::time::Duration;

@@ -6,7 +6,9 @@
 use quorate::id::{ClientId, Members, Slot};
 use quorate::replica::{Config, Input, Outcome, Output, Packet, Replica, Request};
 use quorate::{Machine, Refused, limits, raft};
-use quorate_host::{files::Files, folder::Identity, lifecycle::Clock};
+use quorate_host::clock::Clock;
+use quorate_host::disk::folder::Identity;
+use quorate_host::storage::files::Files;
 use quorate_std::{Codec, Malformed, NoRoom, Position, Sink, StateMachine, decode_all};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};

@@ -2,14 +2,14 @@
 
 use crate::client::{Failure, accepts, ask_node, download, exchange, inquire};
 use quorate::id::{GroupId, NodeId, Slot};
-use quorate_host::admin::{self, AdminRequest, Next, left_in, members_in};
-use quorate_host::asking::status_in;
-use quorate_host::backup::Backup;
-use quorate_host::introduction::Description;
-use quorate_host::joining::{Joining, NotJoined};
-use quorate_host::protocol::{Ask, Member, ReplyBody, Status};
+use quorate_host::client::admin::{self, AdminRequest, Next, left_in, members_in};
+use quorate_host::client::join::{Joining, NotJoined};
+use quorate_host::client::session::status_in;
+use quorate_host::storage::backup::Backup;
 use quorate_host::tls::Identity;
-use quorate_host::trouble;
+use quorate_host::wire::diagnostics;
+use quorate_host::wire::introduction::Description;
+use quorate_host::wire::protocol::{Ask, Member, ReplyBody, Status};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -59,8 +59,8 @@ impl Asker {
         group: GroupId,
         timeout: Duration,
     ) -> Result<Option<String>, Failure> {
-        exchange(address, group, timeout, trouble::request(group), self.identity())
-            .map(trouble::named_in)
+        exchange(address, group, timeout, diagnostics::request(group), self.identity())
+            .map(diagnostics::named_in)
     }
 
     /// Asks one node for the epoch of its group, in one line. `None` if the group has none: it tolerates only crashes.
@@ -73,10 +73,10 @@ impl Asker {
         group: GroupId,
         timeout: Duration,
     ) -> Result<Option<String>, Failure> {
-        self.answer(address, group, timeout, trouble::EPOCH)
+        self.answer(address, group, timeout, diagnostics::EPOCH)
     }
 
-    /// Asks one node under one of the numbers in [`quorate_host::trouble`]. `None` if it has no answer.
+    /// Asks one node under one of the numbers in [`quorate_host::wire::diagnostics`]. `None` if it has no answer.
     ///
     /// # Errors
     /// [`Failure`].
@@ -87,8 +87,8 @@ impl Asker {
         timeout: Duration,
         number: u64,
     ) -> Result<Option<String>, Failure> {
-        let request = trouble::request_under(number, group);
-        exchange(address, group, timeout, request, self.identity()).map(trouble::named_in)
+        let request = diagnostics::request_under(number, group);
+        exchange(address, group, timeout, request, self.identity()).map(diagnostics::named_in)
     }
 
     /// Whether something accepts connections at this address, whatever it answers.

@@ -8,17 +8,21 @@ use crate::node::boxed;
 use crate::stream::Stream;
 use quorate::id::{GroupId, NodeId};
 use quorate::time::Span;
-use quorate_host::asking::{Asking, Heard, Next, ReplyOf, SaidOf, Trouble, Work, WorkOf, welcomed};
-use quorate_host::asking::{KnownGroup, answer_to, request};
-use quorate_host::backup::{Backup, Download};
-use quorate_host::frame;
-use quorate_host::inbox::Inbox;
-use quorate_host::introduction::{Answer, Description, FirstFrame};
-use quorate_host::lifecycle::Clock;
-use quorate_host::passing::{PAUSE, is_passing};
-use quorate_host::protocol::{Ask, Hello, Reply, ReplyBody, Service, Welcome};
+use quorate_host::client::backup::Download;
+use quorate_host::client::session::{
+    Asking, Heard, KnownGroup, Next, ReplyOf, SaidOf, Trouble, Work, WorkOf, answer_to, request,
+    welcomed,
+};
+use quorate_host::clock::Clock;
+use quorate_host::disk::transient::{PAUSE, is_passing};
+use quorate_host::service::Service;
+use quorate_host::storage::backup::Backup;
 use quorate_host::tls::{Identity, any_node};
-use quorate_host::trouble::{IDENTITY, request_under};
+use quorate_host::wire::diagnostics::{IDENTITY, request_under};
+use quorate_host::wire::frame;
+use quorate_host::wire::inbox::Inbox;
+use quorate_host::wire::introduction::{Answer, Description, FirstFrame};
+use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Welcome};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -28,7 +32,7 @@ use std::sync::mpsc::channel;
 use std::thread;
 use std::time::{Duration, Instant};
 
-pub use quorate_host::asking::Failure;
+pub use quorate_host::client::session::Failure;
 
 /// How often a connection is read to find out whether it has ended.
 const LOOKS: usize = 4;

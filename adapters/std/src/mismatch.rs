@@ -2,9 +2,9 @@
 
 use crate::stream::Stream;
 use quorate::id::GroupId;
-use quorate_host::frame::{self, Kind};
-use quorate_host::protocol::Hello;
 use quorate_host::tls::{Identity, any_member, is_mismatch};
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::Hello;
 use std::io::{self, Read as _, Write as _};
 use std::net::{TcpStream, ToSocketAddrs as _};
 use std::thread;

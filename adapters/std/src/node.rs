@@ -8,18 +8,21 @@ use crate::outlet::outlet;
 use crate::turns::{Next, Turns};
 use quorate::group::Mergeable;
 use quorate::replica::Replica;
+use quorate_host::client::links::Put;
+use quorate_host::clock::Clock;
 use quorate_host::config::Config;
-use quorate_host::console::tell;
-use quorate_host::degraded::{Aside, DegradedCore};
-use quorate_host::driver::{self, Core, Driver};
-use quorate_host::lifecycle::Clock;
-use quorate_host::protocol::Service;
-use quorate_host::recording::file::recorder;
-use quorate_host::server::{Ends, ServerContext};
-use quorate_host::settings::Settings;
-use quorate_host::store::{self, OpenError};
+use quorate_host::config::settings::Settings;
+use quorate_host::group::degraded::DegradedCore;
+use quorate_host::group::raft::driver::{self, Core, Driver};
+use quorate_host::group::raft::record::Ends;
+use quorate_host::logging::tell;
+use quorate_host::observer::recording::file::recorder;
+use quorate_host::server::ServerContext;
+use quorate_host::service::Service;
+use quorate_host::storage::divergence::Aside;
+use quorate_host::storage::store::{self, OpenError};
 use quorate_host::tls::Identity;
-use quorate_host::work::{Event, FRAMES, Link, Put, Wires, Work};
+use quorate_host::work::{Event, FRAMES, Link, Wires, Work};
 use quorate_host::writing::{self, Take};
 use std::fmt;
 use std::net::SocketAddr;
@@ -28,7 +31,8 @@ use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, channel};
 use std::thread::{self, JoinHandle};
 
-pub use quorate_host::lifecycle::{StartError, Stopped};
+pub use quorate_host::group::Stopped;
+pub use quorate_host::start::StartError;
 
 /// A running node.
 #[derive(Debug)]
@@ -71,7 +75,7 @@ impl Node {
 
     /// Starts a node as [`start`](Node::start) does, and records its inputs in `file`, if there is one. If
     /// the file cannot be written, the node prints one line to standard error and works without a recording.
-    /// An existing recording is renamed to `FILE.old`. See [`recording`](quorate_host::recording).
+    /// An existing recording is renamed to `FILE.old`. See [`recording`](quorate_host::observer::recording).
     ///
     /// # Errors
     /// As [`start`](Node::start).
@@ -100,7 +104,7 @@ impl Node {
     }
 
     /// Starts a node as [`start_with`](Node::start_with) does. Without a quorum it answers clients that
-    /// [accept](quorate_host::degraded::request) old states, and takes changes that the group merges later.
+    /// [accept](quorate_host::wire::degraded) old states, and takes changes that the group merges later.
     ///
     /// # Errors
     /// As [`start`](Node::start).

@@ -1,9 +1,9 @@
 //! A connection, with TLS or without. One thread can read from it while another one writes.
 
-use quorate_host::frame;
 use quorate_host::tls::rustls::pki_types::ServerName;
 use quorate_host::tls::rustls::{self, ClientConnection, ServerConnection};
 use quorate_host::tls::{Guest, Identity, explain, explain_handshake};
+use quorate_host::wire::frame;
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::iter;

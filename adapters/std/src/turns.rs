@@ -8,7 +8,7 @@
 //! for a while.
 
 use crate::stream::lock;
-use quorate_host::lifecycle::Stopped;
+use quorate_host::group::Stopped;
 use quorate_host::work::{AT_ONCE, EVENTS};
 use std::collections::VecDeque;
 use std::ops::ControlFlow;

@@ -5,12 +5,12 @@ use quorate::id::{ClientId, Digest, GroupId, Index, Members, Slot, View};
 use quorate::lease::{Command, Name, Response, Table};
 use quorate::pbft::{Message, Status};
 use quorate::time::Span;
-use quorate_host::council::config::{self, Config};
+use quorate_host::config::council::{self, Config};
 use quorate_host::council::runtime::SHARERS;
-use quorate_host::council::{Answered, Asked, Packet};
-use quorate_host::frame::{self, Kind};
-use quorate_host::lease::{Answer, Query, table};
+use quorate_host::group::council::{Answered, Asked, Packet};
+use quorate_host::service::lease::{Answer, Query, table};
 use quorate_host::signing::{Hello, Keys, Reply, Request, Signer, Speaker};
+use quorate_host::wire::frame::{self, Kind};
 use quorate_std::council::Node;
 use quorate_std::council::client::{Client, Failure};
 use std::collections::VecDeque;
@@ -122,7 +122,7 @@ fn only_a_limited_number_of_clients_with_one_key_share_a_connection() {
         let ids = (CLIENT.number() + 1..=last).chain([STRANGER]);
         config
             .clients
-            .extend(ids.map(|id| config::Client { id, key: keys(id).public().to_string() }));
+            .extend(ids.map(|id| council::Client { id, key: keys(id).public().to_string() }));
     }
     let nodes = start(&configs);
     let (scope, group) = (configs[0].scope(&configs[0].roll().unwrap()), configs[0].group);

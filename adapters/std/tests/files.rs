@@ -2,7 +2,7 @@
 
 use quorate::id::GroupId;
 use quorate_host::config::Config;
-use quorate_host::lease::table;
+use quorate_host::service::lease::table;
 use quorate_std::ask::status;
 use quorate_std::node::Node;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};

@@ -3,11 +3,11 @@
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::{Command, Name, Response, Table, Token};
 use quorate::time::Span;
-use quorate_host::groups::HAS_MOVED;
-use quorate_host::groups::config::Config;
-use quorate_host::groups::directory::{self, DIRECTORY, Directory};
-use quorate_host::lease::{Query, table};
-use quorate_host::protocol::{Member, Status};
+use quorate_host::config::cluster::Config;
+use quorate_host::group::cluster::HAS_MOVED;
+use quorate_host::group::cluster::directory::{self, DIRECTORY, Directory};
+use quorate_host::service::lease::{Query, table};
+use quorate_host::wire::protocol::{Member, Status};
 use quorate_std::ask::{members, status};
 use quorate_std::client::{Client, Failure};
 use quorate_std::groups::Node;

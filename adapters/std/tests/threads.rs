@@ -5,7 +5,7 @@
 use quorate::id::GroupId;
 use quorate::lease::Table;
 use quorate_host::config::Config;
-use quorate_host::lease::{Answer, Query, table};
+use quorate_host::service::lease::{Answer, Query, table};
 use quorate_std::client::Client;
 use quorate_std::node::Node;
 use std::fs;

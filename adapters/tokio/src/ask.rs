@@ -2,15 +2,17 @@
 
 use crate::stream::{Connection, connect, greet};
 use quorate::id::GroupId;
-use quorate_host::admin::{AdminRequest, Next};
-use quorate_host::asking::{Failure, Heard, KnownGroup, Trouble, answer_to, request, status_in};
+use quorate_host::client::admin::{AdminRequest, Next};
+use quorate_host::client::join::{Joining, NotJoined};
+use quorate_host::client::session::{
+    Failure, Heard, KnownGroup, Trouble, answer_to, request, status_in,
+};
 use quorate_host::config::Config;
-use quorate_host::inbox::Inbox;
-use quorate_host::introduction::{Answer, Description, FirstFrame};
-use quorate_host::joining::{Joining, NotJoined};
-use quorate_host::protocol::{Ask, ReplyBody, Status};
 use quorate_host::tls::Identity;
-use quorate_host::{frame, trouble};
+use quorate_host::wire::inbox::Inbox;
+use quorate_host::wire::introduction::{Answer, Description, FirstFrame};
+use quorate_host::wire::protocol::{Ask, ReplyBody, Status};
+use quorate_host::wire::{diagnostics, frame};
 use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
@@ -124,8 +126,8 @@ impl Asker {
         within: Duration,
         number: u64,
     ) -> Option<String> {
-        let request = trouble::request_under(number, group);
-        trouble::named_in(self.exchange(address, group, within, request).await.ok()?)
+        let request = diagnostics::request_under(number, group);
+        diagnostics::named_in(self.exchange(address, group, within, request).await.ok()?)
     }
 
     /// Sends one node the frame of a request.

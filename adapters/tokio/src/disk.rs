@@ -1,6 +1,6 @@
 //! The threads that write to disks. No task may block on a sync, which can take long.
 
-use quorate_host::work::Put;
+use quorate_host::client::links::Put;
 use quorate_host::writing::Take;
 use std::io;
 use std::thread;

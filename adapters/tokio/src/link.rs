@@ -3,15 +3,16 @@
 
 use crate::secure::Stream;
 use crate::stream::greet;
-use quorate_host::console::tell;
-use quorate_host::frame;
-use quorate_host::inbox::Inbox;
-use quorate_host::introduction::OldHello;
+use quorate_host::group::raft::record::{Ends, Gone, NoLink, linked};
+use quorate_host::logging::tell;
 use quorate_host::observer::LinkLog;
-use quorate_host::protocol::Welcome;
-use quorate_host::server::{Ends, HANDSHAKE, NoLink, PAUSE, ServerContext, break_when_cut, linked};
+use quorate_host::server::{HANDSHAKE, PAUSE, ServerContext};
+use quorate_host::stream::break_when_cut;
 use quorate_host::tls::{Identity, is_of_tls, one_node};
-use quorate_host::work::Gone;
+use quorate_host::wire::frame;
+use quorate_host::wire::inbox::Inbox;
+use quorate_host::wire::introduction::OldHello;
+use quorate_host::wire::protocol::Welcome;
 use serde::de::DeserializeOwned;
 use std::io::ErrorKind;
 use std::net::SocketAddr;

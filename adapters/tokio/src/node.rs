@@ -8,18 +8,22 @@ use crate::task::boxed;
 use quorate::group::Mergeable;
 use quorate::id::GroupId;
 use quorate::replica::Replica;
-use quorate_host::asking::KnownGroup;
-use quorate_host::book::{Book, written};
+use quorate_host::client::session::KnownGroup;
+use quorate_host::clock::Clock;
 use quorate_host::config::Config;
-use quorate_host::degraded::{Aside, DegradedCore};
-use quorate_host::driver::{self, Core, Driver};
-use quorate_host::lifecycle::{Clock, StartError, Stopped};
-use quorate_host::protocol::Service;
-use quorate_host::recording::Recorder;
-use quorate_host::server::{Ends, ServerContext};
-use quorate_host::settings::Settings;
-use quorate_host::store::{self, OpenError, Task};
+use quorate_host::config::settings::Settings;
+use quorate_host::group::Stopped;
+use quorate_host::group::degraded::DegradedCore;
+use quorate_host::group::raft::driver::{self, Core, Driver};
+use quorate_host::group::raft::record::Ends;
+use quorate_host::observer::recording::Recorder;
+use quorate_host::server::ServerContext;
+use quorate_host::service::Service;
+use quorate_host::start::StartError;
+use quorate_host::storage::divergence::Aside;
+use quorate_host::storage::store::{self, OpenError, Task};
 use quorate_host::tls::Identity;
+use quorate_host::wire::address_book::{Book, written};
 use quorate_host::work::{AT_ONCE, EVENTS, Event, FRAMES, Link, Wires, Work};
 use quorate_host::writing;
 use std::io;
@@ -60,7 +64,7 @@ impl<S: Service> Node<S> {
     }
 
     /// Starts a node as [`start`](Node::start) does, and records its inputs, if there is a recorder. See
-    /// [`recording`](quorate_host::recording).
+    /// [`recording`](quorate_host::observer::recording).
     ///
     /// # Errors
     /// As [`start`](Node::start).

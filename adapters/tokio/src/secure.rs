@@ -1,8 +1,8 @@
 //! A connection, with TLS or without.
 
-use quorate_host::frame;
 use quorate_host::tls::rustls::pki_types::ServerName;
 use quorate_host::tls::{Guest, Identity, explain, explain_handshake};
+use quorate_host::wire::frame;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};

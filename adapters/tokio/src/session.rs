@@ -3,13 +3,14 @@
 
 use crate::stream::Connection;
 use quorate::id::GroupId;
-use quorate_host::asking::KnownGroup;
-use quorate_host::asking::{Asking, Failure, Heard, Next, ReplyOf, SaidOf, Trouble, WorkOf};
-use quorate_host::degraded::client::Aged;
-use quorate_host::frame;
-use quorate_host::lifecycle::Clock;
-use quorate_host::protocol::Service;
+use quorate_host::client::degraded::Aged;
+use quorate_host::client::session::{
+    Asking, Failure, Heard, KnownGroup, Next, ReplyOf, SaidOf, Trouble, WorkOf,
+};
+use quorate_host::clock::Clock;
+use quorate_host::service::Service;
 use quorate_host::tls::Identity;
+use quorate_host::wire::frame;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};

@@ -2,13 +2,13 @@
 
 use crate::secure::Stream;
 use quorate::id::{GroupId, NodeId};
-use quorate_host::asking::{Trouble, welcomed};
-use quorate_host::frame::{self, Kind};
-use quorate_host::inbox::Inbox;
-use quorate_host::passing::{PAUSE, is_passing};
-use quorate_host::protocol::{Hello, Reply, ReplyBody, Welcome};
+use quorate_host::client::session::{Trouble, welcomed};
+use quorate_host::disk::transient::{PAUSE, is_passing};
 use quorate_host::tls::{Identity, any_node};
-use quorate_host::trouble::{IDENTITY, request_under};
+use quorate_host::wire::diagnostics::{IDENTITY, request_under};
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::inbox::Inbox;
+use quorate_host::wire::protocol::{Hello, Reply, ReplyBody, Welcome};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::io;

@@ -1,7 +1,7 @@
 //! A node and a handle in a process without a free file. The test is alone in its process, which has one limit.
 
 use quorate_host::config::Config;
-use quorate_host::lease::table;
+use quorate_host::service::lease::table;
 use quorate_tokio::Node;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::net::TcpListener;

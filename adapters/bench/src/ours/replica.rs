@@ -16,10 +16,10 @@ use quorate::replica::{Config, Header, Input, Output, Replica, Request};
 use quorate::rules::RulesNumber;
 use quorate::time::Now;
 use quorate::{Machine, Outbox, Refused, hlc};
-use quorate_host::frame::{self, Kind};
-use quorate_host::protocol::MemberMessage;
-use quorate_host::short;
 use quorate_host::signing::LogHash;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::MemberMessage;
+use quorate_host::wire::short;
 
 const GROUP: GroupId = GroupId::new(1);
 /// How many sessions are opened at once.

@@ -9,8 +9,8 @@ use quorate::raft::Message;
 use quorate::replica::{Body, Entry, Header};
 use quorate::time::Span;
 use quorate::{Position, StateMachine};
-use quorate_host::frame::{self, Kind};
-use quorate_host::protocol::{MemberMessage, Outgoing};
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::{MemberMessage, Outgoing};
 
 const GROUP: GroupId = GroupId::new(1);
 

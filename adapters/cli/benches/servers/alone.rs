@@ -1,19 +1,20 @@
 //! Reads and durable writes of one node, first as the leader of three and then without a quorum.
 
+use crate::Failed;
+use crate::START;
 use crate::figures::Figures;
 use crate::ours::{GROUP, Group, State, open, receive};
-use crate::{Failed, START};
 use quorate::data::{Command, Response};
 use quorate::id::ClientId;
 use quorate::lease::Name;
 use quorate::replica;
-use quorate_host::asking::ReplyOf;
-use quorate_host::data::Query;
-use quorate_host::degraded::request::{accepting, age_in};
-use quorate_host::extended::Extended;
-use quorate_host::frame::{self, Kind};
-use quorate_host::protocol::{Ask, ReplyBody, Request};
-use quorate_host::store::random;
+use quorate_host::client::session::ReplyOf;
+use quorate_host::clock::random;
+use quorate_host::service::data::Query;
+use quorate_host::service::either::Extended;
+use quorate_host::wire::degraded::{accepting, age_in};
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::{Ask, ReplyBody, Request};
 use std::path::Path;
 use std::time::{Duration, Instant};
 use tokio::io::AsyncWriteExt as _;
@@ -119,13 +120,14 @@ impl Load {
         let (client, name) = (ClientId::new(first + u64::from(number)), Name::new("n")?);
         let command: <State as quorate::StateMachine>::Command =
             Extended::Second(Command::Add { name, amount: 1 });
-        let ask = match sequence {
-            _ if !self.writes => {
-                Ask::Query(Extended::<quorate_host::lease::Query, _>::Second(Query::One { name }))
-            }
-            0 => Ask::Submit(replica::Request::Open { client }),
-            _ => Ask::Submit(replica::Request::Command { client, sequence, command }),
-        };
+        let ask =
+            match sequence {
+                _ if !self.writes => Ask::Query(
+                    Extended::<quorate_host::service::lease::Query, _>::Second(Query::One { name }),
+                ),
+                0 => Ask::Submit(replica::Request::Open { client }),
+                _ => Ask::Submit(replica::Request::Command { client, sequence, command }),
+            };
         let number = if self.is_alone { accepting(number) } else { number.into() };
         Ok(frame::encode(Kind::Request, GROUP, &Request { number, ask })?)
     }

@@ -1,20 +1,24 @@
 //! Three nodes of `quorate serve`, and clients that send their frames.
 
+use crate::Failed;
+use crate::Load;
+use crate::SLICE;
+use crate::WARM_UP;
+use crate::Work;
 use crate::figures::{Latencies, Window};
 use crate::processes::{Processes, free_ports};
-use crate::{Failed, Load, SLICE, WARM_UP, Work};
 use quorate::id::{ClientId, GroupId};
 use quorate::lease::{Command, Name, Response, Table, Token};
 use quorate::replica;
 use quorate::time::Span;
-use quorate_host::asking::ReplyOf;
-use quorate_host::data::Beside;
-use quorate_host::extended::Extended;
-use quorate_host::frame::{self, Kind};
-use quorate_host::inbox::Inbox;
-use quorate_host::lease::Query;
-use quorate_host::protocol::{Ask, Hello, ReplyBody, Request, Welcome};
-use quorate_host::trouble;
+use quorate_host::client::session::ReplyOf;
+use quorate_host::service::data::Beside;
+use quorate_host::service::either::Extended;
+use quorate_host::service::lease::Query;
+use quorate_host::wire::diagnostics;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::inbox::Inbox;
+use quorate_host::wire::protocol::{Ask, Hello, ReplyBody, Request, Welcome};
 use quorate_std::ask::Asker;
 use std::collections::hash_map::RandomState;
 use std::fs::{self, File};
@@ -73,7 +77,10 @@ impl Group {
     pub(crate) async fn lose_quorum(&mut self) -> Result<(), Failed> {
         self.nodes.keep_only(self.place);
         let begun = Instant::now();
-        while Asker::default().answer(&self.leader, GROUP, PATIENCE, trouble::DEGRADED)?.is_none() {
+        while Asker::default()
+            .answer(&self.leader, GROUP, PATIENCE, diagnostics::DEGRADED)?
+            .is_none()
+        {
             if begun.elapsed() > PATIENCE {
                 return Err("the node does not notice that it has no quorum".into());
             }
@@ -160,7 +167,7 @@ impl Client {
 }
 
 pub(crate) type State = Beside<Table>;
-type Answer = <State as quorate_host::protocol::Service>::Answer;
+type Answer = <State as quorate_host::service::Service>::Answer;
 
 /// Opens a client's connection to a node.
 pub(crate) async fn open(leader: &str) -> Result<(TcpStream, Inbox), Failed> {

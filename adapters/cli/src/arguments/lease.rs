@@ -4,7 +4,7 @@ use super::{Group, LeaseGroup, drift, duration, identity, number};
 use crate::names::Given;
 use clap::{Args, Subcommand};
 use quorate::limits::LEASES;
-use quorate_host::lease::Cursor;
+use quorate_host::client::lease::Cursor;
 use quorate_host::tls::Identity;
 use std::ffi::OsString;
 use std::path::PathBuf;

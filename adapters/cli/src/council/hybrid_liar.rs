@@ -10,10 +10,11 @@ use quorate::StateMachine;
 use quorate::id::{GroupId, Members, Slot};
 use quorate::raft::Message;
 use quorate::replica::Body;
-use quorate_host::frame::{self, Kind};
-use quorate_host::hybrid::{Config, Packet};
-use quorate_host::protocol::MemberMessage;
+use quorate_host::config::hybrid::Config;
+use quorate_host::group::hybrid::Packet;
 use quorate_host::signing::{Keys, Signer};
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::MemberMessage;
 use quorate_std::hybrid::PacketRewriter;
 
 type Command = <State as StateMachine>::Command;

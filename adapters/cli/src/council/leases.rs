@@ -5,9 +5,9 @@ use quorate::hlc::Stamp;
 use quorate::lease::{Command, Response, Table};
 use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine};
-use quorate_host::extended::Extended;
-use quorate_host::lease::{Answer, Query};
-use quorate_host::protocol::Service;
+use quorate_host::service::Service;
+use quorate_host::service::either::Extended;
+use quorate_host::service::lease::{Answer, Query};
 
 /// Ends a snapshot with a rules number, which stands before it. No snapshot of a table ends with these bytes: they would be a
 /// lease of thousands of years.
@@ -21,7 +21,7 @@ pub(super) struct Leases {
 
 impl Leases {
     pub(super) fn new() -> Self {
-        Self { table: quorate_host::lease::table(), rules: RulesNumber::FIRST }
+        Self { table: quorate_host::service::lease::table(), rules: RulesNumber::FIRST }
     }
 }
 
@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn a_snapshot_is_that_of_a_table_until_the_number_is_raised() {
-        let (mut leases, mut table) = (Leases::new(), quorate_host::lease::table());
+        let (mut leases, mut table) = (Leases::new(), quorate_host::service::lease::table());
         let first = snapshot(&leases);
         assert_eq!(first, snapshot(&table));
         let at = Position { entry: EntryId::ZERO, stamp: Stamp::ZERO };

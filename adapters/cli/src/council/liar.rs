@@ -8,8 +8,8 @@
 use crate::verdict::Failure;
 use quorate::id::{Members, Slot};
 use quorate::pbft::{Message, Phase, Value, Vote};
-use quorate_host::council::Packet;
-use quorate_host::council::config::Config;
+use quorate_host::config::council::Config;
+use quorate_host::group::council::Packet;
 use quorate_host::signing::{Keys, Request, Signer, payload_digest};
 use quorate_std::council::PacketRewriter;
 use std::sync::Arc;

@@ -10,12 +10,12 @@ use quorate::group::{Answer, Decree};
 use quorate::id::{GroupId, Members, Slot};
 use quorate::lease::Custody;
 use quorate::quorum;
-use quorate_host::council::config::Config as CouncilConfig;
-use quorate_host::council::{Answered, Asked};
-use quorate_host::hybrid::{
-    Config, Decided, Present, Rules, Search, StartError, enter, has_entered, present_council,
-};
-use quorate_host::trouble;
+use quorate_host::config::council::Config as CouncilConfig;
+use quorate_host::config::hybrid::Config;
+use quorate_host::group::council::{Answered, Asked};
+use quorate_host::group::hybrid::{Decided, Present, Rules, Search, StartError, present_council};
+use quorate_host::start::hybrid::{enter, has_entered};
+use quorate_host::wire::diagnostics;
 use quorate_std::ask::Asker;
 use quorate_std::council::client::Client;
 use std::path::Path;
@@ -53,7 +53,7 @@ fn ask_all(config: &Config, asker: &Asker) -> Result<CouncilConfig, Failure> {
     let members = &config.node.members;
     let asker = asker.clone();
     let ask = move |address: String| {
-        Present::read(&asker.answer(&address, group, ONE, trouble::GENERATION).ok()??)
+        Present::read(&asker.answer(&address, group, ONE, diagnostics::GENERATION).ok()??)
     };
     // Then the other nodes are too few to be believed.
     let most = members.len().saturating_sub(quorum::liars(config.council.members.len()));

@@ -7,9 +7,10 @@ use crate::status::rules::{self, Rules};
 use crate::verdict::{Failure, Verdict};
 use quorate::id::Slot;
 use quorate::quorum;
-use quorate_host::council::config::Config;
-use quorate_host::council::{MemberStatus, MemberSummary};
-use quorate_host::{frame, hybrid};
+use quorate_host::config::council::Config;
+use quorate_host::group::council::{MemberStatus, MemberSummary};
+use quorate_host::group::hybrid;
+use quorate_host::wire::frame;
 use quorate_std::ask::Asker;
 use quorate_std::council::status;
 use serde::Serialize;
@@ -54,7 +55,7 @@ pub(super) fn run(
     timeout: Duration,
     json: bool,
 ) -> Verdict {
-    let (config, ids) = match hybrid::Config::load(file) {
+    let (config, ids) = match quorate_host::config::hybrid::Config::load(file) {
         Ok(Some(config)) => (members::council(&config, asker, timeout)?, config.node.member_ids()),
         _ => (Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?, Vec::new()),
     };

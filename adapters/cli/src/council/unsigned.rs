@@ -6,7 +6,8 @@ use crate::verdict::Failure;
 use quorate::id::GroupId;
 use quorate::lease::Table;
 use quorate::quorum;
-use quorate_host::{hybrid, trouble};
+use quorate_host::group::hybrid;
+use quorate_host::wire::diagnostics;
 use quorate_std::ask::Asker;
 use quorate_std::client::Client;
 use std::time::Duration;
@@ -27,7 +28,7 @@ pub(crate) struct Unsigned {
 
 impl Unsigned {
     pub(crate) fn new(
-        config: &hybrid::Config,
+        config: &quorate_host::config::hybrid::Config,
         asker: Asker,
         timeout: Duration,
     ) -> Result<Self, Failure> {
@@ -45,7 +46,7 @@ impl Unsigned {
         let is_needed = self.is_needed.get_or_insert_with(|| {
             let (asker, group) = (asker.clone(), *group);
             let is_old = move |node: String| {
-                let figures = asker.answer(&node, group, ONE, trouble::FIGURES).ok()?;
+                let figures = asker.answer(&node, group, ONE, diagnostics::FIGURES).ok()?;
                 Some(!figures.unwrap_or_default().contains("rules_known"))
             };
             let most = nodes.len().saturating_sub(*liars);

@@ -5,7 +5,7 @@ use super::nodes::GROUP;
 use quorate::id::Index;
 use quorate::lease::{Command, Name, Response, Table, Token, holder};
 use quorate::time::Span;
-use quorate_host::lease::{Answer, Query};
+use quorate_host::service::lease::{Answer, Query};
 use quorate_std::client::Client;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -8,8 +8,8 @@ use super::{conclude, say};
 use load::Load;
 use processes::{COUNT, Processes};
 use quorate::id::GroupId;
-use quorate_host::groups::directory::{Command, DIRECTORY, Directory, Response};
-use quorate_host::trouble;
+use quorate_host::group::cluster::directory::{Command, DIRECTORY, Directory, Response};
+use quorate_host::wire::diagnostics;
 use quorate_std::{Client, ask};
 use std::process::ExitCode;
 use std::thread;
@@ -144,7 +144,8 @@ fn await_led(nodes: &[String], groups: u64, since: Instant) -> Result<(), String
 
 /// How many groups a node leads that take commands.
 fn led_by(node: &str) -> Option<u64> {
-    let figures = ask::answer(node, DIRECTORY, Duration::from_secs(1), trouble::FIGURES).ok()??;
+    let figures =
+        ask::answer(node, DIRECTORY, Duration::from_secs(1), diagnostics::FIGURES).ok()??;
     let led = figures.lines().find_map(|line| line.strip_prefix("groups_led "))?;
     led.parse().ok()
 }

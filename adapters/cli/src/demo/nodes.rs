@@ -4,7 +4,7 @@ use super::network::Network;
 use super::relay::Relays;
 use crate::arguments::Runtime;
 use quorate::id::{GroupId, NodeId};
-use quorate_host::protocol::{Member, Status};
+use quorate_host::wire::protocol::{Member, Status};
 use quorate_std::ask;
 use std::fmt::Write as _;
 use std::fs::{self, File};

@@ -14,9 +14,9 @@ use crate::arguments::Runtime;
 use crate::threads::at_once;
 use quorate::lease::{Name, Table};
 use quorate::time::Span;
-use quorate_host::data::{Answer, Beside, Entry, Query};
-use quorate_host::extended::Extended;
-use quorate_host::trouble;
+use quorate_host::service::data::{Answer, Beside, Entry, Query};
+use quorate_host::service::either::Extended;
+use quorate_host::wire::diagnostics;
 use quorate_std::ask;
 use quorate_std::client::Client;
 use std::fmt;
@@ -200,7 +200,9 @@ impl Side {
     /// What each node says about its work without a quorum. None of a node that has one.
     fn degraded(&self) -> Vec<Option<String>> {
         let ask = |address: &String| {
-            ask::answer(address, GROUP, Duration::from_secs(1), trouble::DEGRADED).ok().flatten()
+            ask::answer(address, GROUP, Duration::from_secs(1), diagnostics::DEGRADED)
+                .ok()
+                .flatten()
         };
         self.addresses.iter().map(ask).collect()
     }

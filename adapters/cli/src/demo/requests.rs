@@ -7,7 +7,7 @@ use crate::threads::at_once;
 use quorate::id::ClientId;
 use quorate::lease::{Command, Name, Response, Table, Token};
 use quorate::time::Span;
-use quorate_host::council::config::Config;
+use quorate_host::config::council::Config;
 use quorate_host::signing::{Keys, Request, Verifier};
 use quorate_tokio::council::Client;
 use std::fs;

@@ -8,8 +8,8 @@ use crate::output::tell;
 use crate::verdict::Failure;
 use quorate::lease::{Command, Response, Token, holder};
 use quorate::time::Span;
-use quorate_host::lease::{Answer, Lease};
-use quorate_host::lifecycle::uptime;
+use quorate_host::clock::uptime;
+use quorate_host::service::lease::{Answer, Lease};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 

@@ -5,8 +5,8 @@ use crate::arguments::LeaseGroup;
 use crate::threads::boxed;
 use crate::verdict::Failure;
 use quorate::lease::{Command, Name, Response};
-use quorate_host::hybrid;
-use quorate_host::lease::{Answer, Query};
+use quorate_host::group::hybrid;
+use quorate_host::service::lease::{Answer, Query};
 use std::thread;
 use std::time::Duration;
 
@@ -21,8 +21,11 @@ pub(super) struct Requests {
 
 impl Requests {
     pub(super) fn to(group: &LeaseGroup) -> Self {
-        let both = group.council.as_ref().and_then(|it| hybrid::Config::load(it).ok()?);
-        let unsigned = both.map(|hybrid::Config { node, .. }| {
+        let both = group
+            .council
+            .as_ref()
+            .and_then(|it| quorate_host::config::hybrid::Config::load(it).ok()?);
+        let unsigned = both.map(|quorate_host::config::hybrid::Config { node, .. }| {
             let nodes = node.members.iter().map(|it| it.address.clone()).collect();
             let number = node.group.id;
             Box::new(Self::to(&LeaseGroup {

@@ -7,7 +7,7 @@ use crate::arguments::Group;
 use crate::output::{plain, show, table};
 use crate::threads::boxed;
 use crate::verdict::{Failure, Verdict};
-use quorate_host::protocol::Status;
+use quorate_host::wire::protocol::Status;
 use std::io::{self, IsTerminal as _, Read as _};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;

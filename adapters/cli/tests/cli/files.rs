@@ -3,8 +3,8 @@
 use crate::group::{Group, on_each_runtime};
 use crate::program::{PATIENCE, await_some, quorate};
 use quorate::id::GroupId;
-use quorate_host::frame::{self, Kind};
-use quorate_host::protocol::{Hello, Welcome};
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::{Hello, Welcome};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::fs;
 use std::io::Write as _;

@@ -7,7 +7,7 @@ use crate::program::{PATIENCE, await_some, quorate};
 use crate::watches::{get, with_http};
 use quorate::id::GroupId;
 use quorate::lease::Table;
-use quorate_host::lease::Query;
+use quorate_host::service::lease::Query;
 use quorate_std::client::{Client, Failure};
 use quorate_tokio::Handle;
 use std::fs;

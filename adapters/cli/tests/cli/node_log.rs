@@ -3,7 +3,7 @@
 use crate::group::{Group, on_each_runtime};
 use crate::program::{PATIENCE, await_some};
 use quorate::id::GroupId;
-use quorate_host::trouble;
+use quorate_host::wire::diagnostics;
 use quorate_std::ask::answer;
 
 on_each_runtime!(the_log_of_one_node_tells_of_a_killed_leader_and_its_return);
@@ -22,7 +22,7 @@ fn the_log_of_one_node_tells_of_a_killed_leader_and_its_return(runtime: &'static
     let killed = group.await_leader();
     let reader = killed % 3 + 1;
     let figure = |group: &Group, node: usize, name: &str| {
-        let number = trouble::FIGURES;
+        let number = diagnostics::FIGURES;
         let figures = answer(&group.address(node), GroupId::new(1), PATIENCE, number).ok()??;
         let mut lines = figures.lines().filter_map(|line| line.split_once(' '));
         lines.find(|it| it.0 == name).and_then(|it| it.1.parse::<u64>().ok())

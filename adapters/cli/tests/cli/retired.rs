@@ -12,8 +12,8 @@ use quorate::id::{EntryId, GroupId, Index, Slot, Term};
 use quorate::lease::{Name, Table};
 use quorate::limits::ACTORS;
 use quorate::{Position, StateMachine};
-use quorate_host::data::Beside;
-use quorate_host::extended::Extended;
+use quorate_host::service::data::Beside;
+use quorate_host::service::either::Extended;
 use quorate_std::client::Client;
 use std::fs;
 

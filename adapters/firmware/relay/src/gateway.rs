@@ -6,21 +6,19 @@
 
 use crate::line::Answer;
 use crate::translation::{Asked, Command, Outcome, answer_of, message_of};
+use quorate_host::wire::address_book::{self, Book, Page};
+use quorate_host::config::Config;
+use quorate_host::connections::{Peer, Visit};
+use quorate_host::service::either::Extended;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::introduction::{self, FirstFrame, OldHello};
+use quorate_host::wire::protocol::{Ask, MemberMessage, Reply, ReplyBody, Welcome};
+use quorate_host::group::raft::record::{Ends, NoLink, Gone};
+use quorate_host::server::{FirstAnswer, HANDSHAKE, PAUSE, ServerContext, Surroundings};
 use quorate::id::{EntryId, GroupId, Incarnation, Index, Members, NodeId, Slot, Term};
 use quorate::limits::BOARD;
 use quorate::membership::roster::MemberId;
 use quorate::replica::{Header, Request};
-use quorate_host::book::{self, Book, Page};
-use quorate_host::config::Config;
-use quorate_host::connections::{Peer, Visit};
-use quorate_host::extended::Extended;
-use quorate_host::frame::{self, Kind};
-use quorate_host::introduction::{self, FirstFrame, OldHello};
-use quorate_host::protocol::{Ask, MemberMessage, Reply, ReplyBody, Welcome};
-use quorate_host::server::{
-    Ends, FirstAnswer, HANDSHAKE, NoLink, PAUSE, ServerContext, Surroundings,
-};
-use quorate_host::work::Gone;
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, Hasher as _, RandomState};
 use std::io::{BufReader, Write as _};
@@ -147,12 +145,12 @@ impl Gateway {
         stored: (Term, EntryId),
     ) {
         let port = &self.ports[slot];
-        let address = book::address_of(port.address);
+        let address = address_book::address_of(port.address);
         let me = MemberId { node: node_of(slot), incarnation };
         let entry = |(slot, address): (usize, &String)| {
             let (node, address) = (node_of(slot), address.clone());
             let entry =
-                book::Entry { node, incarnation: None, since: Index::ZERO, address, leaves: false };
+                address_book::Entry { node, incarnation: None, since: Index::ZERO, address, leaves: false };
             (Slot::new(slot as u8), entry)
         };
         let members = self.addresses.iter().enumerate().map(entry).collect();

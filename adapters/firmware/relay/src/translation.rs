@@ -1,6 +1,10 @@
 //! Translates between the messages on a serial line and those of an ordinary node. Entries have the same bytes in both.
 
 use crate::line::Answer;
+use quorate_host::service::data::Beside;
+use quorate_host::service::either::Extended;
+use quorate_host::wire::protocol::{self, MemberMessage, ReplyBody};
+use quorate_host::service::Service;
 use quorate::StateMachine;
 use quorate::codec::Codec as _;
 use quorate::id::{EntryId, Slot};
@@ -8,9 +12,6 @@ use quorate::lease::Table;
 use quorate::limits::BOARD;
 use quorate::raft::Message;
 use quorate::replica::{Body, Entry, Header, Request};
-use quorate_host::data::Beside;
-use quorate_host::extended::Extended;
-use quorate_host::protocol::{self, MemberMessage, ReplyBody, Service};
 
 /// What `quorate serve` replicates. As long as there are no data beside the leases, everything has the form that a lease table
 /// alone has, which is what the boards replicate.

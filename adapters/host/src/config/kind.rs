@@ -1,4 +1,4 @@
-//! Tells the file of a member of a [council](crate::council::config) from those of all other kinds of node.
+//! Tells the file of a member of a [council](crate::config::council) from those of all other kinds of node.
 
 use super::read_file;
 use serde::Deserialize;
@@ -24,7 +24,7 @@ pub(super) fn names_a_slot(text: &str) -> bool {
     toml::from_str(text).is_ok_and(|File { node }| node.slot.is_some() && node.id.is_none())
 }
 
-/// Whether a file is meant for a member of a [council](crate::council::config): its `[node]` has `slot` instead of `id`.
+/// Whether a file is meant for a member of a [council](crate::config::council): its `[node]` has `slot` instead of `id`.
 #[must_use]
 pub fn is_of_council(path: &Path) -> bool {
     read_file(path).is_ok_and(|(_, text)| names_a_slot(&text))

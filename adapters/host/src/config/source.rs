@@ -3,8 +3,8 @@
 //! A `Config` has no room for `[tls]` and the other [`Settings`], and a program may start a node with it alone. So the process
 //! remembers the last text that it has read for each data folder, and the start of a node looks there.
 
+use super::settings::Settings;
 use super::{Config, Error, File, NodeConfig, Wrong, divergence_in, identity_in, parse_file};
-use crate::settings::Settings;
 use quorate::group::degraded;
 use quorate::time::Span;
 use std::path::{Path, PathBuf};

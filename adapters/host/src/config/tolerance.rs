@@ -1,10 +1,10 @@
 //! Whether a node's group tolerates lying members. `tolerates` says so. Without that key a new group does if its file has
 //! `bft_threshold` and the keys of the members, and a data folder stays of the kind that it was founded as.
 
+use super::hybrid::NODE;
 use super::values::word;
 use super::{File, Wrong, wrong};
-use crate::folder::IDENTITY;
-use crate::hybrid::NODE;
+use crate::disk::folder::IDENTITY;
 use quorate::quorum;
 use std::path::Path;
 use toml::Spanned;

@@ -56,7 +56,7 @@ pub(crate) fn without_limits(file: &File) -> Option<String> {
     line(limits(file), why)
 }
 
-/// For such a node if its host opens it without [`Settings`](crate::settings::Settings).
+/// For such a node if its host opens it without [`Settings`](crate::config::settings::Settings).
 pub(crate) fn without_settings(file: &File) -> Option<String> {
     let keys = [("[tls]", file.has_tls()), divergence(file)].into_iter().chain(limits(file));
     let why = "this host opens the node without settings; unless it reads such keys itself, it must use `settings::load` and \

@@ -4,7 +4,7 @@
 //! no quorum without it, the group commits nothing, although every node runs and every connection works.
 
 use super::readable;
-use crate::protocol::Service;
+use crate::service::Service;
 use quorate::hlc::{Error, Stamp};
 use quorate::id::{Index, NodeId, Slot};
 use quorate::raft::Message;

@@ -1,6 +1,6 @@
 //! Counts the events of machines, and says which of them belong in the log.
 
-use crate::console::{Level, Line};
+use crate::logging::{Level, Line};
 use quorate::event::{Event, Ignored, SteppedDown, ViewLeft};
 use quorate::id::Slot;
 use quorate::time::{Instant, Span};

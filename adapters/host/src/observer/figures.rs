@@ -2,9 +2,9 @@
 //! the clocks differ.
 
 use super::{Durations, Observer};
-use crate::book::Book;
-use crate::connections::ConnectionTable;
-use crate::protocol::Service;
+use crate::legacy::connections::ConnectionTable;
+use crate::service::Service;
+use crate::wire::address_book::Book;
 use quorate::id::{NodeId, Slot};
 use quorate::replica::Replica;
 use quorate::time::{Now, Span};

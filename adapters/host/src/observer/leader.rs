@@ -1,7 +1,7 @@
 //! What the log says about the leader of the group.
 
 use super::{AGAIN, readable};
-use crate::console::{Level, Line};
+use crate::logging::{Level, Line};
 use quorate::id::{Slot, Term};
 use quorate::time::{Instant, Span};
 

@@ -7,22 +7,24 @@ mod clocks;
 mod durations;
 mod events;
 mod figures;
+pub mod health;
 mod leader;
-mod link;
+pub mod recording;
 mod silence;
 
 pub use durations::Durations;
 pub use events::EventLog;
 pub(crate) use events::rules_line;
-pub(crate) use link::Away;
-pub use link::LinkLog;
 
-use crate::book::Book;
-use crate::connections::ConnectionTable;
-use crate::console::{Level, Line};
-use crate::hybrid::words::{Names, REPLACE};
-use crate::protocol::Service;
-use crate::recording::Recorder;
+#[cfg(not(quorate_without_legacy))]
+#[doc(hidden)]
+pub use crate::legacy::exports::observer::*;
+
+use crate::legacy::connections::ConnectionTable;
+use crate::logging::{Level, Line};
+use crate::service::Service;
+use crate::signing::words::{Names, REPLACE};
+use crate::wire::address_book::Book;
 use clocks::Clocks;
 use leader::Leadership;
 use quorate::event::{Event, SteppedDown};
@@ -32,6 +34,7 @@ use quorate::raft::Message;
 use quorate::replica::{Entry, Input, Output, Replica};
 use quorate::time::{Instant, Now, Span};
 use quorate::{Outbox, Refused};
+use recording::Recorder;
 use silence::Silence;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -332,7 +335,7 @@ fn name_of(book: &Book, slot: Slot) -> String {
 
 /// The other members, as far as the address book has them.
 fn members_of(book: &Book) -> BTreeMap<Slot, MemberId> {
-    let id = |(slot, entry): (Slot, &crate::book::Entry)| {
+    let id = |(slot, entry): (Slot, &crate::wire::address_book::Entry)| {
         let incarnation = entry.incarnation.unwrap_or_default();
         (slot, MemberId { node: entry.node, incarnation })
     };

@@ -1,7 +1,7 @@
 //! What the log of a leader says about members that do not answer.
 
 use super::{AGAIN, readable};
-use crate::console::{Level, Line};
+use crate::logging::{Level, Line};
 use quorate::id::Slot;
 use quorate::time::{Instant, Span};
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! The request that raises the [rules number](crate::rules) of a council. It has no client's signature: it is valid if
+//! The request that raises the [rules number](crate::service::rules) of a council. It has no client's signature: it is valid if
 //! `f + 1` members have signed it.
 //!
 //! The request's client is [`RAISER`], and its sequence number is the rules number. Its bytes are the command, the members'

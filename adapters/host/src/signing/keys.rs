@@ -1,7 +1,7 @@
 //! The private keys of members and clients.
 
 use super::wire::Signature;
-use crate::passing::repeat;
+use crate::disk::transient::repeat;
 use crate::tls::file::{mode, warn_if_shared};
 use ed25519_zebra::SigningKey;
 use serde::{Deserialize, Serialize};

@@ -67,7 +67,6 @@ mod hash;
 mod hello;
 mod keys;
 mod known;
-mod pool;
 mod roll;
 mod share;
 mod signer;
@@ -75,6 +74,7 @@ mod validity;
 mod vault;
 mod verifier;
 mod wire;
+pub(crate) mod words;
 
 #[cfg(test)]
 mod tests;
@@ -86,7 +86,6 @@ pub use hash::{LogHash, LogHasher};
 pub use hash::{command_digest, payload_digest, result_digest, state_digest, statement_digest};
 pub use hello::{Hello, Speaker, nonce};
 pub use keys::{Keys, KeysError, PublicKey};
-pub use pool::Pool;
 pub use roll::{Roll, RollError};
 pub use signer::{NotMine, Signer};
 pub use vault::{Kept, Vault};
@@ -95,3 +94,7 @@ pub use wire::{
     Begun, Certificate, MOST_COMMAND, Proofs, Reply, Request, Signature, Signed, SignedNewView,
     SignedPrepared, SignedStable, SignedViewChange,
 };
+
+#[cfg(not(quorate_without_legacy))]
+#[doc(hidden)]
+pub use crate::legacy::exports::signing::*;

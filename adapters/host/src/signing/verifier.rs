@@ -102,7 +102,7 @@ impl Verifier {
     }
 
     /// The public keys of the members and clients.
-    pub(super) const fn roll(&self) -> &Roll {
+    pub(crate) const fn roll(&self) -> &Roll {
         &self.roll
     }
 

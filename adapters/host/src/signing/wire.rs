@@ -6,7 +6,7 @@
 
 use super::hash::{command_digest, result_digest, signed_bytes};
 use super::keys::Keys;
-use crate::frame::{self, MOST_REQUEST};
+use crate::wire::frame::{self, MOST_REQUEST};
 use quorate::bounded::List;
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, EntryId, Members, Slot, View};

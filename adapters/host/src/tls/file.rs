@@ -1,7 +1,7 @@
 //! Files with certificates and private keys: how they are read, and who else may read them.
 
 use super::Error;
-use crate::console::tell;
+use crate::logging::tell;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read as _};

@@ -1,11 +1,12 @@
 //! The other end of a connection that this node has accepted: who it may be, and what it may ask.
 
 use super::{any_node, name, one_node};
-use crate::backup::transfer::part_asked;
-use crate::frame::{self, Kind};
-use crate::introduction::FirstFrame;
-use crate::protocol::{Ask, Hello, Reply, ReplyBody, Request, Service};
-use crate::transfer::Transfer;
+use crate::service::Service;
+use crate::wire::diagnostics::part_asked;
+use crate::wire::frame::{self, Kind};
+use crate::wire::introduction::FirstFrame;
+use crate::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request};
+use crate::wire::transfer::Transfer;
 use quorate::StateMachine;
 use quorate::id::GroupId;
 use rustls::client::verify_server_name;

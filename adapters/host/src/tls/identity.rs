@@ -3,7 +3,7 @@
 use super::file::warn_if_shared;
 use super::loaded::{Loaded, Texts};
 use super::{Expiry, Guest};
-use crate::console::{Level, Line, tell};
+use crate::logging::{Level, Line, tell};
 use quorate::id::{GroupId, NodeId};
 use rustls::{ClientConfig, ServerConfig};
 use std::fmt;

@@ -44,7 +44,7 @@ pub use reason::{MARK, explain, explain_handshake, is_mismatch, is_of_tls};
 pub(crate) use reason::{forget_cause, note_cause};
 pub use rustls;
 
-use crate::hybrid::is_generation_of;
+use crate::wire::generation::is_generation_of;
 use quorate::id::{GroupId, NodeId};
 use rustls::pki_types::ServerName;
 
@@ -60,7 +60,7 @@ pub fn any_member(identity: Option<&Identity>, council: GroupId) -> ServerName<'
     any_node(group_of_council(identity, council))
 }
 
-/// The group that the certificates of a council name. The council of a [hybrid](crate::hybrid) group gets another number with
+/// The group that the certificates of a council name. The council of a [hybrid](crate::group::hybrid) group gets another number with
 /// each change of the members, and the certificates keep that of the group.
 pub(crate) fn group_of_council(identity: Option<&Identity>, council: GroupId) -> GroupId {
     let mut named = identity.into_iter().flat_map(|it| it.as_guest().groups());

@@ -96,7 +96,7 @@ pub(crate) fn forget_cause(why: &mut String) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::asking::Trouble;
+    use crate::client::session::Trouble;
 
     #[test]
     fn a_timeout_does_not_hide_a_mismatch() {

@@ -2,7 +2,7 @@
 //! that.
 
 use quorate_host::disk::Disk;
-use quorate_host::log::{self, Log, Options, Record};
+use quorate_host::disk::log::{self, Log, Options, Record};
 use quorate_sim::disk::Rng;
 use quorate_sim::disk_states::{Folder, RecordingDisk};
 

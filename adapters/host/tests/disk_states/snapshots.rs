@@ -2,7 +2,7 @@
 
 use crate::faulty::{Fault, Faulty};
 use quorate_host::disk::Disk;
-use quorate_host::snapshot::{Key, Snapshots};
+use quorate_host::disk::snapshot::{Key, Snapshots};
 use quorate_sim::disk_states::{Enumerator, Failure, Folder, Limits, RecordingDisk};
 
 /// The index of the newest snapshot whose `save` has returned; zero for none.

@@ -5,11 +5,11 @@ use quorate::id::{GroupId, NodeId};
 use quorate::lease::{Command, Response, Table};
 use quorate::replica;
 use quorate::time::{Now, Span};
-use quorate_host::asking::{Asking, Failure, Heard, Next, SaidOf, Trouble, Work};
-use quorate_host::degraded::request::{accepts, answered};
-use quorate_host::frame::{self, Kind};
-use quorate_host::lease::{Answer, Query};
-use quorate_host::protocol::{Ask, Reply, ReplyBody, Request};
+use quorate_host::client::session::{Asking, Failure, Heard, Next, SaidOf, Trouble, Work};
+use quorate_host::service::lease::{Answer, Query};
+use quorate_host::wire::degraded::{accepts, answered};
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
 use std::time::Duration;
 
 const GROUP: GroupId = GroupId::new(1);

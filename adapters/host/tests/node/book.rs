@@ -8,12 +8,12 @@ use quorate::membership::roster::{self, MemberId};
 use quorate::raft::Message;
 use quorate::replica::{Body, Entry, Header};
 use quorate::time::{Instant, Now, Wall};
-use quorate_host::book::Book;
 use quorate_host::config::Config;
-use quorate_host::driver::{Driver, Event, Io};
-use quorate_host::lease::table;
-use quorate_host::protocol::{MemberMessage, Welcome};
-use quorate_host::store::{self, Store, Task};
+use quorate_host::group::raft::driver::{Driver, Event, Io};
+use quorate_host::service::lease::table;
+use quorate_host::storage::store::{self, Store, Task};
+use quorate_host::wire::address_book::Book;
+use quorate_host::wire::protocol::{MemberMessage, Welcome};
 use std::path::Path;
 use std::sync::Arc;
 

@@ -6,14 +6,14 @@ use quorate::lease::{Command, Name, Response, Table};
 use quorate::raft::Message;
 use quorate::replica::{self, Body, Entry, Header};
 use quorate::time::{Instant, Now, Span, Wall};
-use quorate_host::book::Book;
 use quorate_host::config::Config;
-use quorate_host::driver::{Driver, Event, Io};
-use quorate_host::frame::{self, Kind};
-use quorate_host::lease::{Answer, table};
-use quorate_host::protocol::{Ask, MemberMessage, Reply, ReplyBody, Request};
-use quorate_host::store::{self, Store, Task};
-use quorate_host::trouble;
+use quorate_host::group::raft::driver::{Driver, Event, Io};
+use quorate_host::service::lease::{Answer, table};
+use quorate_host::storage::store::{self, Store, Task};
+use quorate_host::wire::address_book::Book;
+use quorate_host::wire::diagnostics;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::{Ask, MemberMessage, Reply, ReplyBody, Request};
 use std::sync::Arc;
 
 /// A time in 2026, in milliseconds.
@@ -111,10 +111,10 @@ fn at(second: u64) -> Now {
 fn a_node_that_refuses_a_leaders_entries_names_its_clock_and_the_difference() {
     let folder = tempfile::tempdir().unwrap();
     let mut node = Node::open(folder.path(), 3);
-    assert!(matches!(node.status(0, trouble::NUMBER), ReplyBody::Status(_)), "no trouble yet");
+    assert!(matches!(node.status(0, diagnostics::NUMBER), ReplyBody::Status(_)), "no trouble yet");
 
     node.receive(1, 1, 3_600_000, 0);
-    let ReplyBody::Busy(trouble) = node.status(1, trouble::NUMBER) else {
+    let ReplyBody::Busy(trouble) = node.status(1, diagnostics::NUMBER) else {
         panic!("it has trouble")
     };
     assert!(trouble.contains("clock of node 3 is 3600 s ahead"), "{trouble}");
@@ -127,7 +127,10 @@ fn a_node_that_refuses_a_leaders_entries_names_its_clock_and_the_difference() {
     assert_eq!(node.effects.lines.len(), 2, "{:?}", node.effects.lines);
 
     node.receive(63, 4, 10, 1);
-    assert!(matches!(node.status(63, trouble::NUMBER), ReplyBody::Status(_)), "the group commits");
+    assert!(
+        matches!(node.status(63, diagnostics::NUMBER), ReplyBody::Status(_)),
+        "the group commits"
+    );
 }
 
 #[test]
@@ -135,11 +138,14 @@ fn a_node_whose_clock_is_behind_the_groups_time_says_so() {
     let folder = tempfile::tempdir().unwrap();
     let mut node = Node::open(folder.path(), 3);
     node.receive(1, 1, 5_000, 1); // Committed entries are accepted whatever their timestamp.
-    let ReplyBody::Busy(trouble) = node.status(1, trouble::NUMBER) else {
+    let ReplyBody::Busy(trouble) = node.status(1, diagnostics::NUMBER) else {
         panic!("it has trouble")
     };
     assert!(trouble.contains("clock of this node is 5000 ms behind"), "{trouble}");
-    assert!(matches!(node.status(7, trouble::NUMBER), ReplyBody::Status(_)), "it has caught up");
+    assert!(
+        matches!(node.status(7, diagnostics::NUMBER), ReplyBody::Status(_)),
+        "it has caught up"
+    );
 }
 
 #[test]
@@ -189,12 +195,12 @@ fn a_leader_says_so_while_its_timestamps_do_not_follow_a_clock_that_was_set_forw
         "{granted:?}, {:?}",
         node.effects.replies
     );
-    assert!(matches!(node.status(4, trouble::NUMBER), ReplyBody::Status(_)), "all is well");
+    assert!(matches!(node.status(4, diagnostics::NUMBER), ReplyBody::Status(_)), "all is well");
 
     let hour_ahead = Now { wall: at(3_605).wall, ..at(5) };
     node.take_at(
         hour_ahead,
-        Event::Request(1, Request { number: trouble::NUMBER, ask: Ask::Status }),
+        Event::Request(1, Request { number: diagnostics::NUMBER, ask: Ask::Status }),
     );
     let Some(ReplyBody::Busy(trouble)) = node.effects.replies.pop() else {
         panic!("it has trouble")

@@ -9,14 +9,15 @@ use quorate::pbft::{
     Checkpoint, Claims, Message, Phase, Prepared, Stable, Value, ViewChange, Vote, Write,
 };
 use quorate::time::{Instant, Now, Span, Wall};
-use quorate_host::council::config::{Client, Config};
-use quorate_host::council::{
-    Answered, Asked, Call, Caller, Done, Effect, Member, Packet, Store, Task, check, open,
-};
-use quorate_host::lease::{Answer, Query, table};
+use quorate_host::client::signed::{Call, Caller};
+use quorate_host::config::council::{Client, Config};
+use quorate_host::group::council::{Answered, Asked, Effect, Member, Packet, check};
+use quorate_host::service::lease::{Answer, Query, table};
 use quorate_host::signing::{
     Certificate, Keys, Proofs, Reply, Request, Signer, payload_digest, state_digest,
 };
+use quorate_host::start::council::open;
+use quorate_host::storage::council::{Done, Store, Task};
 use std::collections::VecDeque;
 use std::path::Path;
 use std::sync::Arc;

@@ -4,15 +4,15 @@ use quorate::id::{ClientId, GroupId, NodeId, Slot};
 use quorate::lease::{Response, Table};
 use quorate::replica;
 use quorate::time::{Instant, Now, Wall};
-use quorate_host::book::Book;
 use quorate_host::config::Config;
-use quorate_host::degraded::request::{accepting, age_in};
-use quorate_host::driver::{Driver, Event, Io};
-use quorate_host::frame::{self, Kind};
-use quorate_host::lease::{Answer, Query, table};
-use quorate_host::protocol::{Ask, Reply, ReplyBody, Request};
-use quorate_host::store::{self, Store, Task};
-use quorate_host::trouble;
+use quorate_host::group::raft::driver::{Driver, Event, Io};
+use quorate_host::service::lease::{Answer, Query, table};
+use quorate_host::storage::store::{self, Store, Task};
+use quorate_host::wire::address_book::Book;
+use quorate_host::wire::degraded::{accepting, age_in};
+use quorate_host::wire::diagnostics;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -121,7 +121,7 @@ impl Group {
     }
 
     fn figures(&mut self, who: usize) -> BTreeMap<String, u64> {
-        let request = Request { number: trouble::FIGURES, ask: Ask::Status };
+        let request = Request { number: diagnostics::FIGURES, ask: Ask::Status };
         self.take(who, vec![Event::Request(1, request)]);
         let Some(ReplyBody::Busy(text)) = self.members[who].effects.replies.pop() else {
             panic!("it has figures")

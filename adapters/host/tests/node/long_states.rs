@@ -5,13 +5,14 @@ use quorate::codec::{Malformed, NoRoom, Sink};
 use quorate::id::{ClientId, Slot};
 use quorate::time::{Instant, Now, Span, Wall};
 use quorate::{Position, StateMachine};
-use quorate_host::council::config::Config;
-use quorate_host::council::{
-    Asked, Call, Caller, Effect, Member, Packet, Store, Task, check, open,
-};
-use quorate_host::frame::{self, Kind as Frame};
-use quorate_host::protocol::Service;
+use quorate_host::client::signed::{Call, Caller};
+use quorate_host::config::council::Config;
+use quorate_host::group::council::{Asked, Effect, Member, Packet, check};
+use quorate_host::service::Service;
 use quorate_host::signing::Keys;
+use quorate_host::start::council::open;
+use quorate_host::storage::council::{Store, Task};
+use quorate_host::wire::frame::{self, Kind as Frame};
 use std::collections::VecDeque;
 use std::fmt::Write as _;
 use std::sync::Arc;

@@ -4,14 +4,14 @@ use quorate::id::{ClientId, GroupId, NodeId, Slot};
 use quorate::lease::{Command, Name, Response, Table};
 use quorate::replica;
 use quorate::time::{Instant, Now, Span, Wall};
-use quorate_host::book::Book;
 use quorate_host::config::Config;
-use quorate_host::driver::{Driver, Event, Io};
-use quorate_host::folder;
-use quorate_host::frame::{self, Kind};
-use quorate_host::lease::{Answer, Query, table};
-use quorate_host::protocol::{Ask, Reply, ReplyBody, Request};
-use quorate_host::store::{self, OpenError, Store, Task};
+use quorate_host::disk::folder;
+use quorate_host::group::raft::driver::{Driver, Event, Io};
+use quorate_host::service::lease::{Answer, Query, table};
+use quorate_host::storage::store::{self, OpenError, Store, Task};
+use quorate_host::wire::address_book::Book;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -183,8 +183,8 @@ fn a_compacted_log_is_recovered_from_its_snapshot() {
 #[test]
 fn a_record_that_cannot_be_decoded_is_refused() {
     use quorate_host::disk::RealDisk;
-    use quorate_host::folder::{Folder, Identity};
-    use quorate_host::log::{Log, Options};
+    use quorate_host::disk::folder::{Folder, Identity};
+    use quorate_host::disk::log::{Log, Options};
     let folder = tempfile::tempdir().unwrap();
     let data = Folder::open(folder.path().join("data"), Identity { group: 1, node: 1 }).unwrap();
     let disk: RealDisk = data.disk("log").unwrap();

@@ -6,15 +6,15 @@ use quorate::lease::{Name, Token};
 use quorate::replica::{self, Input, Output, Replica};
 use quorate::time::{Instant, Now, Span, Wall};
 use quorate::{Outbox, Refused};
-use quorate_host::book::Book;
 use quorate_host::config::Config;
-use quorate_host::driver::{Core, Driver, Event, Io};
-use quorate_host::frame::{self, Kind};
-use quorate_host::lease::{Answer, custody};
-use quorate_host::protocol::{Ask, Reply, ReplyBody, Request};
-use quorate_host::rules::Policy;
-use quorate_host::settings::Settings;
-use quorate_host::store::{self, Store, Task};
+use quorate_host::config::settings::Settings;
+use quorate_host::group::raft::driver::{Core, Driver, Event, Io};
+use quorate_host::service::lease::{Answer, custody};
+use quorate_host::service::rules::Policy;
+use quorate_host::storage::store::{self, Store, Task};
+use quorate_host::wire::address_book::Book;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
 use std::sync::Arc;
 
 /// A replica that takes 128 uncommitted requests, as a group whose members may lie does.

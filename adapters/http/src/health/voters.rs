@@ -4,8 +4,8 @@ use super::settled;
 use crate::gateway::Gateway;
 use crate::node::PATIENCE;
 use quorate::quorum::{correct, majority};
-use quorate_host::health::Readiness;
-use quorate_host::trouble;
+use quorate_host::observer::health::Readiness;
+use quorate_host::wire::diagnostics;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -22,7 +22,7 @@ pub(super) async fn can_store(gateway: &Gateway) -> Result<(), String> {
     let Ok(own) = asker.status(node, *group, PATIENCE).await else { return Ok(()) };
     voters.retain(|it| it.role == "leader" || it.role == "voter");
     let all = voters.len();
-    let has_liars = asker.answer(node, *group, PATIENCE, trouble::EPOCH).await.is_some();
+    let has_liars = asker.answer(node, *group, PATIENCE, diagnostics::EPOCH).await.is_some();
     let needed = if has_liars { correct(all) } else { majority::size(all) };
     // The caller has found this node ready.
     voters.retain(|it| it.node != own.node);
@@ -52,7 +52,7 @@ pub(super) async fn can_store(gateway: &Gateway) -> Result<(), String> {
 
 async fn ask(gateway: &Gateway, address: &str) -> Readiness {
     let Gateway { asker, group, .. } = gateway;
-    match asker.answer(address, *group, PATIENCE, trouble::READY).await {
+    match asker.answer(address, *group, PATIENCE, diagnostics::READY).await {
         Some(text) => Readiness::read(&text),
         // A node of an older version has only its status.
         None if asker.status(address, *group, PATIENCE).await.is_ok() => Readiness::Ready,

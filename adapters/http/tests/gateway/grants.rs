@@ -2,11 +2,11 @@
 
 use super::{ANN, BOB, Group, number, rest_of};
 use quorate::lease::{Command, Response, Table};
-use quorate_host::asking::{Asking, Heard, Next, Work};
-use quorate_host::frame::{Kind, value_of};
-use quorate_host::lease::Query;
-use quorate_host::lifecycle::Clock;
-use quorate_host::protocol::{Reply, ReplyBody, Request};
+use quorate_host::client::session::{Asking, Heard, Next, Work};
+use quorate_host::clock::Clock;
+use quorate_host::service::lease::Query;
+use quorate_host::wire::frame::{Kind, value_of};
+use quorate_host::wire::protocol::{Reply, ReplyBody, Request};
 use quorate_http::{Gateway, serve};
 use quorate_tokio::GroupId;
 use std::sync::Arc;

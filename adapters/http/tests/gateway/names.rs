@@ -3,7 +3,7 @@
 use super::{ANN, Group, number};
 use quorate::lease::{Config, Table};
 use quorate::limits::Limits;
-use quorate_host::lease_page;
+use quorate_host::service::lease::page;
 use quorate_tokio::{GroupId, Handle};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -73,13 +73,13 @@ async fn leases_are_listed_in_pages_that_the_node_makes() {
     let (nodes, within) = ([group.node.clone()], Duration::from_secs(20));
     let handle = Handle::<Table>::new(&nodes, GroupId::new(1), within).unwrap();
     for (prefix, count) in [("db/", 2), ("none", 0)] {
-        let answer = handle.read(lease_page::query(prefix, None, 2)).await.unwrap();
-        assert_eq!(lease_page::leases_in(answer).map(|it| it.len()), Some(count));
+        let answer = handle.read(page::query(prefix, None, 2)).await.unwrap();
+        assert_eq!(page::leases_in(answer).map(|it| it.len()), Some(count));
     }
     // A table that is asked directly answers as a node that does not know pages.
-    use quorate_host::protocol::Service as _;
-    let unknown = quorate_host::lease::table().answer(&lease_page::query("", None, 2));
-    assert_eq!(lease_page::leases_in(unknown), None);
+    use quorate_host::service::Service as _;
+    let unknown = quorate_host::service::lease::table().answer(&page::query("", None, 2));
+    assert_eq!(page::leases_in(unknown), None);
     let changes: Value = serde_json::from_str(&group.get("/changes?after=0").await.1).unwrap();
     assert_eq!(changes["changes"][0]["scope"], "z");
 }

@@ -1,10 +1,10 @@
-//! The data folder of a member, as `quorate_host::store` opens and writes it, without the address book.
+//! The data folder of a member, as `quorate_host::storage::store` opens and writes it, without the address book.
 
 use crate::config::Config;
 use crate::disk::Disk;
-use crate::folder::{Folder, Membership};
-use crate::log::{self, Log, Options};
-use crate::snapshot::{Key, Snapshots};
+use crate::disk::folder::{Folder, Membership};
+use crate::disk::log::{self, Log, Options};
+use crate::disk::snapshot::{Key, Snapshots};
 use quorate::id::{EntryId, Index, Members, Term};
 use quorate::limits::Limits;
 use quorate::raft::{Receipt, Snapshot};

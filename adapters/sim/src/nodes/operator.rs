@@ -7,12 +7,12 @@ use super::site::{Site, self_name};
 use crate::disk::SimDisk;
 use crate::swarm::oracle::Verdict;
 use quorate::id::Incarnation;
-use quorate_host::admin::{self, AdminRequest, Next};
-use quorate_host::asking::Failure;
-use quorate_host::introduction::{Description, FirstFrame};
-use quorate_host::joining::Joining;
-use quorate_host::protocol::{Reply, ReplyBody, Request};
+use quorate_host::client::admin::{self, AdminRequest, Next};
+use quorate_host::client::join::Joining;
+use quorate_host::client::session::Failure;
 use quorate_host::server::FirstAnswer;
+use quorate_host::wire::introduction::{Description, FirstFrame};
+use quorate_host::wire::protocol::{Reply, ReplyBody, Request};
 use std::time::Duration;
 
 /// How long the operator lets a request run.

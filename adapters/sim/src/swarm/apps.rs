@@ -1,7 +1,7 @@
 //! State machines that serde encodes, under the simulator.
 
 use super::yours::Workload;
-use quorate_host::app::{App, Replicated};
+use quorate_host::service::app::{App, Replicated};
 use std::fmt::Debug;
 
 /// An [`App`], and the commands that the simulator gives it. Run it with

@@ -505,7 +505,7 @@ impl<H: Hosted> SimulatedGroup<H> {
     /// Delivers a copy of a frame to another group, and a damaged copy to this group. Both must be
     /// refused.
     pub(super) fn corrupt(&mut self, packet: &Packet<H::Entry>, seed: u64) -> Verdict {
-        use quorate_host::frame::{self, Kind};
+        use quorate_host::wire::frame::{self, Kind};
         let Content::Member(header, entries, chunk) = &*packet.content else { return Ok(()) };
         let group = quorate::id::GroupId::new(1);
         let Ok(mut frame) = frame::encode(Kind::Member, group, &(header, entries, chunk)) else {

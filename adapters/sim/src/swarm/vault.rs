@@ -152,7 +152,7 @@ impl StateMachine for Vault {
     }
 }
 
-impl quorate_host::protocol::Service for Vault {
+impl quorate_host::service::Service for Vault {
     type Query = Query;
     type Answer = Found;
 

@@ -3,12 +3,12 @@
 use crate::stream::Socket;
 use quorate::id::GroupId;
 use quorate_host::connections::Visit;
-use quorate_host::driver;
-use quorate_host::frame::{self, Kind};
-use quorate_host::inbox::Inbox;
-use quorate_host::protocol::Service;
+use quorate_host::group::raft::driver;
 use quorate_host::server::{HANDSHAKE, IDLE, REPLIES};
+use quorate_host::service::Service;
 use quorate_host::tls::Role;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::inbox::Inbox;
 use quorate_host::work::Event;
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};

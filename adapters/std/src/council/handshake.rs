@@ -3,7 +3,7 @@
 
 use crate::stream::Stream;
 use quorate::id::GroupId;
-use quorate_host::frame::{self, Kind};
+use quorate_host::wire::frame::{self, Kind};
 use serde::de::DeserializeOwned;
 use std::io::{self, Read};
 use std::time::Instant;

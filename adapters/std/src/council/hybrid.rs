@@ -1,5 +1,5 @@
 //! A node of a group that tolerates lying members, on std threads: it adds sockets, timers and threads to
-//! `quorate_host::hybrid`.
+//! `quorate_host::group::hybrid`.
 //!
 //! One thread steps the node and its member of the council. Two write: one the node's log, one that of the council. The
 //! members connect as those of a council do, with one connection in each direction. Clients of normal commands connect to
@@ -16,21 +16,24 @@ use crate::node::Stop;
 use quorate::codec::Codec;
 use quorate::group::Mergeable;
 use quorate::id::{ClientId, GroupId, Slot};
+use quorate_host::client::links::{Reservation, SendQueue};
+use quorate_host::clock::Clock;
+use quorate_host::config::hybrid::Config;
+use quorate_host::config::settings::Settings;
 use quorate_host::connections::ConnectionTable;
-use quorate_host::council::runtime::{self, Reservation, SendQueue, checking};
-use quorate_host::degraded::{Aside, DegradedCore};
-use quorate_host::driver;
-use quorate_host::frame::Kind;
-use quorate_host::hybrid::{
-    self, Channels, Config, Event, EventLoop, GroupCore, GroupHolder, Opened, Packet, Rules,
-    Search, open_with,
-};
-use quorate_host::lifecycle::{Clock, Stopped};
-use quorate_host::protocol::Service;
+use quorate_host::council::runtime::{self, checking};
+use quorate_host::group::Stopped;
+use quorate_host::group::degraded::DegradedCore;
+use quorate_host::group::hybrid::{self, GroupCore, GroupHolder, Packet, Rules, Search};
+use quorate_host::group::raft::driver;
+use quorate_host::hybrid::{Channels, Event, EventLoop};
 use quorate_host::server::ServerContext;
-use quorate_host::settings::Settings;
+use quorate_host::service::Service;
 use quorate_host::signing::Request;
-use quorate_host::store::OpenError;
+use quorate_host::start::hybrid::{Opened, open_with};
+use quorate_host::storage::divergence::Aside;
+use quorate_host::storage::store::OpenError;
+use quorate_host::wire::frame::Kind;
 use quorate_host::work::{self, AT_ONCE, EVENTS};
 use quorate_host::writing;
 use std::fmt;
@@ -40,7 +43,7 @@ use std::sync::{Arc, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-pub use quorate_host::hybrid::PacketRewriter;
+pub use quorate_host::group::hybrid::PacketRewriter;
 
 /// How long to wait between two questions whether this node has missed a change of the members.
 const BETWEEN_QUESTIONS: Duration = Duration::from_secs(5);
@@ -119,7 +122,7 @@ impl Node {
     }
 
     /// Starts a node as [`start`](Self::start) does. Without a quorum it answers clients that
-    /// [accept](quorate_host::degraded::request) old states, and takes changes that the group merges later.
+    /// [accept](quorate_host::wire::degraded) old states, and takes changes that the group merges later.
     ///
     /// # Errors
     /// As [`start`](Self::start).

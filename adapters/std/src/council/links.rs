@@ -4,12 +4,13 @@ use super::{StartError, handshake, spawn};
 use crate::outlet::{Backlog, outlet};
 use crate::stream::Stream;
 use quorate::id::{GroupId, Members, Slot};
-use quorate_host::council::config::Config;
-use quorate_host::council::runtime::{self, LinkHealth, PATIENCE, PAUSE, Waiting, join};
-use quorate_host::frame::{self, Kind};
-use quorate_host::server::break_when_cut;
+use quorate_host::client::links::{PATIENCE, PAUSE, Waiting, join};
+use quorate_host::config::council::Config;
+use quorate_host::council::runtime::{self, LinkHealth};
 use quorate_host::signing::Hello;
+use quorate_host::stream::break_when_cut;
 use quorate_host::tls::{Identity, any_member};
+use quorate_host::wire::frame::{self, Kind};
 use quorate_host::work::FRAMES;
 use serde::Serialize;
 use std::io::{self, Write as _};
@@ -29,7 +30,7 @@ pub(super) type Report = Arc<dyn Fn(String) + Send + Sync>;
 
 /// The links to the members. The fields are dropped in this order, and then the threads end.
 pub(super) struct Links {
-    pub(super) queues: runtime::Links,
+    pub(super) queues: quorate_host::client::links::Links,
     pub(super) threads: Threads,
 }
 
@@ -50,8 +51,10 @@ impl Links {
         opened: &Opened,
         report: Option<&Report>,
     ) -> Result<Self, StartError> {
-        let mut it =
-            Self { queues: runtime::Links::new(kind, config.group), threads: Threads::default() };
+        let mut it = Self {
+            queues: quorate_host::client::links::Links::new(kind, config.group),
+            threads: Threads::default(),
+        };
         for to in to.iter() {
             let Some(address) = config.address(to).map(str::to_owned) else { continue };
             // Room for both quotas of the queue.

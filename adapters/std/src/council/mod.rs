@@ -1,5 +1,5 @@
 //! A member of a Byzantine group on std threads: it adds sockets, timers and threads to
-//! `quorate_host::council`.
+//! `quorate_host::group::council`.
 //!
 //! One thread steps the member, one writes to the disk, some check signatures, one for each other member
 //! sends to it, one accepts connections, and one reads each connection. The thread that steps checks a few signatures itself
@@ -20,21 +20,24 @@ use net::Server;
 use quorate::id::{ClientId, GroupId, Members};
 use quorate::pbft::Output;
 use quorate::time::{Instant, Now};
-use quorate_host::council::config::Config;
-use quorate_host::council::runtime::{
-    self, Checking, Clients, LOST_DISK, Monitor, Reservation, SendQueue, TakeStatus, Valid,
-    checking, line_of,
+use quorate_host::client::links::{Reservation, SendQueue};
+use quorate_host::clock::Clock;
+use quorate_host::config::council::Config;
+use quorate_host::config::settings::Settings;
+use quorate_host::council::runtime::{self, Checking, Clients, Valid, checking};
+use quorate_host::group::Stopped;
+use quorate_host::group::council::{
+    Effect, LOST_DISK, Member, Monitor, Packet, TakeStatus, line_of,
 };
-use quorate_host::council::{Done, Effect, Member, Packet, Task, open_with};
-use quorate_host::frame::Kind;
-use quorate_host::lifecycle::{Clock, Stopped};
 use quorate_host::observer::EventLog;
-use quorate_host::protocol::Service;
-use quorate_host::settings::Settings;
+use quorate_host::service::Service;
 use quorate_host::signing::Speaker;
-use quorate_host::signing::evidence::EvidenceFolder;
-use quorate_host::store::DiskFailed;
+use quorate_host::start::council::open_with;
+use quorate_host::storage::council::{Done, Task};
+use quorate_host::storage::evidence::EvidenceFolder;
+use quorate_host::storage::store::DiskFailed;
 use quorate_host::tls::Identity;
+use quorate_host::wire::frame::Kind;
 use quorate_host::writing::Take;
 use std::net::SocketAddr;
 use std::ops::ControlFlow;
@@ -44,7 +47,8 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use std::{fmt, iter};
 
-pub use quorate_host::council::runtime::{Logger, StartError};
+pub use quorate_host::logging::Logger;
+pub use quorate_host::start::council::StartError;
 
 /// How many tasks may wait for the disk. When the queue is full, the member waits too. Otherwise the queue
 /// would grow without bound while the other members are faster than this disk.

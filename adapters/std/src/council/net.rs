@@ -4,17 +4,15 @@ use super::{Event, StartError, handshake, requests, spawn};
 use crate::listening::{self, Closer, Listener};
 use crate::stream::Stream;
 use quorate::id::{ClientId, GroupId, Slot};
+use quorate_host::client::links::{PATIENCE, PAUSE, Quota, Reservation, SendQueue};
+use quorate_host::config::council::Config;
 use quorate_host::connections::AcceptLog;
-use quorate_host::council::Packet;
-use quorate_host::council::config::Config;
-use quorate_host::council::runtime::{
-    Access, BACKPRESSURE, Connections, FIRST_BYTE, PATIENCE, PAUSE, Permit, Quota, Reservation,
-    SendQueue,
-};
-use quorate_host::frame::{self, Kind};
-use quorate_host::protocol::Service;
+use quorate_host::council::runtime::{Access, BACKPRESSURE, Connections, FIRST_BYTE};
+use quorate_host::group::council::{Packet, Permit};
+use quorate_host::service::Service;
 use quorate_host::signing::{Request, Speaker, Verifier, nonce};
 use quorate_host::tls::Identity;
+use quorate_host::wire::frame::{self, Kind};
 use serde::de::DeserializeOwned;
 use std::io::{BufReader, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpStream};

@@ -5,12 +5,11 @@ use super::spawn;
 use crate::outlet::{Backlog, Outlet, outlet};
 use crate::stream::Stream;
 use quorate::id::ClientId;
-use quorate_host::council::runtime::{
-    Access, BACKPRESSURE, Permit, Quota, Reservation, SHARERS, SendQueue, Waiting,
-    quota_for_replies,
-};
-use quorate_host::frame::{self, Kind};
+use quorate_host::client::links::{Quota, Reservation, SendQueue, Waiting};
+use quorate_host::council::runtime::{Access, BACKPRESSURE, SHARERS, quota_for_replies};
+use quorate_host::group::council::Permit;
 use quorate_host::signing::Request;
+use quorate_host::wire::frame::{self, Kind};
 use quorate_host::work::FRAMES;
 use std::collections::BTreeSet;
 use std::io::BufReader;

@@ -3,12 +3,14 @@
 use super::{handshake, spawn};
 use crate::stream::Stream;
 use quorate::id::{ClientId, Slot};
-use quorate_host::council::config::Config;
-use quorate_host::council::runtime::{PATIENCE, StartError};
-use quorate_host::council::{MemberStatus, OpenError, StatusQuestion};
-use quorate_host::frame::{self, Kind};
+use quorate_host::client::links::PATIENCE;
+use quorate_host::config::council::Config;
+use quorate_host::group::council::{MemberStatus, StatusQuestion};
 use quorate_host::signing::{Keys, Reply};
+use quorate_host::start::council::StartError;
+use quorate_host::storage::council::OpenError;
 use quorate_host::tls::{Identity, any_member};
+use quorate_host::wire::frame::{self, Kind};
 use std::io::{self, Write as _};
 use std::net::{TcpStream, ToSocketAddrs as _};
 use std::sync::Arc;

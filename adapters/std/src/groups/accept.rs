@@ -4,19 +4,21 @@
 use super::Event;
 use super::memory::Memory;
 use crate::listening::Listener;
-use crate::node::boxed;
-use crate::node::put;
+use crate::node::{boxed, put};
 use quorate::id::GroupId;
 use quorate::membership::roster::MemberId;
 use quorate_host::connections::{AcceptLog, ConnectionTable, End, Ending, Peer, Visit};
-use quorate_host::console::tell;
-use quorate_host::frame::{self, Kind};
-use quorate_host::groups::driver;
-use quorate_host::groups::known::{Answer, Hello};
-use quorate_host::groups::wire::{First, Item, NODES, read_batch, read_first, read_request};
-use quorate_host::introduction::FirstFrame;
-use quorate_host::protocol::{Service, Welcome};
+use quorate_host::group::cluster::driver;
+use quorate_host::group::cluster::known::{Answer, Hello};
+use quorate_host::group::cluster::wire::{
+    First, Item, NODES, read_batch, read_first, read_request,
+};
+use quorate_host::logging::tell;
 use quorate_host::server::{HANDSHAKE, IDLE, PAUSE, REPLIES};
+use quorate_host::service::Service;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::introduction::FirstFrame;
+use quorate_host::wire::protocol::Welcome;
 use serde::Serialize;
 use std::io::{BufReader, Read, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpStream};

@@ -2,14 +2,13 @@
 //! prepares the log's next file.
 
 use super::Event;
-use quorate_host::console::tell;
-use quorate_host::disk::RealDisk;
-use quorate_host::folder::Folder;
-use quorate_host::groups::driver;
-use quorate_host::groups::shared_log::{SharedLog, Task, options};
-use quorate_host::log;
-use quorate_host::protocol::Service;
-use quorate_host::store::DiskFailed;
+use quorate_host::disk::folder::Folder;
+use quorate_host::disk::{RealDisk, log};
+use quorate_host::group::cluster::driver;
+use quorate_host::logging::tell;
+use quorate_host::service::Service;
+use quorate_host::storage::shared_log::{SharedLog, Task, options};
+use quorate_host::storage::store::DiskFailed;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, channel};
 use std::thread;
 use std::time::Duration;

@@ -3,13 +3,14 @@
 
 use super::Event;
 use super::memory::Memory;
-use quorate_host::console::tell;
-use quorate_host::frame::{self, Kind};
-use quorate_host::groups::HAS_MOVED;
-use quorate_host::groups::known::{Answer, Hello, Meaning};
-use quorate_host::groups::wire::NODES;
-use quorate_host::protocol::Service;
-use quorate_host::server::{HANDSHAKE, PAUSE, break_when_cut};
+use quorate_host::group::cluster::HAS_MOVED;
+use quorate_host::group::cluster::known::{Answer, Hello, Meaning};
+use quorate_host::group::cluster::wire::NODES;
+use quorate_host::logging::tell;
+use quorate_host::server::{HANDSHAKE, PAUSE};
+use quorate_host::service::Service;
+use quorate_host::stream::break_when_cut;
+use quorate_host::wire::frame::{self, Kind};
 use std::io::Write as _;
 use std::net::{TcpStream, ToSocketAddrs};
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 
 use super::disk::Work;
 use quorate::id::NodeId;
-use quorate_host::groups::known::{Known, Life, Meaning, Refusal};
+use quorate_host::group::cluster::known::{Known, Life, Meaning, Refusal};
 use std::sync::mpsc::{Sender, sync_channel};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -1,4 +1,4 @@
-//! A node with many groups: see [`quorate_host::groups`].
+//! A node with many groups: see [`quorate_host::group::cluster`].
 //!
 //! One thread steps all groups (`step`), one writes to the disk (`disk`), one for each other node sends to it
 //! (`link`), one accepts connections, and one or two serve each connection (`accept`). The number of threads does not
@@ -14,18 +14,21 @@ use crate::listening;
 use crate::node::{Stop, spawn};
 use memory::Memory;
 use quorate::id::NodeId;
+use quorate_host::client::links::Put;
+use quorate_host::clock::Clock;
+use quorate_host::config::cluster::Config;
 use quorate_host::connections::ConnectionTable;
+use quorate_host::group::Stopped;
 #[cfg(doc)]
-use quorate_host::groups::HAS_MOVED;
-use quorate_host::groups::admission::Admission;
-use quorate_host::groups::config::Config;
-use quorate_host::groups::driver;
-use quorate_host::groups::known::Hello;
-use quorate_host::groups::opening::{self, Opened};
-use quorate_host::lifecycle::{Clock, StartError, Stopped};
-use quorate_host::protocol::Service;
-use quorate_host::store::DiskFailed;
-use quorate_host::work::{EVENTS, Put};
+use quorate_host::group::cluster::HAS_MOVED;
+use quorate_host::group::cluster::admission::Admission;
+use quorate_host::group::cluster::driver;
+use quorate_host::group::cluster::known::Hello;
+use quorate_host::group::cluster::opening::{self, Opened};
+use quorate_host::service::Service;
+use quorate_host::start::StartError;
+use quorate_host::storage::store::DiskFailed;
+use quorate_host::work::EVENTS;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;

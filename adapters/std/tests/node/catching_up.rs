@@ -6,11 +6,14 @@ use quorate::id::{ClientId, GroupId};
 use quorate::lease::custody::{Command, Response};
 use quorate::lease::{Custody, Name};
 use quorate::time::Span;
-use quorate_host::council::{Answered, Asked, config};
-use quorate_host::hybrid::{Config, Decided, Rules};
-use quorate_host::settings::Settings;
+use quorate_host::config::council;
+use quorate_host::config::hybrid::Config;
+use quorate_host::config::settings::Settings;
+use quorate_host::group::council::{Answered, Asked};
+use quorate_host::group::hybrid::{Decided, Rules};
+use quorate_host::service::lease;
 use quorate_host::signing::Keys;
-use quorate_host::{lease, trouble};
+use quorate_host::wire::diagnostics;
 use quorate_std::ask;
 use quorate_std::council::client::Client;
 use quorate_std::hybrid::Node;
@@ -49,7 +52,7 @@ fn migrate(client: &mut Client, scope: &str) {
 fn await_epoch(config: &Config, earliest: u32) -> u32 {
     let began = Instant::now();
     loop {
-        let line = ask::answer(&config.node.node.listen, GroupId::new(9), LONG, trouble::EPOCH);
+        let line = ask::answer(&config.node.node.listen, GroupId::new(9), LONG, diagnostics::EPOCH);
         let line = line.ok().flatten().unwrap_or_default();
         let epoch = line
             .strip_prefix("takes part in epoch ")
@@ -71,7 +74,7 @@ fn time_to_catch_up(migrations: u64) -> (Duration, u32) {
         config
             .council
             .clients
-            .extend(ids.clone().map(|id| config::Client { id, key: keys().public().to_string() }));
+            .extend(ids.clone().map(|id| council::Client { id, key: keys().public().to_string() }));
         config.holders.extend(ids.clone().map(|id| (ClientId::new(id), Name::new("ann").unwrap())));
     }
     let mut nodes: Vec<_> = configs.iter().map(start).collect();

@@ -4,9 +4,10 @@
 use quorate::codec::{Malformed, NoRoom, Sink};
 use quorate::id::{GroupId, NodeId};
 use quorate::{Position, StateMachine};
-use quorate_host::frame::{self, Kind};
-use quorate_host::protocol::{Ask, Hello, Reply, ReplyBody, Request, Service, Welcome};
-use quorate_host::trouble::IDENTITY;
+use quorate_host::service::Service;
+use quorate_host::wire::diagnostics::IDENTITY;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request, Welcome};
 use quorate_std::ask::status;
 use quorate_std::client::{Client, Failure};
 use std::io::Write as _;

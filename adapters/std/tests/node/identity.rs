@@ -3,10 +3,10 @@
 
 use crate::ports::free_addresses;
 use quorate::id::{GroupId, NodeId};
+use quorate_host::client::join::Joining;
 use quorate_host::config::Config;
-use quorate_host::joining::Joining;
-use quorate_host::lease::table;
-use quorate_host::lifecycle::Stopped;
+use quorate_host::group::Stopped;
+use quorate_host::service::lease::table;
 use quorate_std::ask;
 use quorate_std::node::Node;
 use std::fmt::Write as _;

@@ -29,11 +29,13 @@ pub(crate) mod sender;
 use crate::task::boxed;
 use quorate::client::broadcast::Kind;
 use quorate::state_machine::Position;
-use quorate_host::asking::Failure;
-use quorate_host::council::config::Config;
-use quorate_host::council::runtime::{Permit, SHARERS};
-use quorate_host::council::{Answered, Asked, Caller, identities};
-use quorate_host::protocol::Service;
+use quorate_host::client::identities;
+use quorate_host::client::session::Failure;
+use quorate_host::client::signed::Caller;
+use quorate_host::config::council::Config;
+use quorate_host::council::runtime::SHARERS;
+use quorate_host::group::council::{Answered, Asked, Permit};
+use quorate_host::service::Service;
 use quorate_host::signing::Keys;
 use quorate_host::tls::Identity;
 use sender::{Ended, Sender};
@@ -45,7 +47,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::{runtime, select};
 
-pub use quorate_host::council::NoAnswer;
+pub use quorate_host::client::NoAnswer;
 
 /// Sends requests to a Byzantine group. Clones share the connections.
 ///

@@ -3,12 +3,13 @@
 use crate::hybrid::links::{self, Greet, Owner};
 use quorate::client::broadcast::{Answer, Kind, Outcome};
 use quorate::id::ClientId;
-use quorate_host::council::config::Config;
-use quorate_host::council::runtime::Links;
-use quorate_host::council::{Call, Caller, NoAnswer};
-use quorate_host::lifecycle::Clock;
-use quorate_host::protocol::Service;
+use quorate_host::client::NoAnswer;
+use quorate_host::client::links::Links;
+use quorate_host::client::signed::{Call, Caller};
+use quorate_host::clock::Clock;
+use quorate_host::config::council::Config;
 use quorate_host::server::IDLE;
+use quorate_host::service::Service;
 use quorate_host::signing::Reply;
 use quorate_host::tls::Identity;
 use std::sync::Arc;

@@ -6,16 +6,17 @@ use crate::secure::Stream;
 use crate::stream::{read_whole, write_hello, write_steadily};
 use crate::task::boxed;
 use quorate::codec::Codec;
+use quorate_host::client::links::{PATIENCE, PAUSE, Quota, Reservation, SendQueue, Waiting};
 use quorate_host::connections::AcceptLog;
 use quorate_host::council::runtime::{
-    Access, BACKPRESSURE, Connections, FIRST_BYTE, PATIENCE, PAUSE, Permit, Quota, Reservation,
-    SendQueue, Waiting, quota_for_replies,
+    Access, BACKPRESSURE, Connections, FIRST_BYTE, quota_for_replies,
 };
-use quorate_host::frame::Kind;
+use quorate_host::group::council::Permit;
 use quorate_host::hybrid::Event;
-use quorate_host::protocol::Service;
+use quorate_host::service::Service;
 use quorate_host::signing::{Request, Speaker, nonce};
 use quorate_host::tls::Identity;
+use quorate_host::wire::frame::Kind;
 use serde::de::DeserializeOwned;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::io::{BufReader, ReadHalf, WriteHalf, split};

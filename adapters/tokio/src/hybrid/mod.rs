@@ -3,7 +3,7 @@
 //! ```no_run
 //! use quorate::lease::{Command, Name};
 //! use quorate::time::Span;
-//! use quorate_host::{hybrid::Config, lease::table, settings::Settings, signing::Keys};
+//! use quorate_host::{quorate_host::config::hybrid::Config, lease::table, settings::Settings, signing::Keys};
 //! use quorate_tokio::hybrid::Node;
 //! use std::path::Path;
 //!
@@ -40,8 +40,10 @@ mod critical;
 pub(crate) mod links;
 
 pub use critical::CriticalHandle;
-pub use quorate_host::council::runtime::{Logger, StartError};
-pub use quorate_host::hybrid::{Config, PacketRewriter};
+pub use quorate_host::config::hybrid::Config;
+pub use quorate_host::group::hybrid::PacketRewriter;
+pub use quorate_host::logging::Logger;
+pub use quorate_host::start::council::StartError;
 
 use crate::ask::Asker;
 use crate::disk::Disk;
@@ -53,21 +55,23 @@ use quorate::codec::Codec;
 use quorate::group::Mergeable;
 use quorate::id::GroupId;
 use quorate::time::Span;
-use quorate_host::asking::Failure;
+use quorate_host::client::session::Failure;
+use quorate_host::clock::Clock;
+use quorate_host::config::settings::Settings;
 use quorate_host::connections::ConnectionTable;
 use quorate_host::council::runtime::{self, Access, checking};
-use quorate_host::council::{self, Done};
-use quorate_host::degraded::{Aside, DegradedCore};
-use quorate_host::driver;
-use quorate_host::hybrid::{
-    self, Channels, Event, EventLoop, GroupCore, GroupHolder, Opened, Rules, Search, open_with,
-};
-use quorate_host::lifecycle::{Clock, Stopped};
-use quorate_host::protocol::Service;
+use quorate_host::group::degraded::DegradedCore;
+use quorate_host::group::hybrid::{self, GroupCore, GroupHolder, Rules, Search};
+use quorate_host::group::raft::driver;
+use quorate_host::group::{Stopped, council};
+use quorate_host::hybrid::{Channels, Event, EventLoop};
 use quorate_host::server::ServerContext;
-use quorate_host::settings::Settings;
+use quorate_host::service::Service;
 use quorate_host::signing::Keys;
-use quorate_host::store::{self, DiskFailed, OpenError};
+use quorate_host::start::hybrid::{Opened, open_with};
+use quorate_host::storage::council::Done;
+use quorate_host::storage::divergence::Aside;
+use quorate_host::storage::store::{self, DiskFailed, OpenError};
 use quorate_host::tls::Identity;
 use quorate_host::work::{self, AT_ONCE, EVENTS};
 use quorate_host::writing;
@@ -305,7 +309,7 @@ async fn listen(address: &str) -> Result<(TcpListener, SocketAddr), StartError> 
 /// The threads that write.
 struct Disks<S: Service> {
     node: Disk<store::Task, work::Event<S>>,
-    council: Disk<council::Task, Result<Done, DiskFailed>>,
+    council: Disk<quorate_host::storage::council::Task, Result<Done, DiskFailed>>,
 }
 
 /// The member with its queues. The fields are dropped in this order, also when the runtime shuts down: the member waits

@@ -3,8 +3,8 @@
 use crate::ports::free_addresses;
 use quorate::lease::{Command, Name, Response, Table};
 use quorate::time::Span;
-use quorate_host::council::config::Config;
-use quorate_host::lease::{Answer, Query, table};
+use quorate_host::config::council::Config;
+use quorate_host::service::lease::{Answer, Query, table};
 use quorate_host::signing::Keys;
 use quorate_std::council::Node;
 use quorate_tokio::council::{Client, NoAnswer};

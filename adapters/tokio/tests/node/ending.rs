@@ -2,8 +2,8 @@
 
 use crate::group::{GROUP, Group, LONG};
 use crate::tally::Tally;
-use quorate_host::frame::{self, Kind};
-use quorate_host::protocol::{Ask, Hello, Request, Welcome};
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::{Ask, Hello, Request, Welcome};
 use quorate_tokio::Node;
 use std::io::Write as _;
 use std::net::TcpStream;

@@ -4,7 +4,8 @@
 use crate::ports::free_addresses;
 use quorate::id::GroupId;
 use quorate_host::config::Config;
-use quorate_host::protocol::{Service, Status};
+use quorate_host::service::Service;
+use quorate_host::wire::protocol::Status;
 use quorate_tokio::{Handle, Node, Stopped};
 use std::fmt::Write as _;
 use std::net::SocketAddr;

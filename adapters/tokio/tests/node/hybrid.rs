@@ -4,10 +4,10 @@ use crate::ports::free_addresses;
 use quorate::id::ClientId;
 use quorate::lease::{Command, Name, Response, Table, custody};
 use quorate::time::Span;
-use quorate_host::lease::{custody, table};
-use quorate_host::settings::Settings;
+use quorate_host::config::settings::Settings;
+use quorate_host::service::lease::{custody, table};
 use quorate_host::signing::Keys;
-use quorate_host::trouble;
+use quorate_host::wire::diagnostics;
 use quorate_std::hybrid::Node as OnThreads;
 use quorate_tokio::hybrid::{Config, Logger, Node};
 use quorate_tokio::{Failure, GroupId, answer};
@@ -90,12 +90,12 @@ async fn nodes_on_tokio_and_on_threads_form_one_group() {
     assert!(matches!(held, Response::Held { .. }), "{held:?}");
     for config in &configs {
         let (address, group) = (&config.node.node.listen, GroupId::new(config.node.group.id));
-        let figures = answer(address, group, Duration::from_secs(20), trouble::FIGURES).await;
+        let figures = answer(address, group, Duration::from_secs(20), diagnostics::FIGURES).await;
         let figures = figures.expect("each node has figures");
         let syncs = figures.lines().find_map(|line| line.strip_prefix("sync_us_count "));
         assert!(syncs.is_some_and(|count| count != "0"), "{figures}");
         assert!(figures.contains("\ncouncil_has_primary 1\n"), "{figures}");
-        let council = answer(address, group, Duration::from_secs(20), trouble::COUNCIL).await;
+        let council = answer(address, group, Duration::from_secs(20), diagnostics::COUNCIL).await;
         assert!(council.is_some_and(|it| it.contains("is the primary of view")));
     }
 

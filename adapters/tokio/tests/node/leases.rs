@@ -3,7 +3,7 @@
 use crate::group::{Group, LONG};
 use quorate::id::Index;
 use quorate::lease::{Change, Event, Name, Response};
-use quorate_host::lease::{Answer, Query, table};
+use quorate_host::service::lease::{Answer, Query, table};
 use quorate_tokio::{NotHeld, Watch, Watched};
 use std::time::{Duration, Instant};
 use tokio::time::timeout;

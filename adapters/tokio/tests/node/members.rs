@@ -3,7 +3,7 @@
 use crate::group::{GROUP, Group, LONG};
 use crate::tally::Tally;
 use quorate::id::NodeId;
-use quorate_host::protocol::Member;
+use quorate_host::wire::protocol::Member;
 use quorate_tokio::{Failure, Handle, NotJoined};
 use std::time::Instant;
 

@@ -2,7 +2,7 @@
 
 use quorate::codec::{Malformed, NoRoom, Sink};
 use quorate::{Position, StateMachine};
-use quorate_host::protocol::Service;
+use quorate_host::service::Service;
 
 /// All numbers from commands, in the order in which they were applied.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -6,10 +6,11 @@ use quorate::data::Command;
 use quorate::id::{ClientId, GroupId, NodeId};
 use quorate::lease::{Name, Table};
 use quorate::replica::Request as Submitted;
-use quorate_host::data::{Answer, Beside, Query};
-use quorate_host::extended::Extended;
-use quorate_host::frame::{self, HEAD, Kind};
-use quorate_host::protocol::{Ask, Hello, Reply, ReplyBody, Request, Service, Welcome};
+use quorate_host::service::Service;
+use quorate_host::service::data::{Answer, Beside, Query};
+use quorate_host::service::either::Extended;
+use quorate_host::wire::frame::{self, HEAD, Kind};
+use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request, Welcome};
 use std::io::{self, BufReader, Read, Write as _};
 use std::net::TcpStream;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -56,7 +57,7 @@ impl Load {
         let now = Instant::now();
         let client = |group| Client {
             group: GroupId::new(group),
-            id: ClientId::new(quorate_host::store::random() >> 2),
+            id: ClientId::new(quorate_host::clock::random() >> 2),
             node: group as usize % addresses.len(),
             sequence: 0,
             sent: now,

@@ -7,7 +7,7 @@ use super::timing::{Deadlines, SHORT_TICK, wait_until};
 use super::{EVENTS, LOST};
 use crate::output::{plain, tell};
 use crate::verdict::{Failure, Verdict};
-use quorate_host::lifecycle::uptime;
+use quorate_host::clock::uptime;
 use rustix::process::{Pid, Signal, getppid, setpgid};
 use std::ffi::OsString;
 use std::io;

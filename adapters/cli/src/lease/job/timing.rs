@@ -5,7 +5,7 @@ use crate::output::readable;
 use crate::verdict::{Failure, Verdict};
 use quorate::lease::holder::Config;
 use quorate::time::Span;
-use quorate_host::lifecycle::uptime;
+use quorate_host::clock::uptime;
 use serde::{Deserialize, Serialize};
 use std::sync::mpsc::Receiver;
 use std::time::Duration;

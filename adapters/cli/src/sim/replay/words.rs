@@ -4,7 +4,7 @@ use super::{Command, Tape};
 use quorate::id::Slot;
 use quorate::raft::Read;
 use quorate::replica::{Body, Entry, Header, Output, Request};
-use quorate_host::recording::Given;
+use quorate_host::observer::recording::Given;
 use quorate_sim::{raft, replica};
 use std::fmt::Write as _;
 

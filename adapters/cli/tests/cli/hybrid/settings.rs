@@ -3,9 +3,10 @@
 use super::nodes::{BYZANTINE, Nodes};
 use crate::group::on_each_runtime;
 use crate::program::await_some;
-use quorate_host::lease::table;
-use quorate_host::settings::Settings;
-use quorate_host::{config, hybrid, settings};
+use quorate_host::config;
+use quorate_host::config::settings::{self, Settings};
+use quorate_host::group::hybrid;
+use quorate_host::service::lease::table;
 use std::fs;
 
 on_each_runtime!(a_plain_group_says_that_the_threshold_has_no_effect);
@@ -107,7 +108,7 @@ fn a_plain_group_says_that_the_threshold_has_no_effect(runtime: &'static str) {
 #[test]
 fn a_node_has_the_tls_of_its_file_whatever_its_settings() {
     let nodes = Nodes::new(4, BYZANTINE, "std").secured();
-    let load = |id| hybrid::Config::load(&nodes.file(id)).unwrap().unwrap();
+    let load = |id| quorate_host::config::hybrid::Config::load(&nodes.file(id)).unwrap().unwrap();
     let start = |id| {
         let logger = Box::new(|_: &str| {});
         quorate_std::hybrid::Node::start(&load(id), Settings::default(), table(), None, logger)
@@ -164,7 +165,7 @@ fn a_node_names_the_keys_that_its_way_of_starting_does_not_use() {
     let (plain, nodes) = (Nodes::new(4, keys, "std"), Nodes::new(4, keys, "std"));
     let (runtime, logger) = (tokio::runtime::Runtime::new().unwrap(), || Box::new(|_: &str| {}));
     let parse = |id| parse(&plain, id);
-    let load = |id| hybrid::Config::load(&nodes.file(id)).unwrap().unwrap();
+    let load = |id| quorate_host::config::hybrid::Config::load(&nodes.file(id)).unwrap().unwrap();
     let default = Settings::default;
     let plain_std = quorate_std::Node::start(&parse(11), table()).unwrap();
     let plain_tokio = runtime.block_on(quorate_tokio::Node::start(&parse(12), table())).unwrap();

@@ -14,13 +14,15 @@
 //! [`quorate::pbft::statement`] defines the signed bytes. They contain everything that the other fields say, and a file whose
 //! fields differ from them proves nothing.
 
-mod folder;
-mod member_keys;
+pub(crate) mod member_keys;
 mod statement;
 
-pub use folder::EvidenceFolder;
 pub use member_keys::MemberKeys;
 pub use statement::Kind;
+
+#[cfg(not(quorate_without_legacy))]
+#[doc(hidden)]
+pub use crate::legacy::exports::evidence::*;
 
 use super::accusation::Accusation;
 use super::hash::signed_bytes;
@@ -264,7 +266,7 @@ impl Evidence {
     }
 
     /// A name for the file: the same for each proof of one lie.
-    fn file_name(&self) -> String {
+    pub(crate) fn file_name(&self) -> String {
         let Place { from, kind, view, position, .. } = self.place;
         let kind = match kind {
             Kind::Prepare => "prepare",

@@ -158,7 +158,7 @@ fn a_request_signature_covers_client_number_and_command() {
         verifier.name_of(&request),
         "the signature does not matter"
     );
-    let long = vec![0; crate::frame::MOST_REQUEST + 1];
+    let long = vec![0; crate::wire::frame::MOST_REQUEST + 1];
     assert!(Request::sign(&keys(9), &group.scope, client, 6, &long).is_none());
 }
 

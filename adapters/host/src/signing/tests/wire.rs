@@ -1,7 +1,7 @@
 //! Decoding: lists have limits, and the largest messages fit a frame.
 
 use super::*;
-use crate::frame::{self, Kind};
+use crate::wire::frame::{self, Kind};
 use quorate::limits;
 use quorate::pbft::Evidence;
 use quorate::quorum;

@@ -5,9 +5,10 @@ use super::{FRONT, ROOM, records};
 use quorate::hlc::Stamp;
 use quorate::id::ClientId;
 use quorate::{Position, StateMachine, codec, replica};
-use quorate_host::lease::table;
-use quorate_host::protocol::{Ask, Service};
-use quorate_host::recording::{Error, Replay};
+use quorate_host::observer::recording::{Error, Replay};
+use quorate_host::service::Service;
+use quorate_host::service::lease::table;
+use quorate_host::wire::protocol::Ask;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Adds numbers, and panics when the sum would be thirteen.

@@ -7,9 +7,9 @@ mod node;
 
 use node::{Heard, Node};
 use quorate::time::Instant;
-use quorate_host::driver::Event;
-use quorate_host::lease::table;
-use quorate_host::recording::{End, Error, Given, Replay, Sum};
+use quorate_host::group::raft::driver::Event;
+use quorate_host::observer::recording::{End, Error, Given, Replay, Sum};
+use quorate_host::service::lease::table;
 
 /// A size limit that no recording here reaches.
 const ROOM: u64 = 1 << 30;

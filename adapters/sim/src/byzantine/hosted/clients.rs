@@ -12,7 +12,7 @@ use quorate::client::broadcast::{self, Kind, Outcome};
 use quorate::id::{ClientId, Members, Slot};
 use quorate::state_machine::Position;
 use quorate::time::{Instant, Span};
-use quorate_host::council::{Answered, Asked, Packet};
+use quorate_host::group::council::{Answered, Asked, Packet};
 use quorate_host::signing::{Keys, Reply, Request};
 use std::sync::Arc;
 

@@ -16,9 +16,11 @@ use crate::swarm::hash::fold;
 use quorate::event::Event;
 use quorate::id::{GroupId, Index, Members, Slot};
 use quorate::time::{Instant, Now, Span, Wall};
-use quorate_host::council::config::{self, Config};
-use quorate_host::council::{Effect, Member, Packet, Store, Task, check, open_with_segments};
+use quorate_host::config::council::{self, Config};
+use quorate_host::group::council::{Effect, Member, Packet, check};
 use quorate_host::signing::{Keys, Signer, Vault, Verifier};
+use quorate_host::start::council::open_with_segments;
+use quorate_host::storage::council::{Store, Task};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -98,9 +100,9 @@ fn keys_of(slot: Slot) -> Keys {
 fn configs(options: &Options, members: Members) -> Vec<Config> {
     let member = |slot: Slot| {
         let (address, key) = (String::new(), keys_of(slot).public().to_string());
-        config::Member { slot: slot.number(), address, key }
+        council::Member { slot: slot.number(), address, key }
     };
-    let client = |id| config::Client { id, key: client_keys(id).public().to_string() };
+    let client = |id| council::Client { id, key: client_keys(id).public().to_string() };
     let config = |me| Config {
         me,
         listen: String::new(),

@@ -3,7 +3,7 @@
 
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::{Position, StateMachine};
-use quorate_host::protocol::Service;
+use quorate_host::service::Service;
 
 /// The commands, in order.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]

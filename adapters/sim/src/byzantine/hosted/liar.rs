@@ -8,7 +8,7 @@ use super::super::oracle::Verdict;
 use super::group::HostedGroup;
 use quorate::id::{Digest, Index, Members, Slot, View};
 use quorate::pbft::{Claims, Message, Phase, Stable, Status, Value, ViewChange, Vote};
-use quorate_host::council::{Asked, Packet};
+use quorate_host::group::council::{Asked, Packet};
 use quorate_host::signing::{Proofs, Request, Signed, SignedViewChange, payload_digest};
 use std::sync::Arc;
 

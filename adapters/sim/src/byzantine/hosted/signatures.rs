@@ -3,7 +3,7 @@
 use crate::swarm::hash::fold;
 use quorate::id::{Members, Slot, View};
 use quorate::pbft::{Message, Stable, ViewChange};
-use quorate_host::council::Packet;
+use quorate_host::group::council::Packet;
 use quorate_host::signing::{
     Certificate, Proofs, Signature, SignedNewView, SignedStable, SignedViewChange, Signer, Verifier,
 };

@@ -11,7 +11,7 @@ use crate::swarm::hash::fold;
 use quorate::id::{ClientId, Digest, Members, Slot, View};
 use quorate::pbft::{Message, Stable, ViewChange};
 use quorate::state_machine::Position;
-use quorate_host::council::{Asked, Packet};
+use quorate_host::group::council::{Asked, Packet};
 use quorate_host::signing::{Reply, Request, payload_digest};
 use serde::{Deserialize, Serialize};
 use std::mem::discriminant;

@@ -6,13 +6,15 @@ use quorate::lease::{Command, Table};
 use quorate::pbft::{Message, Phase, Value, Vote};
 use quorate::raft;
 use quorate::replica::Body;
-use quorate_host::council;
-use quorate_host::frame::{self, Kind};
-use quorate_host::hybrid::{Config, Packet, open};
-use quorate_host::lease::table;
-use quorate_host::lifecycle::Clock;
-use quorate_host::protocol::MemberMessage;
+use quorate_host::clock::Clock;
+use quorate_host::config::hybrid::Config;
+use quorate_host::group::council;
+use quorate_host::group::hybrid::Packet;
+use quorate_host::service::lease::table;
 use quorate_host::signing::{Keys, Signer, payload_digest};
+use quorate_host::start::hybrid::open;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::MemberMessage;
 use quorate_std::hybrid::PacketRewriter;
 
 /// The member lies once in so many packets.

@@ -9,8 +9,9 @@ use nodes::{GROUP, PATIENCE, Running, Site, change, find, join, present, wait_fo
 use quorate::group::Answer;
 use quorate::id::{Members, Slot};
 use quorate::lease::{Name, Response, Table};
-use quorate_host::hybrid::{Config, enter, has_entered};
-use quorate_host::trouble;
+use quorate_host::config::hybrid::Config;
+use quorate_host::start::hybrid::{enter, has_entered};
+use quorate_host::wire::diagnostics;
 use quorate_std::{Client, ask};
 
 #[test]
@@ -37,7 +38,7 @@ fn a_node_joins_and_another_leaves_and_no_lease_is_lost() {
     // The proof counts only as a whole.
     for place in [10, 100, 200, 400, 800] {
         let spoil = |number, mut it: String| {
-            if number != trouble::GENERATION && place < it.len() {
+            if number != diagnostics::GENERATION && place < it.len() {
                 let other = if it.as_bytes()[place] == b'0' { "1" } else { "0" };
                 it.replace_range(place..=place, other);
             }

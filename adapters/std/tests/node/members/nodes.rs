@@ -5,16 +5,18 @@ use crate::ports::free_addresses;
 use quorate::group::{Answer, Decree, OPERATOR};
 use quorate::id::{ClientId, Members};
 use quorate::lease::Table;
-use quorate_host::council::config::Config as Council;
-use quorate_host::council::{Answered, Asked};
-use quorate_host::hybrid::{
-    Config, Decided, Generation, MEMBERS_CHANGED, Present, Rules, Search, enter, present_council,
+use quorate_host::config::council::Config as Council;
+use quorate_host::config::hybrid::Config;
+use quorate_host::config::settings::Settings;
+use quorate_host::group::Stopped;
+use quorate_host::group::council::{Answered, Asked};
+use quorate_host::group::hybrid::{
+    Decided, Generation, MEMBERS_CHANGED, Present, Rules, Search, present_council,
 };
-use quorate_host::lease::table;
-use quorate_host::lifecycle::Stopped;
-use quorate_host::settings::Settings;
+use quorate_host::service::lease::table;
 use quorate_host::signing::Keys;
-use quorate_host::trouble;
+use quorate_host::start::hybrid::enter;
+use quorate_host::wire::diagnostics;
 use quorate_std::council::client::Client as Critical;
 use quorate_std::hybrid::Node;
 use quorate_std::node::Stop;
@@ -154,7 +156,7 @@ pub(crate) fn wait_for<T>(find: impl Fn() -> Option<T>) -> T {
 /// The council as it is now, from what the nodes answer.
 pub(crate) fn present(config: &Config) -> Option<Council> {
     let answers = config.node.members.iter().filter_map(|it| {
-        let answer = ask::answer(&it.address, GROUP, PATIENCE, trouble::GENERATION);
+        let answer = ask::answer(&it.address, GROUP, PATIENCE, diagnostics::GENERATION);
         Present::read(&answer.ok().flatten()?)
     });
     present_council(config, &answers.collect::<Vec<_>>())

@@ -1,0 +1,13 @@
+//! The clients of a group, without their sockets: which request to send to which node, and what an answer means.
+
+pub mod admin;
+pub mod backup;
+pub mod degraded;
+pub(crate) mod identities;
+pub mod join;
+pub mod lease;
+pub mod links;
+pub mod session;
+pub mod signed;
+
+pub use identities::{NoAnswer, identities};

@@ -1,0 +1,252 @@
+//! The group that a client stays with.
+//!
+//! **The rule**: a client sends a request only to a node that has the identity with which the client began, or that is or lists a
+//! member that the client knows. The second part exists because the identity of a group can change: two members may have drawn different
+//! numbers and then take the smaller one, among liars the identity follows the members' keys, and with many groups it
+//! follows the incarnations of the nodes. A node that is restored or
+//! recovered is a new incarnation, so the client does not know it.
+//!
+//! A node that does not know the question cannot be checked, and is used.
+
+use super::Trouble;
+use crate::legacy::context::{ServerContext, SharedBook};
+use crate::wire::protocol::ReplyBody;
+use crate::wire::report::{KeyHashes, Listed, Report};
+use quorate::id::{Index, NodeId};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// What clients know of their group: its identity, and the members with their present addresses. Clones share it.
+///
+/// The default takes the identity from the first node that says one.
+#[derive(Clone, Debug, Default)]
+pub struct KnownGroup(Arc<Mutex<Known>>);
+
+#[derive(Debug, Default)]
+struct Known {
+    source: Source,
+    /// The identity with which the clients began. It stays valid, so no later word of one node locks the others out.
+    first: Option<u64>,
+    /// The identity in the last report.
+    identity: Option<u64>,
+    /// The members in the last report.
+    members: Vec<Listed>,
+    /// The highest entry that a node has said to have.
+    log_end: Option<Index>,
+    /// Rises each time that the clients shall ask their nodes again.
+    round: u64,
+}
+
+/// From which node the first identity is taken.
+#[derive(Debug, Default)]
+enum Source {
+    #[default]
+    Any,
+    Address(String),
+    /// A node in this process, which may have ended.
+    Node(SharedBook),
+}
+
+/// Why a client may use a node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub enum Admitted {
+    /// It belongs to the group.
+    Member,
+    /// It has no identity yet. Ask it again before the next request.
+    ForNow,
+    /// It does not know the question.
+    Unchecked,
+}
+
+impl KnownGroup {
+    /// The group of a node in this process.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn of_node(node: &ServerContext) -> Self {
+        let source = Source::Node(node.book.clone());
+        Self(Arc::new(Mutex::new(Known { source, ..Known::default() })))
+    }
+
+    /// Takes the first identity only from the node at this address. Until that node has said one, nodes that have one are not used.
+    #[doc(hidden)]
+    pub fn learn_only_from(&self, address: &str) {
+        self.known().source = Source::Address(address.to_owned());
+    }
+
+    /// The identity of the group, once a node has said it.
+    #[must_use]
+    pub fn identity(&self) -> Option<u64> {
+        self.known().identity
+    }
+
+    /// These addresses, and then those of the members that are not among them.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn addresses_after(&self, given: &[String]) -> Vec<String> {
+        let members = self.members().into_iter().map(|(_, address)| address);
+        given.iter().cloned().chain(members.filter(|it| !given.contains(it))).collect()
+    }
+
+    /// Makes the clients ask each node again, together with their next request to it.
+    #[doc(hidden)]
+    pub fn ask_again(&self) {
+        self.known().ask_again();
+    }
+
+    /// Decides whether a client may use the node at this address, by its answer under
+    /// [`trouble::IDENTITY`](crate::wire::diagnostics::IDENTITY).
+    ///
+    /// # Errors
+    /// [`Trouble`], if it may not. It is lasting if the node belongs to another group. Close the connection.
+    #[doc(hidden)]
+    pub fn admit<R, A>(
+        &self,
+        address: &str,
+        answer: &ReplyBody<R, A>,
+    ) -> Result<Admitted, Trouble> {
+        let mut known = self.known();
+        known.look_at_own_node();
+        let is_source = match &known.source {
+            Source::Any => true,
+            Source::Address(own) => own == address,
+            Source::Node(_) => false,
+        };
+        let Some(mut report) = Report::in_answer(answer) else {
+            if let ReplyBody::Status(status) = answer {
+                known.log_end = known.log_end.max(Some(Index::new(status.last)));
+                if is_source {
+                    known.source = Source::Any;
+                }
+            }
+            return Ok(Admitted::Unchecked);
+        };
+        if let Err(trouble) = known.check(&report, is_source) {
+            // It may be a new member, of which the others can tell.
+            known.ask_again();
+            return Err(trouble);
+        }
+        if report.identity.is_none() {
+            return Ok(Admitted::ForNow);
+        }
+        address.clone_into(&mut report.me.address);
+        known.learn(report);
+        Ok(Admitted::Member)
+    }
+
+    /// The members and their addresses.
+    pub(super) fn members(&self) -> Vec<(NodeId, String)> {
+        self.known().members.iter().map(|it| (it.node, it.address.clone())).collect()
+    }
+
+    pub(super) fn round(&self) -> u64 {
+        self.known().round
+    }
+
+    /// The highest entry that a node has said to have.
+    pub(crate) fn log_end(&self) -> Option<Index> {
+        self.known().log_end
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Known {
+    /// The rule of this module.
+    fn check(&self, report: &Report, is_source: bool) -> Result<(), Trouble> {
+        let is_known =
+            |one: &Listed| self.members.iter().any(|it| (it.node, it.mark) == (one.node, one.mark));
+        let has_known_member = report.others.iter().any(|it| it.mark.is_some() && is_known(it));
+        match (self.first, report.identity) {
+            _ if is_known(&report.me) => Ok(()),
+            (_, Some(_)) if has_known_member => Ok(()),
+            (None, None) => Ok(()),
+            (None, Some(_)) if is_source => Ok(()),
+            (None, Some(_)) => Err(Trouble::passing(
+                "is not used until this client's own node has said which group it belongs to",
+            )),
+            (Some(_), None) => Err(Trouble::passing("does not know its group yet")),
+            (Some(_), theirs) if theirs == self.first || theirs == self.identity => Ok(()),
+            (Some(ours), Some(theirs)) => Err(Trouble::lasting(format!(
+                "belongs to another group with the same number (identity {theirs:016x}, not {ours:016x})"
+            ))),
+        }
+    }
+
+    fn learn(&mut self, Report { identity, last, me, mut others }: Report) {
+        others.push(me);
+        (self.first, self.identity) = (self.first.or(identity), identity);
+        (self.members, self.log_end) = (others, self.log_end.max(Some(last)));
+    }
+
+    fn look_at_own_node(&mut self) {
+        if let (None, Source::Node(book)) = (self.first, &self.source)
+            && let Some(report) = Report::of(book, &KeyHashes::new(), Index::ZERO)
+            && report.identity.is_some()
+        {
+            self.learn(report);
+        }
+    }
+
+    const fn ask_again(&mut self) {
+        self.round = self.round.wrapping_add(1);
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    /// The answer of the first of these members, each with its number, its incarnation and its address.
+    pub(crate) fn answer<R, A>(
+        identity: Option<u64>,
+        members: &[(u64, u64, &str)],
+    ) -> ReplyBody<R, A> {
+        let mut members = members.iter().map(|(node, mark, address)| Listed {
+            node: NodeId::new(*node),
+            mark: Some(*mark),
+            address: (*address).to_owned(),
+        });
+        let me = members.next().unwrap();
+        Report { identity, last: Index::new(9), me, others: members.collect() }.answer()
+    }
+
+    /// `Err(true)` if the node is of another group.
+    fn admit(
+        known: &KnownGroup,
+        identity: Option<u64>,
+        members: &[(u64, u64, &str)],
+    ) -> Result<Admitted, bool> {
+        known.admit(members[0].2, &answer::<(), ()>(identity, members)).map_err(|it| it.is_lasting)
+    }
+
+    #[test]
+    fn a_node_is_used_if_it_has_the_identity_or_is_a_known_member() {
+        let known = KnownGroup::default();
+        assert_eq!(admit(&known, None, &[(1, 10, "a")]), Ok(Admitted::ForNow));
+        assert_eq!(admit(&known, Some(7), &[(1, 10, "a"), (2, 20, "b")]), Ok(Admitted::Member));
+        assert_eq!(admit(&known, Some(8), &[(2, 21, "b")]), Err(true), "it was restored");
+        assert_eq!(admit(&known, None, &[(3, 30, "c")]), Err(false), "it may found another group");
+        assert_eq!(known.admit("d", &ReplyBody::<(), ()>::Unknown), Ok(Admitted::Unchecked));
+        assert_eq!(known.identity(), Some(7));
+
+        assert_eq!(admit(&known, Some(5), &[(2, 20, "b")]), Ok(Admitted::Member), "a smaller one");
+        assert_eq!(admit(&known, Some(5), &[(4, 40, "e")]), Ok(Admitted::Member));
+        assert_eq!(admit(&known, Some(7), &[(1, 10, "a")]), Ok(Admitted::Member));
+
+        assert_eq!(admit(&known, Some(6), &[(2, 22, "b"), (1, 11, "a")]), Err(true));
+        let replaced = admit(&known, Some(6), &[(2, 22, "b"), (1, 10, "a")]);
+        assert_eq!(replaced, Ok(Admitted::Member), "it has a member that the client knows");
+    }
+
+    #[test]
+    fn only_the_own_node_says_which_group_is_meant() {
+        let known = KnownGroup::default();
+        known.learn_only_from("own");
+        assert_eq!(admit(&known, Some(8), &[(2, 20, "b")]), Err(false));
+        assert_eq!(admit(&known, Some(7), &[(1, 10, "own")]), Ok(Admitted::Member));
+        assert_eq!(admit(&known, Some(8), &[(2, 20, "b")]), Err(true));
+    }
+}

@@ -1,0 +1,667 @@
+//! A client of a group, without its sockets: sends a request again until its outcome is known.
+//!
+//! [`quorate::client`] decides which node to ask, and when to ask again. This module knows the addresses of
+//! the nodes, encodes requests, and explains errors. The host connects, writes, reads and waits, as [`Next`]
+//! says. The client stays with [the group that it began with](KnownGroup).
+
+mod anyway;
+mod keyed;
+mod known_group;
+mod nodes;
+
+pub use known_group::{Admitted, KnownGroup};
+
+use crate::clock::random;
+use crate::disk::transient::is_passing;
+use crate::service::Service;
+use crate::wire::diagnostics::IDENTITY;
+use crate::wire::frame;
+use crate::wire::protocol::{self, Ask, ReplyBody, Status, Welcome};
+use anyway::Accepting;
+use nodes::{Node, START_AGAIN};
+use quorate::client::{self, Input, Kind, Outcome, Output, What};
+use quorate::id::{ClientId, GroupId, NodeId};
+use quorate::time::{Instant, Now, Span};
+use quorate::{Machine, replica};
+use std::fmt;
+use std::io;
+use std::time::Duration;
+
+/// How long to wait for one node before asking another. A commit takes milliseconds.
+const ATTEMPT: Duration = Duration::from_secs(1);
+/// The shortest pause before the nodes are asked again. An election takes several of these.
+const BACKOFF: Duration = Duration::from_millis(20);
+
+/// Why a request failed. The text is one line that says what is wrong and what to do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Failure {
+    /// No node accepted the request in time. It had no effect.
+    NoAnswer {
+        /// The timeout.
+        within: Duration,
+        /// The address of each node, and what happened when it was last asked.
+        nodes: Vec<(String, String)>,
+    },
+    /// A node accepted the request, but its outcome did not become known in time. The request took effect
+    /// once or not at all.
+    Unknown {
+        /// The timeout.
+        within: Duration,
+    },
+    /// The request is invalid, or the nodes belong to another group. It had no effect.
+    Refused(String),
+}
+
+impl Failure {
+    /// A node has sent an answer of the wrong kind.
+    #[must_use]
+    pub fn nonsense() -> Self {
+        Self::Refused(
+            "a node sent an unexpected answer; use the same version as the node".to_owned(),
+        )
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoAnswer { within, nodes } => {
+                write!(f, "no answer within {within:?}: ")?;
+                for (address, why) in nodes {
+                    write!(f, "{address} {why}; ")?;
+                }
+                f.write_str("check that most nodes run and reach each other, or wait longer")
+            }
+            Self::Unknown { within } => write!(
+                f,
+                "the outcome was not known within {within:?}: the request may have taken effect or not; \
+                 read the state before you repeat it"
+            ),
+            Self::Refused(why) => f.write_str(why),
+        }
+    }
+}
+
+impl std::error::Error for Failure {}
+
+/// Why there is no connection to a node. The text follows the node's address in a sentence.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Trouble {
+    /// What happened.
+    pub text: String,
+    /// Whether it is useless to try again, because the node does not belong to this group.
+    pub is_lasting: bool,
+}
+
+impl Trouble {
+    /// The node did not answer in time.
+    #[must_use]
+    pub fn silence() -> Self {
+        Self::passing("did not answer")
+    }
+
+    /// The connection could not be opened.
+    #[must_use]
+    pub fn unreachable(error: &io::Error) -> Self {
+        Self::passing(unreachable_for(error))
+    }
+
+    /// The connection failed before the node sent its [`Welcome`].
+    #[must_use]
+    pub fn unwelcomed(error: &frame::Error, group: GroupId) -> Self {
+        match error {
+            // A node that does not serve the group may close the connection without an answer.
+            frame::Error::Closed => Self::passing(format!(
+                "hung up at once, as a node does that does not serve group {group}, or that demands TLS (--identity)"
+            )),
+            frame::Error::Io(_) => Self::passing(describe(error)),
+            _ => Self::lasting(describe(error)),
+        }
+    }
+
+    /// The connection was lost.
+    #[must_use]
+    pub fn lost(error: &frame::Error) -> Self {
+        Self::passing(describe(error))
+    }
+
+    pub(crate) fn passing(text: impl Into<String>) -> Self {
+        Self { text: text.into(), is_lasting: false }
+    }
+
+    pub(crate) fn lasting(text: impl Into<String>) -> Self {
+        Self { text: text.into(), is_lasting: true }
+    }
+}
+
+/// The number of the node that has accepted this client.
+///
+/// # Errors
+/// [`Trouble`], if the node has refused it.
+pub fn welcomed(welcome: &Welcome) -> Result<NodeId, Trouble> {
+    match welcome {
+        Welcome::Here { node } => Ok(*node),
+        Welcome::Full => Err(Trouble::passing("has no room for a connection")),
+        _ => Err(Trouble::lasting("takes this client for a member")),
+    }
+}
+
+fn describe(error: &frame::Error) -> String {
+    match error {
+        frame::Error::Closed => "closed the connection".to_owned(),
+        frame::Error::Io(error) => unreachable_for(error),
+        frame::Error::Version { theirs } => {
+            format!("speaks version {theirs} and this program version {}", frame::VERSION)
+        }
+        frame::Error::Group { theirs } => format!("serves group {theirs}"),
+        other => format!("is not understood ({other})"),
+    }
+}
+
+fn unreachable_for(error: &io::Error) -> String {
+    match error.raw_os_error() {
+        // For example, this process has too many open files.
+        Some(_) if is_passing(error) => {
+            format!("was not reached, because of this computer: {error}")
+        }
+        Some(_) => format!("cannot be reached ({})", error.kind()),
+        None => format!("cannot be reached ({error})"), // The host name could not be resolved.
+    }
+}
+
+/// A client's request.
+#[derive(Clone, Debug)]
+pub enum Work<C, Q> {
+    /// A command, to be applied once.
+    Command(C),
+    /// A linearizable read.
+    Query(Q),
+}
+
+/// The result of a request.
+#[derive(Debug)]
+pub enum Said<R, A> {
+    /// The response to a command.
+    Response(R),
+    /// The answer to a query.
+    Answer(A),
+}
+
+/// A request to a service.
+pub type WorkOf<S> = Work<<S as quorate::StateMachine>::Command, <S as Service>::Query>;
+/// The result of a request to a service.
+pub type SaidOf<S> = Said<<S as quorate::StateMachine>::Response, <S as Service>::Answer>;
+/// A reply of a service, as it is sent.
+pub type ReplyOf<S> =
+    protocol::Reply<<S as quorate::StateMachine>::Response, <S as Service>::Answer>;
+
+type InputOf<'a, S> = Input<'a, WorkOf<S>, SaidOf<S>>;
+
+/// What the host does next. A node is given as its place in the list of [addresses](Asking::address).
+#[derive(Debug)]
+pub enum Next<T> {
+    /// Send a frame to a node, and connect to it first if necessary. Then wait for its reply as for
+    /// [`Next::Hear`].
+    Send {
+        /// The node.
+        node: u8,
+        /// The frame.
+        frame: Vec<u8>,
+    },
+    /// Wait for a reply from this node until [`Asking::deadline`].
+    Hear {
+        /// The node.
+        node: u8,
+    },
+    /// The request has ended.
+    Done(Result<T, Failure>),
+}
+
+/// What the host received from a node.
+#[derive(Debug)]
+pub enum Heard<T> {
+    /// A reply.
+    Reply(T),
+    /// The host could not connect, so the node has certainly not received the request.
+    NotReached(Trouble),
+    /// The connection was lost. The node may have received the request.
+    Lost(Trouble),
+    /// Nothing until the deadline.
+    Nothing,
+}
+
+/// A client of a group. It has one session and sends one request at a time.
+pub struct Asking<S: Service> {
+    machine: client::Client<WorkOf<S>, SaidOf<S>>,
+    outbox: Vec<Output<SaidOf<S>>>,
+    numbers: keyed::Numbers,
+    group: GroupId,
+    /// The timeout of requests that have none of their own.
+    usual: Duration,
+    /// The timeout of the next request, if it has one of its own.
+    next_timeout: Option<Duration>,
+    /// The timeout of the present request.
+    timeout: Duration,
+    known_group: KnownGroup,
+    /// The round of the known group in which the last frame was given to the host.
+    round: u64,
+    nodes: Vec<Node>,
+    /// How many of the nodes were given.
+    given: usize,
+    /// How many of the nodes the machine knows.
+    known: usize,
+    /// The node that was asked last, and the number of the attempt.
+    asked: (u8, u64),
+    /// Why the request was rejected.
+    rejection: String,
+    /// When the last frame was given to the host, and when its receiver had replied before.
+    sent: (Instant, Option<Instant>),
+    /// Set if the present request accepts an answer without a quorum.
+    accepting: Option<Accepting<S>>,
+    /// The client and the number under which the last such request was sent. It has no session in the group.
+    alone: (ClientId, u64),
+    /// How old the state is from which the last request was answered, if that was without a quorum.
+    age: Option<Span>,
+}
+
+impl<S: Service> fmt::Debug for Asking<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Asking").field("nodes", &self.nodes).finish_non_exhaustive()
+    }
+}
+
+impl<S: Service> Asking<S> {
+    /// A client that knows some nodes of a group. It learns of the others from their replies. Each request
+    /// ends within `timeout`.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`], if `nodes` is empty or has more nodes than a group can have, or if `timeout` is
+    /// zero.
+    pub fn new(nodes: &[String], group: GroupId, timeout: Duration) -> Result<Self, Failure> {
+        let mut known: Vec<Node> = Vec::new();
+        for address in nodes {
+            if known.iter().all(|node| node.address != *address) {
+                known.push(Node::new(address.clone(), None));
+            }
+        }
+        let config = client::Config {
+            client: ClientId::new(random()),
+            nodes: u8::try_from(known.len()).unwrap_or(u8::MAX),
+            seed: random(),
+            attempt: Span::from(ATTEMPT.min(timeout)),
+            give_up: Span::from(timeout),
+            backoff: Span::from(BACKOFF),
+        };
+        let machine =
+            client::Client::new(config).map_err(|error| Failure::Refused(error.to_string()))?;
+        Ok(Self {
+            machine,
+            outbox: Vec::new(),
+            numbers: keyed::Numbers::default(),
+            group,
+            usual: timeout,
+            next_timeout: None,
+            timeout,
+            known_group: KnownGroup::default(),
+            round: 0,
+            given: known.len(),
+            known: known.len(),
+            nodes: known,
+            asked: (0, 0),
+            rejection: String::new(),
+            sent: (Instant::ORIGIN, None),
+            accepting: None,
+            // Sessions with the highest numbers belong to critical commands.
+            alone: (ClientId::new(random() >> 2), 0),
+            age: None,
+        })
+    }
+
+    /// Gives the session of the client a fixed id, which follows from a key. If other clients use the same key for the same
+    /// command, as their first one, it takes effect once, and all receive the same response. The group remembers this for as
+    /// long as it remembers the session.
+    #[must_use]
+    pub fn with_key(mut self, key: &[u8]) -> Self {
+        self.machine = self.machine.in_session(keyed::session_of(key));
+        self
+    }
+
+    /// Gives the next request a timeout of its own. If that is zero, the request is refused.
+    pub const fn within(&mut self, timeout: Duration) {
+        self.next_timeout = Some(timeout);
+    }
+
+    /// The group.
+    #[must_use]
+    pub const fn group(&self) -> GroupId {
+        self.group
+    }
+
+    /// The addresses of all known nodes: first those that were given, then those that were learned. A learned
+    /// address that cannot be reached and is no member's any more gives its place to a new one.
+    pub fn addresses(&self) -> impl Iterator<Item = &str> {
+        self.nodes.iter().map(|node| node.address.as_str())
+    }
+
+    /// The address of a node. Empty if there is no such node.
+    #[must_use]
+    pub fn address(&self, node: u8) -> &str {
+        self.nodes.get(usize::from(node)).map_or("", |node| &node.address)
+    }
+
+    /// How long the host may wait for a node.
+    #[must_use]
+    pub fn deadline(&self) -> Instant {
+        self.detour_ends().or(self.machine.deadline()).unwrap_or(Instant::ORIGIN)
+    }
+
+    /// Begins a request. Only one may be under way: begin the next after [`Next::Done`].
+    pub fn begin(&mut self, now: Now, work: &WorkOf<S>) -> Next<SaidOf<S>> {
+        match self.forget_last() {
+            Ok(()) => self.ask_group(now, None, Span::from(self.timeout), work),
+            Err(failure) => Next::Done(Err(failure)),
+        }
+    }
+
+    /// Forgets the last request, and takes the timeout of the next.
+    fn forget_last(&mut self) -> Result<(), Failure> {
+        self.timeout = self.next_timeout.take().unwrap_or(self.usual);
+        (self.accepting, self.age) = (None, None);
+        self.nodes.iter_mut().for_each(|node| crate::tls::forget_cause(&mut node.why));
+        if Span::from(self.timeout) == Span::ZERO {
+            return Err(Failure::Refused("the timeout is zero; give a longer one".to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Gives a request to the machine, which begins with the node `first`, or else with the one that it asked last.
+    fn ask_group(
+        &mut self,
+        now: Now,
+        first: Option<u8>,
+        within: Span,
+        work: &WorkOf<S>,
+    ) -> Next<SaidOf<S>> {
+        let kind = match work {
+            Work::Command(_) => Kind::Command,
+            Work::Query(_) => Kind::Query,
+        };
+        self.machine.prepare(first, Span::from(ATTEMPT).min(within), within);
+        self.step(now, Input::Ask { work, kind })
+    }
+
+    /// Continues the request with what was received from a node.
+    pub fn hear(&mut self, now: Now, node: u8, heard: Heard<ReplyOf<S>>) -> Next<SaidOf<S>> {
+        if let Heard::Reply(protocol::Reply { number: IDENTITY, body }) = &heard {
+            // If the node is refused, the host must ask it again before the next request.
+            let _ = self.identified(now, node, body);
+            return Next::Hear { node };
+        }
+        self.note_presence(now, node, &heard);
+        match self.accepting {
+            Some(_) => self.hear_anyway(now, node, heard),
+            None => self.hear_group(now, node, heard),
+        }
+    }
+
+    /// Passes to the machine what was received from a node.
+    fn hear_group(&mut self, now: Now, node: u8, heard: Heard<ReplyOf<S>>) -> Next<SaidOf<S>> {
+        let input = match heard {
+            Heard::Reply(protocol::Reply { number, body }) => {
+                let attempt = self.numbers.attempt(number);
+                self.reply(node, body).map_or(Input::Tick, |reply| Input::Reply {
+                    node,
+                    attempt,
+                    reply,
+                })
+            }
+            Heard::NotReached(trouble) => {
+                self.note(node, trouble);
+                self.not_sent()
+            }
+            Heard::Lost(trouble) => {
+                self.note(node, trouble);
+                Input::Unreachable { node }
+            }
+            Heard::Nothing => Input::Tick,
+        };
+        self.step(now, input)
+    }
+
+    fn note(&mut self, node: u8, trouble: Trouble) {
+        if let Some(node) = self.nodes.get_mut(usize::from(node)) {
+            crate::tls::note_cause(&mut node.why, trouble.text);
+            node.is_misfit = trouble.is_lasting;
+        }
+    }
+
+    fn step(&mut self, now: Now, input: InputOf<'_, S>) -> Next<SaidOf<S>> {
+        // The machine must know a node before it learns that this node leads.
+        if self.known < self.nodes.len() {
+            self.known = self.nodes.len();
+            let count = u8::try_from(self.known).unwrap_or(u8::MAX);
+            let more = self.machine.step(now, Input::Nodes { count }, &mut self.outbox);
+            // An output here means that the time for the request is over, whatever was received.
+            if more.is_err() || !self.outbox.is_empty() {
+                return self.next(now, more);
+            }
+        }
+        let stepped = self.machine.step(now, input, &mut self.outbox);
+        self.next(now, stepped)
+    }
+
+    fn next(&mut self, now: Now, stepped: Result<(), quorate::Refused>) -> Next<SaidOf<S>> {
+        if let Err(refused) = stepped {
+            return Next::Done(Err(Failure::Refused(refused.to_string())));
+        }
+        match self.outbox.pop() {
+            None => Next::Hear { node: self.asked.0 },
+            Some(Output::Done(outcome)) => Next::Done(self.conclude(outcome)),
+            Some(Output::Send { node, attempt, what }) => {
+                self.asked = (node, attempt);
+                match self.frame(self.numbers.of(attempt), what) {
+                    Ok(frame) => self.send(now, node, frame, matches!(what, What::Command { .. })),
+                    Err(error) => {
+                        self.rejection =
+                            format!("the request cannot be sent: {error}; send a smaller one");
+                        let reply = client::Reply::Rejected;
+                        self.step(now, Input::Reply { node, attempt, reply })
+                    }
+                }
+            }
+        }
+    }
+
+    /// Lets the host send a frame.
+    fn send(&mut self, now: Now, node: u8, frame: Vec<u8>, is_change: bool) -> Next<SaidOf<S>> {
+        if let Some(node) = self.nodes.get_mut(usize::from(node)) {
+            crate::tls::note_cause(&mut node.why, Trouble::silence().text); // Replaced when it answers.
+            self.sent = (now.mono, node.heard_at.take());
+        }
+        if let Some(accepting) = &mut self.accepting {
+            accepting.sends_change = is_change;
+        }
+        Next::Send { node, frame: self.with_question(now, node, frame) }
+    }
+
+    /// Encodes the current request.
+    fn frame(&self, number: u64, what: What) -> Result<Vec<u8>, frame::Error> {
+        let ask: Ask<&S::Command, &S::Query> = match (what, self.machine.work()) {
+            (What::Open { client }, _) => Ask::Submit(replica::Request::Open { client }),
+            (What::Command { client, sequence }, Some(Work::Command(command))) => {
+                Ask::Submit(replica::Request::Command { client, sequence, command })
+            }
+            (What::Query, Some(Work::Query(query))) => Ask::Query(query),
+            (What::Command { .. } | What::Query, _) => return Err(frame::Error::Malformed),
+        };
+        frame::encode(frame::Kind::Request, self.group, &protocol::Request { number, ask })
+    }
+
+    /// The reply to record for a node that could not be reached. It has certainly not accepted the request,
+    /// like a node that does not lead. If no node belongs to this group, asking again is useless, and the
+    /// request is rejected.
+    fn not_sent(&mut self) -> InputOf<'static, S> {
+        let reply = if self.nodes.iter().all(|node| node.is_misfit) {
+            self.rejection = self.what_nodes_did();
+            client::Reply::Rejected
+        } else {
+            client::Reply::NotLeader { leader: None }
+        };
+        let (node, attempt) = self.asked;
+        Input::Reply { node, attempt, reply }
+    }
+
+    /// Converts a reply for the machine. `None` if it does not fit the current request.
+    fn reply(
+        &mut self,
+        place: u8,
+        body: ReplyBody<S::Response, S::Answer>,
+    ) -> Option<client::Reply<SaidOf<S>>> {
+        use client::Reply;
+        let why;
+        let reply = match (body, self.machine.work()) {
+            (ReplyBody::Opened, _) => return Some(Reply::Opened),
+            (ReplyBody::Done(response), Some(Work::Command(_))) => {
+                return Some(Reply::Done(Said::Response(response)));
+            }
+            (ReplyBody::Answer(answer), Some(Work::Query(_))) => {
+                return Some(Reply::Done(Said::Answer(answer)));
+            }
+            (ReplyBody::Superseded, _) => return Some(Reply::Superseded),
+            (ReplyBody::NoSession, _) => return Some(Reply::NoSession),
+            (ReplyBody::NotLeader { leader: None }, _) => {
+                why = "knows no leader".to_owned();
+                Reply::NotLeader { leader: None }
+            }
+            (ReplyBody::NotLeader { leader: Some((id, address)) }, _) => {
+                why = format!("says that node {id} leads");
+                Reply::NotLeader { leader: self.place_of(id, address, place) }
+            }
+            (ReplyBody::Busy(text), _) => {
+                why = format!("is busy: {text}");
+                Reply::Busy
+            }
+            (ReplyBody::Rejected(text), _) => {
+                self.rejection = text;
+                return Some(Reply::Rejected);
+            }
+            (ReplyBody::Unknown, _) => {
+                why = "no longer leads".to_owned();
+                Reply::Unknown
+            }
+            (
+                ReplyBody::Done(_)
+                | ReplyBody::Answer(_)
+                | ReplyBody::Status(_)
+                | ReplyBody::Members(_)
+                | ReplyBody::Seated { .. }
+                | ReplyBody::Leaving
+                | ReplyBody::Left,
+                _,
+            ) => return None,
+        };
+        if let Some(node) = self.nodes.get_mut(usize::from(place)) {
+            node.why = why;
+        }
+        Some(reply)
+    }
+
+    fn conclude(&self, outcome: Outcome<SaidOf<S>>) -> Result<SaidOf<S>, Failure> {
+        let within = self.timeout;
+        match outcome {
+            Outcome::Done(said) => Ok(said),
+            Outcome::Rejected => Err(Failure::Refused(self.rejection.clone())),
+            Outcome::NotTaken => Err(self.no_answer(within)),
+            Outcome::Unknown => Err(Failure::Unknown { within }),
+        }
+    }
+
+    fn no_answer(&self, within: Duration) -> Failure {
+        let nodes = self.nodes.iter().map(|node| (node.address.clone(), node.why.clone()));
+        let mut nodes: Vec<_> = nodes.collect();
+        let foreign = self.nodes.iter().rposition(Node::is_foreign);
+        if let Some((_, why)) = foreign.and_then(|place| nodes.get_mut(place)) {
+            *why = format!("{why}: {START_AGAIN}");
+        }
+        Failure::NoAnswer { within, nodes }
+    }
+
+    fn what_nodes_did(&self) -> String {
+        let each = self.nodes.iter().map(|node| format!("{} {}", node.address, node.why));
+        let each = each.collect::<Vec<_>>().join(", ");
+        if self.nodes.iter().any(Node::is_foreign) {
+            return format!("{each}; {START_AGAIN}");
+        }
+        format!("{each}; ask a node of group {}", self.group)
+    }
+}
+
+impl<R, A> Said<R, A> {
+    /// The response to a command.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`], if this is an answer to a query.
+    pub fn response(self) -> Result<R, Failure> {
+        match self {
+            Self::Response(response) => Ok(response),
+            Self::Answer(_) => Err(Failure::nonsense()),
+        }
+    }
+
+    /// The answer to a query.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`], if this is a response to a command.
+    pub fn answer(self) -> Result<A, Failure> {
+        match self {
+            Self::Answer(answer) => Ok(answer),
+            Self::Response(_) => Err(Failure::nonsense()),
+        }
+    }
+}
+
+/// Encodes a request to one node that does not depend on the service, such as [`Ask::Status`].
+///
+/// # Errors
+/// [`frame::Error::TooLarge`].
+pub fn request(group: GroupId, ask: Ask<(), ()>) -> Result<Vec<u8>, frame::Error> {
+    frame::encode(frame::Kind::Request, group, &protocol::Request { number: 1, ask })
+}
+
+/// The answer to such a request.
+///
+/// # Errors
+/// [`Failure`], if the node at `address` did not answer.
+pub fn answer_to<A>(
+    heard: Heard<protocol::Reply<(), A>>,
+    address: &str,
+    within: Duration,
+) -> Result<ReplyBody<(), A>, Failure> {
+    let trouble = match heard {
+        Heard::Reply(protocol::Reply { body, .. }) => return Ok(body),
+        Heard::NotReached(trouble) | Heard::Lost(trouble) => trouble,
+        Heard::Nothing => Trouble::silence(),
+    };
+    if trouble.is_lasting {
+        return Err(Failure::Refused(format!("{address} {}", trouble.text)));
+    }
+    let nodes = vec![(address.to_owned(), trouble.text)];
+    Err(Failure::NoAnswer { within, nodes })
+}
+
+/// The status in an answer to [`Ask::Status`].
+///
+/// # Errors
+/// [`Failure::Refused`], if it is another kind of answer.
+pub fn status_in(answer: ReplyBody<(), ()>) -> Result<Status, Failure> {
+    match answer {
+        ReplyBody::Status(status) => Ok(status),
+        // A node with many groups does not have this one.
+        ReplyBody::Rejected(why) => Err(Failure::Refused(why)),
+        ReplyBody::NotLeader { .. } => Err(Failure::Refused(
+            "the node does not take part in the group yet; it waits for other nodes".to_owned(),
+        )),
+        _ => Err(Failure::nonsense()),
+    }
+}

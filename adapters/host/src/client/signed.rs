@@ -1,0 +1,429 @@
+//! A client of a Byzantine group without its sockets: it numbers and signs requests, and accepts answers.
+//!
+//! Members execute a request only if its number is higher than all numbers that its client has used. Two
+//! programs can use one key, and a clock can be wrong, so the numbers of a program may be taken. Therefore:
+//!
+//! - **An answer names its request.** A [`Caller`] accepts no answer to another request with the same number.
+//!   The members sign the name, so a lying member cannot pass on an old answer as a new one.
+//! - **Before a command, a client asks for its last number.** It counts on from the number that the highest
+//!   `f + 1` answers support, because one of these is of a correct member: liars cannot use up the numbers.
+//! - **A request whose number was taken is sent again with a higher one** once `f + 1` members say that it will
+//!   never be executed. One of them is correct, and all correct members execute the same requests, so the
+//!   command still takes effect once.
+//!
+//! Members of the first release send answers without a name, and no answer to the question for the last number.
+//! While a group is upgraded, the client accepts such answers, of which one of `f + 1` is correct.
+
+use crate::config::council::Config;
+use crate::group::council::wire::Refusal;
+use crate::group::council::{Answered, reads_the_log};
+use crate::service::Service;
+use crate::signing::{
+    Checked, Hello, Keys, MOST_COMMAND, Reply, Request, RollError, Speaker, Verifier, nonce,
+};
+use quorate::client::broadcast::{self, Answer, Client, Input, Kind, Outcome, Output};
+use quorate::id::{ClientId, Digest, Index, Members, Slot};
+use quorate::machine::Machine as _;
+use quorate::pbft::Scope;
+use quorate::quorum;
+use quorate::rng::Rng;
+use quorate::state_machine::Position;
+use quorate::time::{Instant, Now, Span};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+/// What the runtime must do for a [`Caller`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Call {
+    /// Send the request to these members. It may be lost.
+    Send(Members, Arc<Request>),
+    /// The request has ended.
+    Done(Outcome<Vec<u8>>),
+}
+
+/// The request that is under way.
+struct Pending {
+    kind: Kind,
+    /// The command with a random tail, so that no other request has its name.
+    command: Vec<u8>,
+    give_up_at: Instant,
+    /// Until when the client waits for its last number. `None` once the request was sent.
+    numbered_at: Option<Instant>,
+    /// The signed request, and the name in its answers.
+    signed: Option<(Arc<Request>, Digest)>,
+    refusals: BTreeMap<Slot, Refusal>,
+    /// How often it was sent with a new number.
+    attempts: u32,
+    /// When it was last sent earlier than planned.
+    hurried_at: Instant,
+}
+
+/// The time in microseconds, and a seed.
+fn beginning() -> (u64, u64) {
+    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    let first = u64::try_from(since.as_micros()).unwrap_or(u64::MAX);
+    // Without randomness, two programs that use one key could send requests with one name.
+    (first, nonce().unwrap_or(first))
+}
+
+/// What all clients with one key share.
+#[derive(Clone)]
+struct Group {
+    keys: Arc<Keys>,
+    scope: Scope,
+    verifier: Arc<Verifier>,
+    members: Members,
+    resend: Span,
+    give_up: Span,
+}
+
+/// A client, without IO. It has one request at a time.
+pub struct Caller {
+    group: Group,
+    client: ClientId,
+    rng: Rng,
+    machine: Client<(), Vec<u8>>,
+    /// The last number that this client has used, or knows to be used.
+    number: u64,
+    /// The latest position at which a request of this client was answered.
+    seen: Index,
+    /// When a request of this client was last answered.
+    answered_at: Option<Instant>,
+    /// Whether no member has answered the last question for a number: then all may be of the first release.
+    is_unheard: bool,
+    pending: Option<Pending>,
+}
+
+impl fmt::Debug for Caller {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Caller({}, number {})", self.client, self.number)
+    }
+}
+
+impl Caller {
+    /// A client of the group in `config`. Its numbers begin after `first`, or after the last one that the
+    /// members know. A request without an answer ends after `give_up`. The seed must differ for each start.
+    ///
+    /// # Errors
+    /// [`RollError`] if a key in `config` is invalid.
+    pub fn new(
+        config: &Config,
+        keys: Arc<Keys>,
+        client: ClientId,
+        first: u64,
+        give_up: Span,
+        seed: u64,
+    ) -> Result<Self, RollError> {
+        let roll = config.roll()?;
+        let (scope, machine) = (config.scope(&roll), config.machine(0));
+        let verifier = Arc::new(Verifier::new(roll, scope, &machine));
+        let (members, resend) = (machine.members, config.timeout);
+        let group = Group { keys, scope, verifier, members, resend, give_up };
+        Ok(Self::of(group, client, first, seed))
+    }
+
+    fn of(group: Group, client: ClientId, first: u64, seed: u64) -> Self {
+        let Group { members, resend, give_up, .. } = group;
+        Self {
+            client,
+            rng: Rng::new(seed),
+            machine: Client::new(broadcast::Config { members, first, resend, give_up }),
+            number: first,
+            seen: Index::ZERO,
+            answered_at: None,
+            is_unheard: false,
+            pending: None,
+            group,
+        }
+    }
+
+    /// A client as [`new`](Self::new) makes it, whose numbers begin with the time. That is above all that earlier processes with
+    /// this key have used, unless a clock was wrong. Then the client learns the last number from the members.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn start(
+        config: &Config,
+        keys: Arc<Keys>,
+        client: ClientId,
+        give_up: Span,
+    ) -> Result<Self, RollError> {
+        let (first, seed) = beginning();
+        Self::new(config, keys, client, first, give_up, seed)
+    }
+
+    /// Another client with the same key, whose numbers begin with the time. All clients made from one share what they know of the
+    /// members: reading the keys of a group takes a while if it has many clients.
+    #[must_use]
+    pub fn another(&self, client: ClientId) -> Self {
+        let (first, seed) = beginning();
+        Self::of(self.group.clone(), client, first, seed)
+    }
+
+    /// Signs the hello with which this client connects to a member.
+    pub fn greeter(&self) -> impl Fn(Slot, u64) -> Hello + Send + Sync + use<> {
+        let (group, who) = (self.group.clone(), Speaker::Client(self.client));
+        move |to, nonce| Hello::sign(&group.keys, &group.scope, who, to, nonce)
+    }
+
+    /// Starts a request with the bytes of an [`Asked`](crate::group::council::Asked). Returns whether it was accepted: it must
+    /// not be too long, and no other request may be under way.
+    pub fn ask(&mut self, now: Now, kind: Kind, asked: &[u8], out: &mut Vec<Call>) -> bool {
+        if asked.len() > MOST_COMMAND || self.pending.is_some() {
+            return false;
+        }
+        let tail = self.rng.draw().to_le_bytes();
+        let room = MOST_COMMAND.saturating_sub(asked.len());
+        let command: Vec<u8> = asked.iter().chain(tail.iter().take(room)).copied().collect();
+        // Other programs with this key have had no time for many requests since the last answer.
+        let pause = self.group.resend.divided(10);
+        let is_recent = self.answered_at.is_some_and(|at| now.mono < at.after(pause));
+        let is_known = kind != Kind::Command || is_recent || self.is_unheard;
+        self.pending = Some(Pending {
+            kind,
+            command,
+            give_up_at: now.mono.after(self.group.give_up),
+            numbered_at: (!is_known).then(|| now.mono.after(self.group.resend.divided(4))),
+            signed: None,
+            refusals: BTreeMap::new(),
+            attempts: 0,
+            hurried_at: now.mono,
+        });
+        if is_known {
+            self.send_anew(now, out);
+        } else if let Some(question) = self.sign(0, &[]) {
+            out.push(Call::Send(self.group.members, question));
+        }
+        true
+    }
+
+    /// When to call [`tick`](Self::tick).
+    #[must_use]
+    pub fn deadline(&self) -> Option<Instant> {
+        let numbered_at = self.pending.as_ref().and_then(|it| it.numbered_at);
+        numbered_at.or_else(|| self.machine.deadline())
+    }
+
+    /// Handles the passing of time.
+    pub fn tick(&mut self, now: Now, out: &mut Vec<Call>) {
+        match self.pending.as_ref().map(|it| it.numbered_at) {
+            Some(Some(at)) if now.mono >= at => {
+                self.is_unheard = self.pending.as_ref().is_some_and(|it| it.refusals.is_empty());
+                self.adopt_last_number();
+                self.send_anew(now, out);
+            }
+            Some(None) => self.step(now, Input::Tick, out),
+            _ => {}
+        }
+    }
+
+    /// Handles a reply, whose signature need not be checked yet.
+    pub fn hear<S: Service>(&mut self, now: Now, reply: Reply, out: &mut Vec<Call>) {
+        let Some(length) = self.sift::<S>(now, &reply, out) else { return };
+        if let Ok(reply) = self.group.verifier.reply(reply, true) {
+            self.count(now, &reply, length, out);
+        }
+    }
+
+    /// Handles replies to clients that were made from [one another](Self::another), and checks their signatures in batches.
+    /// The runtime must have dropped replies that name another member than their sender.
+    /// `out` takes the place of a client, and what to do for it.
+    pub fn hear_all<S: Service>(
+        callers: &mut [Self],
+        now: Now,
+        replies: impl IntoIterator<Item = Reply>,
+        mut out: impl FnMut(usize, Call),
+    ) {
+        let Some(verifier) = callers.first().map(|it| Arc::clone(&it.group.verifier)) else {
+            return;
+        };
+        // One member after the other: a liar spoils only its own batch, and replies to ended requests are not checked.
+        let mut by_member = BTreeMap::<Slot, Vec<Reply>>::new();
+        replies.into_iter().for_each(|it| by_member.entry(it.from).or_default().push(it));
+        let mut calls = Vec::new();
+        for mut replies in by_member.into_values() {
+            let mut awaited = Vec::new();
+            replies.retain(|reply| {
+                let Some(place) = callers.iter().position(|it| it.client == reply.client) else {
+                    return false;
+                };
+                if awaited.iter().any(|(known, _)| *known == place) {
+                    return false; // A member has one answer to a request.
+                }
+                let length = callers[place].sift::<S>(now, reply, &mut calls);
+                calls.drain(..).for_each(|call| out(place, call));
+                awaited.extend(length.map(|length| (place, length)));
+                length.is_some()
+            });
+            for ((place, length), reply) in awaited.into_iter().zip(verifier.replies(replies)) {
+                reply.iter().for_each(|it| callers[place].count(now, it, length, &mut calls));
+                calls.drain(..).for_each(|call| out(place, call));
+            }
+        }
+    }
+
+    /// The length of the answer in a reply to the request that is under way. Handles any other reply.
+    fn sift<S: Service>(&mut self, now: Now, reply: &Reply, out: &mut Vec<Call>) -> Option<usize> {
+        let pending = self.pending.as_ref().filter(|_| reply.client == self.client)?;
+        let (kind, question) = (pending.kind, pending.numbered_at.is_some());
+        let is_of_log = reads_the_log(&pending.command);
+        let Some((signed, name)) = pending.signed.as_ref().filter(|_| !question) else {
+            if question && reply.is_stale && reply.sequence == 0 {
+                let name = self.sign(0, &[]).map(|it| self.group.verifier.name_of(&it));
+                self.note_refusal(now, reply, name, out);
+            }
+            return None;
+        };
+        let (sequence, name) = (signed.sequence, *name);
+        if reply.sequence != sequence {
+            if reply.sequence > sequence && !reply.is_stale {
+                self.hurry(now, out);
+            }
+        } else if reply.is_stale && kind != Kind::StaleRead {
+            self.note_refusal(now, reply, Some(name), out);
+        } else if is_of_log {
+            // A member that does not know such reads answers with the council's state, as `Answered::Read`.
+            let is_known =
+                matches!(Answered::<(), ()>::from_bytes(&reply.result), Some(Answered::Done(())));
+            return reply.result.strip_suffix(name.bytes()).filter(|_| is_known).map(<[u8]>::len);
+        } else if reply.is_stale == (kind == Kind::StaleRead) {
+            let split =
+                postcard::take_from_bytes::<Answered<S::Response, S::Answer>>(&reply.result);
+            let (_, rest) = split.ok()?;
+            if rest.is_empty() || rest == name.bytes() {
+                return Some(reply.result.len().saturating_sub(rest.len()));
+            }
+            self.hurry(now, out);
+        }
+        None
+    }
+
+    /// Counts the answer of a member, which is the first `length` bytes of its result.
+    fn count(&mut self, now: Now, reply: &Checked<Reply>, length: usize, out: &mut Vec<Call>) {
+        // A read of an older state would contradict what this client was answered before. The member answers
+        // again when the request is repeated.
+        if reply.entry.index < self.seen && !self.reads_the_log() {
+            return;
+        }
+        let at = Position { entry: reply.entry, stamp: reply.stamp };
+        let answer = Answer { at, answer: reply.result.get(..length).unwrap_or_default().to_vec() };
+        self.step(now, Input::Reply { from: reply.from, sequence: reply.sequence, answer }, out);
+    }
+
+    /// Whether the answer has a position in another log than the council's.
+    fn reads_the_log(&self) -> bool {
+        self.pending.as_ref().is_some_and(|it| reads_the_log(&it.command))
+    }
+
+    /// Sends the request again at once, with pauses. Another request was executed under its number or a higher
+    /// one, so the members will refuse this one, unless it was executed before.
+    fn hurry(&mut self, now: Now, out: &mut Vec<Call>) {
+        let pause = self.group.resend.divided(50);
+        let Some(pending) = &mut self.pending else { return };
+        if now.mono >= pending.hurried_at.after(pause) {
+            pending.hurried_at = now.mono;
+            let signed = pending.signed.as_ref().map(|it| Arc::clone(&it.0));
+            out.extend(signed.map(|it| Call::Send(self.group.members, it)));
+        }
+    }
+
+    /// Handles a refusal of the request with this name.
+    fn note_refusal(&mut self, now: Now, reply: &Reply, name: Option<Digest>, out: &mut Vec<Call>) {
+        let split = postcard::take_from_bytes::<Refusal>(&reply.result);
+        let Some((refusal, _)) =
+            split.ok().filter(|it| name.is_some_and(|name| it.1 == name.bytes()))
+        else {
+            return;
+        };
+        let Ok(reply) = self.group.verifier.reply(reply.clone(), true) else { return };
+        let liars = quorum::liars(self.group.members.len());
+        let Some(pending) =
+            self.pending.as_mut().filter(|_| self.group.members.contains(reply.from))
+        else {
+            return;
+        };
+        self.is_unheard = false;
+        pending.refusals.insert(reply.from, refusal);
+        if pending.numbered_at.is_some() {
+            // No more may answer.
+            if pending.refusals.len() >= self.group.members.len().saturating_sub(liars) {
+                self.adopt_last_number();
+                self.send_anew(now, out);
+            }
+            return;
+        }
+        // A read changes nothing, so it may be executed twice.
+        let is_void = |it: &&Refusal| it.is_void || pending.kind == Kind::Read;
+        if pending.refusals.values().filter(is_void).count() > liars {
+            pending.attempts = pending.attempts.saturating_add(1);
+            // Further ahead each time. Otherwise another program that sends without a pause would always be
+            // first.
+            let most = 1_000_u64 << pending.attempts.min(10);
+            self.adopt_last_number();
+            self.number = self.number.saturating_add(self.rng.below(most));
+            self.send_anew(now, out);
+        }
+    }
+
+    /// Counts on from the number that `f + 1` members support with theirs.
+    fn adopt_last_number(&mut self) {
+        let refusals = self.pending.iter().flat_map(|it| it.refusals.values());
+        let mut numbers: Vec<_> = refusals.map(|it| it.last).collect();
+        numbers.sort_unstable_by(|one, other| other.cmp(one));
+        let supported = numbers.get(quorum::liars(self.group.members.len())).copied();
+        self.number = self.number.max(supported.unwrap_or(0));
+    }
+
+    /// Sends the request with the next number.
+    fn send_anew(&mut self, now: Now, out: &mut Vec<Call>) {
+        let Some(pending) = &mut self.pending else { return };
+        (pending.numbered_at, pending.signed) = (None, None);
+        pending.refusals.clear();
+        let (kind, give_up) = (pending.kind, pending.give_up_at.since(now.mono));
+        let (members, resend) = (self.group.members, self.group.resend);
+        let config = broadcast::Config { members, first: self.number, resend, give_up };
+        self.number = self.number.saturating_add(1);
+        self.machine = Client::new(config);
+        self.step(now, Input::Ask { work: (), kind }, out);
+    }
+
+    fn step(&mut self, now: Now, input: Input<(), Vec<u8>>, out: &mut Vec<Call>) {
+        let mut outputs = Vec::new();
+        // Refused only if a request is under way, for which there is a new machine each time.
+        let _ = self.machine.step(now, input, &mut outputs);
+        for output in outputs {
+            match output {
+                Output::Send { to, sequence, .. } => {
+                    let known = self.pending.as_ref().and_then(|it| it.signed.clone());
+                    let signed = known.map(|it| it.0).or_else(|| {
+                        let command = self.pending.as_ref().map(|it| it.command.as_slice());
+                        self.sign(sequence, command.unwrap_or_default())
+                    });
+                    let Some(signed) = signed else { continue };
+                    let name = self.group.verifier.name_of(&signed);
+                    if let Some(pending) = &mut self.pending {
+                        pending.signed = Some((Arc::clone(&signed), name));
+                    }
+                    out.push(Call::Send(to, signed));
+                }
+                Output::Done(outcome) => {
+                    let is_of_council = !self.reads_the_log();
+                    self.pending = None;
+                    self.answered_at = matches!(outcome, Outcome::Done(_)).then_some(now.mono);
+                    if let (Outcome::Done(answer), true) = (&outcome, is_of_council) {
+                        self.seen = self.seen.max(answer.at.entry.index);
+                    }
+                    out.push(Call::Done(outcome));
+                }
+            }
+        }
+    }
+
+    fn sign(&self, sequence: u64, command: &[u8]) -> Option<Arc<Request>> {
+        Request::sign(&self.group.keys, &self.group.scope, self.client, sequence, command)
+            .map(Arc::new)
+    }
+}

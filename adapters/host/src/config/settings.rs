@@ -1,0 +1,105 @@
+//! What a node's configuration file says beside its [`Config`].
+
+use super::{Config, Error, Source, unused};
+use crate::clock::Pulse;
+use crate::config;
+use crate::disk::folder::StateLimits;
+use crate::service::rules::Policy;
+use crate::tls::Identity;
+use quorate::group::degraded;
+use quorate::id::{GroupId, NodeId};
+use quorate::time::Span;
+use std::path::Path;
+
+/// Settings of one node that its [`Config`] does not have.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct Settings {
+    /// When the node answers without a quorum, and for how long it takes changes: `max_divergence_duration_ms`.
+    pub degraded: degraded::Config,
+    /// The certificate of the node: the table `[tls]`. None: connections are neither encrypted nor authenticated.
+    pub identity: Option<Identity>,
+    /// How much the group's state may hold: `sessions` and `leases`.
+    pub state: StateLimits,
+    /// When the node agrees to raise the [rules number](crate::service::rules). No file says this. A group with limits of its
+    /// [`state`](Self::state) keeps rules 1, because boards know no others.
+    pub rules: Policy,
+    /// The keys of the file that have no effect on a node that tolerates only crashes, in lines that say why. Such a node logs
+    /// them, and shows them in its status.
+    pub unused: Vec<String>,
+    /// Where the node shows that its event loop takes turns. No file says this.
+    pub pulse: Option<Pulse>,
+    /// The operator's word that the node has not run since its data folder was copied. Without it, a node whose folder is a copy
+    /// waits until every other member has accepted it, or refuses to start if members may lie. No file says this: set it for
+    /// one start.
+    pub accept_copy: bool,
+}
+
+/// Reads all of a node's configuration file.
+///
+/// # Errors
+/// As [`Config::load`].
+pub fn load(path: &Path) -> Result<(Config, Settings), Error> {
+    let (file, text) = config::read_file(path)?;
+    let config = Config::parse(&file, &text, path.parent().unwrap_or(Path::new("")))?;
+    Ok((config, Settings::load(path)?))
+}
+
+impl Settings {
+    /// Reads the settings from a node's configuration file, and the files that it names. Without `max_divergence_duration_ms`
+    /// the node takes changes for 30 seconds.
+    ///
+    /// # Errors
+    /// As [`Config::load`].
+    pub fn load(path: &Path) -> Result<Self, Error> {
+        let (file, text) = config::read_file(path)?;
+        let folder = path.parent().unwrap_or(Path::new(""));
+        let located = |wrong: config::Wrong| wrong.located(&file, &text);
+        let mut settings = Self {
+            identity: config::identity_in(&text, folder).map_err(located)?,
+            state: config::state_limits_in(&text).map_err(located)?,
+            unused: config::unused_in(&text, folder).map_err(located)?,
+            ..Self::default()
+        };
+        if let Some(millis) = config::divergence_in(&text).map_err(located)? {
+            settings.degraded.longest = Span::millis(millis);
+        }
+        Ok(settings)
+    }
+
+    /// The settings with which a node runs that tolerates only crashes: these, and the `[tls]` and `max_divergence_duration_ms` of its
+    /// file where these have the default. Its file is the last one that this process has read for its data folder, or else for its id
+    /// and address. A host calls this when it starts a node.
+    ///
+    /// # Errors
+    /// [`Error`] if the certificate cannot be read.
+    pub fn complete(mut self, config: &Config) -> Result<Self, Error> {
+        let Some(source) = Source::of(config) else { return Ok(self.watched(config)) };
+        if let Some(file) = source.tables() {
+            if self.unused.is_empty() {
+                self.unused = unused::in_plain_group(&file, &config.node.data);
+            }
+            // The file's limits do not count, because a data folder keeps those with which it was begun.
+            if self.state == StateLimits::default() {
+                self.unused.extend(unused::without_limits(&file));
+            }
+        }
+        source.complete(self).map(|it| it.watched(config))
+    }
+
+    /// Lets the node that starts with these settings [watch](Identity::watch) its certificate.
+    pub(crate) fn watched(self, config: &Config) -> Self {
+        if let Some(identity) = &self.identity {
+            identity.watch(GroupId::new(config.group.id), Some(NodeId::new(config.node.id)));
+        }
+        self
+    }
+
+    /// The same settings for a node that takes no changes without a quorum. They name the keys of its file that have no effect then.
+    #[must_use]
+    pub fn without_merging(mut self, config: &Config) -> Self {
+        let file = Source::of(config).and_then(|it| it.tables());
+        self.unused.extend(file.as_ref().and_then(unused::without_merging));
+        self
+    }
+}

@@ -1,0 +1,139 @@
+//! The disk that the operating system offers.
+
+#![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+#![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
+
+use super::transient::repeat;
+use super::{Disk, Error, ZEROS};
+use std::fs::{self, File, OpenOptions};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+/// A folder of the operating system.
+///
+/// Opening or listing is tried again for ten seconds while it fails for a [passing](crate::disk::transient) reason, such as too
+/// many open files, because it has changed nothing; a failed write or sync is never tried again.
+#[derive(Debug)]
+pub struct RealDisk {
+    path: PathBuf,
+    /// Kept open, so that a sync reaches this folder even if its path is renamed.
+    folder: File,
+}
+
+/// An open file of a [`RealDisk`], with its path for error messages.
+#[derive(Debug)]
+pub struct RealFile {
+    path: PathBuf,
+    file: File,
+}
+
+impl RealDisk {
+    /// Opens a folder. If it does not exist, creates it and those above it, durably.
+    pub fn open(path: impl AsRef<Path>) -> Result<Self, Error> {
+        let path = path.as_ref().to_path_buf();
+        make_folder(&path)?;
+        let folder =
+            repeat(|| File::open(&path)).map_err(|e| Error::new("open", show(&path), e))?;
+        Ok(RealDisk { path, folder })
+    }
+
+    fn open_with(&self, name: &str, options: &OpenOptions) -> Result<RealFile, Error> {
+        let path = self.path.join(name);
+        match repeat(|| options.open(&path)) {
+            Ok(file) => Ok(RealFile { path, file }),
+            Err(error) => Err(Error::new("open", show(&path), error)),
+        }
+    }
+}
+
+impl Disk for RealDisk {
+    type File = RealFile;
+
+    fn list(&self) -> Result<Vec<String>, Error> {
+        let listed = repeat(|| fs::read_dir(&self.path)?.collect::<io::Result<Vec<_>>>());
+        let listed = listed.map_err(|e| Error::new("list", show(&self.path), e))?;
+        // Names that are not Unicode are not ours.
+        let names = listed.into_iter().filter_map(|entry| entry.file_name().into_string().ok());
+        let mut names: Vec<_> = names.collect();
+        names.sort();
+        Ok(names)
+    }
+
+    fn create(&self, name: &str, length: u64) -> Result<RealFile, Error> {
+        let mut options = OpenOptions::new();
+        let new = options.read(true).write(true).create(true).truncate(true);
+        let file = self.open_with(name, new)?;
+        let mut filled: u64 = 0;
+        while filled < length {
+            let piece = usize::try_from(length.saturating_sub(filled)).unwrap_or(usize::MAX);
+            let zeros = ZEROS.get(..piece).unwrap_or(&ZEROS);
+            if let Err(error) = self.write_at(&file, filled, zeros) {
+                // Free the space: half a file is useless, and the disk is probably full. If removing it fails
+                // too, the first error is the one to report.
+                let _ = self.remove(name);
+                return Err(error);
+            }
+            filled = filled.saturating_add(zeros.len() as u64);
+        }
+        Ok(file)
+    }
+
+    fn open(&self, name: &str) -> Result<RealFile, Error> {
+        self.open_with(name, OpenOptions::new().read(true).write(true))
+    }
+
+    fn length(&self, file: &RealFile) -> Result<u64, Error> {
+        let metadata = file.file.metadata();
+        metadata.map(|it| it.len()).map_err(|e| Error::new("measure", show(&file.path), e))
+    }
+
+    fn read_at(&self, file: &RealFile, offset: u64, into: &mut [u8]) -> Result<(), Error> {
+        let read = file.file.read_exact_at(into, offset);
+        read.map_err(|e| Error::new("read", show(&file.path), e))
+    }
+
+    fn write_at(&self, file: &RealFile, offset: u64, bytes: &[u8]) -> Result<(), Error> {
+        let written = file.file.write_all_at(bytes, offset);
+        written.map_err(|e| Error::new("write", show(&file.path), e))
+    }
+
+    fn sync(&self, file: &RealFile) -> Result<(), Error> {
+        file.file.sync_data().map_err(|e| Error::new("sync", show(&file.path), e))
+    }
+
+    fn rename(&self, from: &str, to: &str) -> Result<(), Error> {
+        let path = self.path.join(from);
+        let renamed = fs::rename(&path, self.path.join(to));
+        renamed.map_err(|e| Error::new("rename", show(&path), e))
+    }
+
+    fn remove(&self, name: &str) -> Result<(), Error> {
+        let path = self.path.join(name);
+        fs::remove_file(&path).map_err(|e| Error::new("remove", show(&path), e))
+    }
+
+    fn sync_folder(&self) -> Result<(), Error> {
+        self.folder.sync_all().map_err(|e| Error::new("sync", show(&self.path), e))
+    }
+}
+
+/// Creates a folder, and makes its name durable before anything is written into it.
+fn make_folder(path: &Path) -> Result<(), Error> {
+    let above = path.parent().filter(|it| *it != Path::new("")).unwrap_or(Path::new("."));
+    let failed = |error| Error::new("make", show(path), error);
+    if !path.is_dir() {
+        make_folder(above)?;
+        fs::create_dir_all(path).map_err(failed)?;
+    }
+    match repeat(|| File::open(above)) {
+        // A process that may not read the folder above did not create this one.
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        // Sync even if the folder exists: the process that created it may have been killed before its sync.
+        above => above.and_then(|it| it.sync_all()).map_err(failed),
+    }
+}
+
+fn show(path: &Path) -> String {
+    path.display().to_string()
+}

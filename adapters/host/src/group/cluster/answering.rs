@@ -1,0 +1,131 @@
+//! Replies to clients: reads, what a node knows without asking others, and what becomes of those that wait when the leader
+//! changes.
+
+use super::Io;
+use super::clients::{Body, Reading, reply};
+use super::driver::{Driver, Piece};
+use super::state::{CommandOf, Inner, QueryOf};
+use crate::logging::{Level, Line};
+use crate::service::Service;
+use crate::service::queries::TOO_MUCH;
+use crate::wire::diagnostics;
+use crate::wire::protocol::{Ask, ReplyBody};
+use crate::wire::transfer::Transfer;
+use quorate::id::{GroupId, Slot};
+use quorate::node::Input;
+use quorate::replica;
+
+/// The most reads that wait in one group.
+const READS: usize = 4_096;
+
+impl<S: Service> Driver<S> {
+    /// Begins a linearizable read.
+    pub(super) fn read(&mut self, group: GroupId, reading: Reading<S>, io: &mut impl Io) {
+        let Some(it) = self.groups.get_mut(&group) else { return };
+        if it.clients.reads() >= READS {
+            let body = || ReplyBody::Busy("too many reads wait; try again later".to_owned());
+            return self.end_read(group, reading, body, io);
+        }
+        it.clients.begins(reading);
+        self.step(Input::Group { group, input: replica::Input::Read }, io);
+    }
+
+    pub(super) fn answer(
+        &mut self,
+        group: GroupId,
+        from: (u64, u64),
+        ask: Ask<CommandOf<S>, QueryOf<S>>,
+        io: &mut impl Io,
+    ) {
+        let Some(replica) = self.node.group(group) else { return };
+        let body = match ask {
+            Ask::Submit(_) => return, // `work_on` submits these together.
+            Ask::Query(query) => return self.read(group, Reading::Query(from, query), io),
+            Ask::Status if from.1 == diagnostics::FIGURES => ReplyBody::Busy(self.figures(replica)),
+            Ask::Status if from.1 == diagnostics::UNUSED && !self.settings.unused.is_empty() => {
+                ReplyBody::Busy(self.settings.unused.join("\n"))
+            }
+            Ask::Status => match Transfer::asked(from.1) {
+                Some(transfer) => self.transfer(group, transfer, io),
+                None => ReplyBody::Status(self.status(group, replica)),
+            },
+            Ask::Members => ReplyBody::Members(self.members(replica)),
+            Ask::Join { .. } | Ask::Leave { .. } => ReplyBody::Rejected(
+                "the members of this group are the nodes of the configuration files, which do not change".to_owned(),
+            ),
+        };
+        reply::<S>(group, from, body, io);
+    }
+
+    /// Ends the wait of all clients of a group, because this node does not lead it.
+    pub(super) fn follow(&mut self, group: GroupId, leader: Option<Slot>, io: &mut impl Io) {
+        let Some(it) = self.groups.get_mut(&group) else { return };
+        if leader.is_some() {
+            it.holds_back = None;
+        }
+        let (submitted, reads) = it.clients.all();
+        for from in submitted {
+            reply::<S>(group, from, ReplyBody::Unknown, io);
+        }
+        let leader = leader.and_then(|slot| self.settings.place(slot).cloned());
+        for reading in reads {
+            let leader = leader.clone().map(|it| (it.node, it.address));
+            self.end_read(group, reading, || ReplyBody::NotLeader { leader }, io);
+        }
+        let stopped = self.node.group(group).and_then(|it| it.raft().stopped());
+        if let Some(why) = stopped {
+            let line = format!("group {group} has stopped on this node: {why:?}; the others go on");
+            io.log(&Line::new(Level::Error, line).by(self.settings.me));
+        }
+    }
+
+    /// Answers a read that is linearizable now.
+    pub(super) fn answer_read(&mut self, group: GroupId, reading: Reading<S>, io: &mut impl Io) {
+        match reading {
+            Reading::Query(from, query)
+                if self.node.group(group).is_some_and(|it| it.state().is_too_long(&query)) =>
+            {
+                reply::<S>(group, from, ReplyBody::Rejected(TOO_MUCH.to_owned()), io);
+            }
+            Reading::Query(from, query) => {
+                let answer = self.node.group(group).and_then(|it| it.state().answer(&query));
+                let body = answer.map_or(ReplyBody::Unknown, |it| ReplyBody::Answer(Inner(it)));
+                reply::<S>(group, from, body, io);
+            }
+            Reading::Group(wanted, connection, request) => {
+                // The directory may have the group by now.
+                self.follow_directory(io);
+                if self.groups.contains_key(&wanted) {
+                    return self.wait(wanted, Piece::Request(connection, request), io);
+                }
+                let was_removed = self.directory().is_some_and(|it| it.was_removed(wanted));
+                let why = if was_removed {
+                    format!("group {wanted} was removed; create one with another number")
+                } else {
+                    format!(
+                        "group {wanted} does not exist; create it first (quorate group create {wanted})"
+                    )
+                };
+                reply::<S>(wanted, (connection, request.number), ReplyBody::Rejected(why), io);
+            }
+        }
+    }
+
+    /// Ends a read that this node cannot serve.
+    pub(super) fn end_read(
+        &mut self,
+        group: GroupId,
+        reading: Reading<S>,
+        body: impl FnOnce() -> Body<S>,
+        io: &mut impl Io,
+    ) {
+        match reading {
+            Reading::Query(from, _) => reply::<S>(group, from, body(), io),
+            // Another node may know whether the group exists.
+            Reading::Group(wanted, connection, request) => {
+                let body = ReplyBody::NotLeader { leader: None };
+                reply::<S>(wanted, (connection, request.number), body, io);
+            }
+        }
+    }
+}

@@ -1,0 +1,331 @@
+//! The directory: which groups exist. It is the state of a group of its own, with the number zero.
+//!
+//! All nodes replicate it, so a node that was down when a group was created or removed learns it from the
+//! directory's log or snapshot. A number is used for one group only: requests and messages name nothing but the
+//! number, so a client of a removed group could otherwise change another one that got its number.
+
+pub use crate::config::cluster::REPLACEMENTS;
+use crate::service::Service;
+use quorate::codec::{Codec, Malformed, NoRoom, Sink};
+use quorate::id::{GroupId, NodeId};
+use quorate::limits::GROUPS;
+use quorate::rules::RulesNumber;
+use quorate::{Position, StateMachine};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The group whose state is the directory.
+pub const DIRECTORY: GroupId = GroupId::ZERO;
+/// The most groups beside the directory.
+pub const MOST: usize = GROUPS - 1;
+/// The highest number of a group. The frames between nodes have a higher one.
+pub const HIGHEST: u64 = u64::MAX - 1;
+/// The most ranges of numbers of removed groups. Neighbours are one range.
+pub const REMOVED: usize = 65_536;
+
+/// A change of the directory.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Command {
+    /// Create the groups of these numbers. Those that exist stay as they are.
+    Create {
+        /// The first number.
+        first: GroupId,
+        /// The last number.
+        last: GroupId,
+    },
+    /// Remove the groups of these numbers, with their data.
+    Remove {
+        /// The first number.
+        first: GroupId,
+        /// The last number.
+        last: GroupId,
+    },
+    /// Replace a node that has lost its data: its data folder is never accepted again, and an empty one is.
+    Replace(NodeId),
+    /// Raise the [rules number](crate::service::rules). Only nodes submit it.
+    RaiseRules(RulesNumber),
+}
+
+/// The response to a [`Command`].
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Response {
+    /// The change was made.
+    Done {
+        /// How many groups were created or removed.
+        changed: u32,
+    },
+    /// Nothing was created, because this group was removed before.
+    WasRemoved(GroupId),
+    /// Nothing was created, because there would be more than [`MOST`].
+    TooMany,
+    /// Nothing was removed, because the removed numbers would have more than [`REMOVED`] ranges.
+    TooScattered,
+    /// The node was not replaced, because nodes were replaced [`REPLACEMENTS`] times before.
+    TooManyReplacements,
+    /// The numbers are no groups, or the last one is below the first.
+    Invalid,
+}
+
+/// A question about the directory.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Query {
+    /// The groups after this number, as ranges: at most [`RANGES`] of them.
+    After(GroupId),
+}
+
+/// The most ranges in one [`Answer`].
+pub const RANGES: usize = 1_024;
+
+/// The answer to a [`Query`].
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Answer {
+    /// Groups, as ranges of numbers: the first and the last of each.
+    Groups(Vec<(GroupId, GroupId)>),
+}
+
+/// The groups that exist, and the numbers of those that were removed.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Directory {
+    groups: BTreeSet<GroupId>,
+    /// The numbers of removed groups: the last number of each range, by the first.
+    removed: BTreeMap<u64, u64>,
+    /// The nodes that were replaced, in order. A node can be among them several times.
+    replaced: Vec<NodeId>,
+    rules: RulesNumber,
+}
+
+impl Directory {
+    /// The groups, in order.
+    pub fn groups(&self) -> impl Iterator<Item = GroupId> {
+        self.groups.iter().copied()
+    }
+
+    /// Whether a group exists.
+    #[must_use]
+    pub fn has(&self, group: GroupId) -> bool {
+        self.groups.contains(&group)
+    }
+
+    /// The nodes that were replaced, in order.
+    #[must_use]
+    pub fn replaced(&self) -> &[NodeId] {
+        &self.replaced
+    }
+
+    /// Whether a group was removed.
+    #[must_use]
+    pub fn was_removed(&self, group: GroupId) -> bool {
+        let number = group.number();
+        self.removed.range(..=number).next_back().is_some_and(|(_, last)| *last >= number)
+    }
+
+    /// The groups after this number.
+    fn after(&self, after: GroupId) -> Answer {
+        let mut ranges: Vec<(GroupId, GroupId)> = Vec::new();
+        for group in self.groups.range(GroupId::new(after.number().saturating_add(1))..) {
+            let is_full = ranges.len() == RANGES;
+            match ranges.last_mut() {
+                Some((_, last)) if last.number().saturating_add(1) == group.number() => {
+                    *last = *group;
+                }
+                _ if is_full => break,
+                _ => ranges.push((*group, *group)),
+            }
+        }
+        Answer::Groups(ranges)
+    }
+
+    fn create(&mut self, first: GroupId, last: GroupId) -> Response {
+        let numbers = first.number()..=last.number();
+        let count = last.number().saturating_sub(first.number()).saturating_add(1);
+        let here = self.groups.range(first..=last).count();
+        let all = (self.groups.len() as u64).saturating_add(count).saturating_sub(here as u64);
+        if all > MOST as u64 {
+            return Response::TooMany;
+        }
+        if let Some(removed) = numbers.clone().map(GroupId::new).find(|it| self.was_removed(*it)) {
+            return Response::WasRemoved(removed);
+        }
+        self.groups.extend(numbers.map(GroupId::new));
+        Response::Done {
+            changed: u32::try_from(count).unwrap_or(u32::MAX).saturating_sub(here as u32),
+        }
+    }
+
+    fn remove(&mut self, first: GroupId, last: GroupId) -> Response {
+        let gone: Vec<GroupId> = self.groups.range(first..=last).copied().collect();
+        let mut removed = self.removed.clone();
+        gone.iter().for_each(|group| add(&mut removed, group.number()));
+        if removed.len() > REMOVED {
+            return Response::TooScattered;
+        }
+        self.removed = removed;
+        self.groups.retain(|group| !gone.contains(group));
+        Response::Done { changed: u32::try_from(gone.len()).unwrap_or(u32::MAX) }
+    }
+}
+
+/// Adds a number to a set of ranges that does not have it yet.
+fn add(ranges: &mut BTreeMap<u64, u64>, number: u64) {
+    let below = ranges.range(..number).next_back().map(|(first, last)| (*first, *last));
+    let first =
+        below.filter(|(_, last)| last.saturating_add(1) == number).map_or(number, |it| it.0);
+    let last = number.checked_add(1).and_then(|next| ranges.remove(&next)).unwrap_or(number);
+    ranges.insert(first, last);
+}
+
+impl StateMachine for Directory {
+    type Command = Command;
+    type Response = Response;
+
+    fn apply(&mut self, _: Position, command: &Command) -> Response {
+        let (first, last) = match *command {
+            Command::Create { first, last } | Command::Remove { first, last } => (first, last),
+            Command::RaiseRules(to) => {
+                self.rules = self.rules.max(to);
+                return Response::Done { changed: 0 };
+            }
+            Command::Replace(_) if self.replaced.len() >= REPLACEMENTS => {
+                return Response::TooManyReplacements;
+            }
+            Command::Replace(node) => {
+                self.replaced.push(node);
+                return Response::Done { changed: 1 };
+            }
+        };
+        if first == DIRECTORY || last < first || last.number() > HIGHEST {
+            return Response::Invalid;
+        }
+        match command {
+            Command::Create { .. } => self.create(first, last),
+            _ => self.remove(first, last),
+        }
+    }
+
+    fn rules_number(&self) -> Option<RulesNumber> {
+        Some(self.rules)
+    }
+
+    fn set_rules_number(&mut self, rules: RulesNumber) {
+        self.rules = rules;
+    }
+
+    fn raise_rules(to: RulesNumber) -> Option<Command> {
+        Some(Command::RaiseRules(to))
+    }
+
+    fn rules_raised_by(command: &Command) -> Option<RulesNumber> {
+        if let Command::RaiseRules(to) = command { Some(*to) } else { None }
+    }
+
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        let groups: Vec<u64> = self.groups.iter().map(|group| group.number()).collect();
+        groups.encode(sink)?;
+        self.removed.encode(sink)?;
+        self.replaced.iter().map(|node| node.number()).collect::<Vec<_>>().encode(sink)?;
+        self.rules.encode_at_end(sink)
+    }
+
+    fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
+        let (groups, removed, replaced): (Vec<u64>, BTreeMap<u64, u64>, Vec<u64>) =
+            Codec::decode(&mut bytes)?;
+        let rules = RulesNumber::decode_at_end(bytes)?;
+        if groups.len() > MOST || removed.len() > REMOVED || replaced.len() > REPLACEMENTS {
+            return Err(Malformed);
+        }
+        let groups = groups.into_iter().map(GroupId::new).collect();
+        let replaced = replaced.into_iter().map(NodeId::new).collect();
+        *self = Self { groups, removed, replaced, rules };
+        Ok(())
+    }
+}
+
+impl Service for Directory {
+    type Query = Query;
+    type Answer = Answer;
+
+    const KIND: &'static str = "groups";
+
+    fn answer(&self, query: &Query) -> Answer {
+        let Query::After(after) = query;
+        self.after(*after)
+    }
+}
+
+impl Codec for Response {
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        crate::service::codec::encode(self, sink)
+    }
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        crate::service::codec::Serde::decode(bytes).map(|it| it.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate::hlc::Stamp;
+    use quorate::id::EntryId;
+
+    fn apply(directory: &mut Directory, command: Command) -> Response {
+        directory.apply(Position { entry: EntryId::ZERO, stamp: Stamp::ZERO }, &command)
+    }
+
+    fn range(first: u64, last: u64) -> (GroupId, GroupId) {
+        (GroupId::new(first), GroupId::new(last))
+    }
+
+    #[test]
+    fn a_group_is_created_once_and_its_number_is_never_used_again() {
+        let mut directory = Directory::default();
+        let create = |(first, last)| Command::Create { first, last };
+        let remove = |(first, last)| Command::Remove { first, last };
+        let done = |changed| Response::Done { changed };
+        assert_eq!(apply(&mut directory, create(range(1, 10))), done(10));
+        assert_eq!(apply(&mut directory, create(range(5, 12))), done(2), "some exist");
+        for (number, ranges) in [(4, 1), (6, 2), (5, 1), (9, 2)] {
+            assert_eq!(apply(&mut directory, remove(range(number, number))), done(1));
+            assert_eq!(directory.removed.len(), ranges, "after {number}");
+        }
+        assert_eq!(apply(&mut directory, remove(range(4, 6))), done(0));
+        for number in [4, 5, 6, 9] {
+            let group = GroupId::new(number);
+            let refused = Response::WasRemoved(group);
+            assert_eq!(apply(&mut directory, create(range(number, number))), refused);
+            assert!(directory.was_removed(group) && !directory.has(group));
+        }
+        assert!([3, 7, 8, 10].into_iter().all(|it| !directory.was_removed(GroupId::new(it))));
+        let listed = Answer::Groups(vec![range(1, 3), range(7, 8), range(10, 12)]);
+        assert_eq!(directory.answer(&Query::After(DIRECTORY)), listed);
+        assert_eq!(
+            directory.answer(&Query::After(GroupId::new(11))),
+            Answer::Groups(vec![range(12, 12)])
+        );
+
+        let mut bytes = Vec::new();
+        directory.snapshot(&mut bytes).unwrap();
+        let mut restored = Directory::default();
+        restored.restore(&bytes).unwrap();
+        assert_eq!(restored, directory);
+    }
+
+    #[test]
+    fn numbers_that_are_no_groups_and_too_many_groups_are_refused() {
+        let mut directory = Directory::default();
+        let create = |(first, last)| Command::Create { first, last };
+        for wrong in [range(0, 3), range(3, 2), range(1, u64::MAX)] {
+            assert_eq!(apply(&mut directory, create(wrong)), Response::Invalid);
+        }
+        assert_eq!(apply(&mut directory, create(range(1, HIGHEST))), Response::TooMany);
+        assert_eq!(apply(&mut directory, create(range(1, MOST as u64 + 1))), Response::TooMany);
+        assert_eq!(
+            apply(&mut directory, create(range(1, MOST as u64))),
+            Response::Done { changed: MOST as u32 }
+        );
+        assert_eq!(directory.groups().count(), MOST);
+    }
+}

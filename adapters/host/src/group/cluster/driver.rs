@@ -1,0 +1,498 @@
+//! Drives a [`Node`]: passes events to it, performs its outputs, and gives each client exactly one reply to each
+//! request.
+//!
+//! In a turn, in this order:
+//!
+//! 1. What has become durable goes to the groups at once. Messages and requests wait in a queue of their group.
+//! 2. The groups take turns ([`Turns`]), so one that has much to do does not stop the others. Commands that wait
+//!    together in one group become one batch.
+//! 3. Timers that are due are handled.
+//! 4. All messages for one node leave in one frame.
+//!
+//! Each output is encoded before the next step, because it refers to the state of its replica.
+
+use super::Io;
+use super::clients::{Clients, Reading, refusal, reply};
+use super::directory::DIRECTORY;
+use super::known::Life;
+use super::objections::Objection;
+use super::opening::Settings;
+use super::rules::Raising;
+use super::state::{CommandOf, RequestOf, State};
+use super::successor::holds_back;
+use super::wire::{Batch, Frames, Item, NODES, encode_item, encode_message};
+use crate::logging::{Level, Line};
+use crate::service::{Service, rules};
+use crate::storage::files::record_of;
+use crate::storage::shared_log::Task;
+use crate::storage::store::{self, Done};
+use crate::wire::protocol::{Ask, MemberMessage, Outgoing, ReplyBody};
+use quorate::Machine as _;
+use quorate::id::{GroupId, Incarnation, NodeId, Slot};
+use quorate::membership::detector::{self, Verdict};
+use quorate::node::{Input, Node, Output, Turns};
+use quorate::raft::Write;
+use quorate::replica;
+use quorate::time::{Instant, Now};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// The most messages and requests that wait in one group. Further requests are refused, and further messages are dropped.
+pub const WAITING: usize = 4_096;
+/// The most that wait in all groups together.
+pub const WAITING_IN_ALL: usize = 32_768;
+/// What a group may spend in a turn: a message or a request costs one, and each entry that a message has costs another.
+const QUANTUM: u64 = 64;
+/// What all groups together may spend before the clock is read again.
+const WORK: u64 = 2_048;
+/// The most timers that are handled before the clock is read again.
+const TICKS: usize = 2_048;
+
+/// Something that happened to a node.
+#[non_exhaustive]
+pub enum Event<S: Service> {
+    /// Messages of another node with this life have arrived.
+    Node(NodeId, Life, Batch<S>),
+    /// A client's request to a group has arrived on this connection.
+    Request(u64, GroupId, RequestOf<S>),
+    /// This has become durable. The log's last durable record has this number.
+    Disk(Vec<(GroupId, Done)>, u64),
+    /// The log needs these groups to be written anew.
+    Stale(Vec<GroupId>),
+    /// The node was asked to stop: it hands leadership over first.
+    HandOver,
+}
+
+/// Something that waits for a group's turn.
+pub(super) enum Piece<S: Service> {
+    Message(NodeId, Incarnation, MemberMessage<CommandOf<S>>),
+    Request(u64, RequestOf<S>),
+}
+
+/// What the host keeps of a group.
+pub(super) struct Group<S: Service> {
+    pub(super) pieces: VecDeque<Piece<S>>,
+    pub(super) clients: Clients<S>,
+    /// How many snapshots are being written.
+    pub(super) storing: u32,
+    /// Whether the log needs the group to be written anew.
+    pub(super) is_stale: bool,
+    /// Since when it [holds back](holds_back) its questions for votes.
+    pub(super) holds_back: Option<Instant>,
+}
+
+impl<S: Service> Default for Group<S> {
+    fn default() -> Self {
+        let (pieces, clients) = (VecDeque::new(), Clients::default());
+        Self { pieces, clients, storing: 0, is_stale: false, holds_back: None }
+    }
+}
+
+/// A node with its groups, and the clients that wait for its replies.
+pub struct Driver<S: Service> {
+    pub(super) node: Node<State<S>>,
+    pub(super) settings: Settings<S>,
+    pub(super) groups: BTreeMap<GroupId, Group<S>>,
+    turns: Turns,
+    /// How many messages and requests wait in all groups together.
+    pub(super) waiting: usize,
+    outbox: Vec<Output>,
+    pub(super) frames: BTreeMap<NodeId, Frames>,
+    /// An encoded message.
+    item: Vec<u8>,
+    /// The last durable record of a group in the log. Records about other nodes do not count: each would make the others
+    /// write one.
+    last: u64,
+    /// Whether the directory has changed since the groups were compared with it.
+    pub(super) directory_changed: bool,
+    /// Whether the directory has had all entries of its log since this start. Before, it may list groups that were removed.
+    pub(super) knows_directory: bool,
+    /// The groups that may have other members than they should, and when to take the next steps.
+    pub(super) changing: BTreeSet<GroupId>,
+    pub(super) change_at: Instant,
+    /// The nodes of which the log says that they do not answer.
+    silent: BTreeSet<NodeId>,
+    /// Set once the node was asked to stop: until when it waits for others to lead.
+    pub(super) leaving: Option<Instant>,
+    pub(super) raising: Raising,
+    pub(super) now: Now,
+}
+
+impl<S: Service> Driver<S> {
+    pub(super) fn new(
+        node: Node<State<S>>,
+        settings: Settings<S>,
+        last: u64,
+        raising: Raising,
+    ) -> Self {
+        let groups = node.groups().map(|group| (group, Group::default())).collect();
+        let others = settings.nodes.iter().map(|it| it.node).filter(|it| *it != settings.me);
+        Self {
+            frames: others.map(|node| (node, Frames::default())).collect(),
+            node,
+            settings,
+            groups,
+            turns: Turns::new(QUANTUM),
+            waiting: 0,
+            outbox: Vec::new(),
+            item: Vec::new(),
+            last,
+            directory_changed: true,
+            knows_directory: false,
+            changing: BTreeSet::new(),
+            change_at: Instant::ORIGIN,
+            silent: BTreeSet::new(),
+            leaving: None,
+            raising,
+            now: Now::mono(0),
+        }
+    }
+
+    /// The number of the node.
+    pub fn me(&self) -> NodeId {
+        self.settings.me
+    }
+
+    /// The node.
+    pub fn node(&self) -> &Node<State<S>> {
+        &self.node
+    }
+
+    /// When to take the next [`turn`](Self::turn) if nothing happens.
+    pub fn deadline(&self) -> Option<Instant> {
+        if !self.turns.is_empty() {
+            return Some(Instant::ORIGIN);
+        }
+        let change_at = (!self.changing.is_empty()).then_some(self.change_at);
+        let others = [self.leaving, change_at, self.raising.deadline()];
+        self.node.deadline().into_iter().chain(others.into_iter().flatten()).min()
+    }
+
+    /// Whether the node was asked to stop and may: it leads no group, or has waited for two election timeouts.
+    pub fn has_handed_over(&self, now: Instant) -> bool {
+        let leads = |group| self.node.group(group).is_some_and(|it| it.raft().leads());
+        self.leaving.is_some_and(|until| until <= now || !self.node.groups().any(leads))
+    }
+
+    /// Handles events, lets the groups take turns, and handles the timers that are due.
+    pub fn turn(&mut self, now: Now, events: impl Iterator<Item = Event<S>>, io: &mut impl Io) {
+        self.now = now;
+        for event in events {
+            self.take(event, io);
+        }
+        self.work(io);
+        for _ in 0..TICKS {
+            if self.node.deadline().is_none_or(|at| at > now.mono) {
+                break;
+            }
+            self.step(Input::Tick, io);
+        }
+        self.follow_directory(io);
+        self.change_members(io);
+        self.follow_rules(io);
+        self.flush(io);
+    }
+
+    /// Refuses a request, because the node does not take part in its groups yet. The client asks another node; if it were
+    /// told that this one is busy, it would ask it again.
+    pub fn refuse(group: GroupId, connection: u64, number: u64, io: &mut impl Io) {
+        reply::<S>(group, (connection, number), ReplyBody::NotLeader { leader: None }, io);
+    }
+
+    fn take(&mut self, event: Event<S>, io: &mut impl Io) {
+        match event {
+            // A node that was replaced may still run.
+            Event::Node(from, life, _)
+                if !self.settings.slots().any(|it| it == (life.slot, from)) => {}
+            Event::Node(from, life, batch) => {
+                let incarnation = life.start();
+                for item in batch {
+                    match item {
+                        Item::Detector(message) => {
+                            self.step(Input::Detector { from, message }, io);
+                        }
+                        Item::Group(NODES, message) => {
+                            self.hear_rules((life.slot, from), &message.chunk);
+                        }
+                        Item::Group(group, message) => {
+                            self.wait(group, Piece::Message(from, incarnation, message), io);
+                        }
+                        Item::Last(_) => {}
+                    }
+                }
+            }
+            Event::Request(connection, group, request) => {
+                let objection = match &request.ask {
+                    Ask::Submit(it) if rules::is_reserved::<State<S>>(it) => {
+                        Some(Objection::Ever(rules::NOT_FOR_CLIENTS.to_owned()))
+                    }
+                    _ => (group == DIRECTORY).then(|| self.objection(&request)).flatten(),
+                };
+                match objection {
+                    Some(objection) => {
+                        let body = match objection {
+                            Objection::Now(why) => ReplyBody::Busy(why),
+                            Objection::Ever(why) => ReplyBody::Rejected(why),
+                        };
+                        reply::<S>(group, (connection, request.number), body, io);
+                    }
+                    None => self.wait(group, Piece::Request(connection, request), io),
+                }
+            }
+            Event::Disk(done, last) => {
+                if !done.is_empty() {
+                    self.last = last;
+                }
+                for (group, done) in done {
+                    let input = match done {
+                        Done::Persisted(receipt) => replica::Input::Persisted(receipt),
+                        Done::Stored(snapshot) => {
+                            if let Some(it) = self.groups.get_mut(&group) {
+                                it.storing = it.storing.saturating_sub(1);
+                            }
+                            replica::Input::Stored(snapshot)
+                        }
+                    };
+                    self.step(Input::Group { group, input }, io);
+                    self.rewrite(group, io);
+                }
+            }
+            Event::Stale(groups) => {
+                for group in groups {
+                    if let Some(it) = self.groups.get_mut(&group) {
+                        it.is_stale = true;
+                    }
+                    self.rewrite(group, io);
+                }
+            }
+            Event::HandOver => self.hand_over(io),
+        }
+    }
+
+    /// Puts a message or a request into the queue of its group.
+    pub(super) fn wait(&mut self, group: GroupId, piece: Piece<S>, io: &mut impl Io) {
+        match (self.groups.get_mut(&group), piece) {
+            (Some(it), piece) if it.pieces.len() < WAITING && self.waiting < WAITING_IN_ALL => {
+                self.waiting = self.waiting.saturating_add(1);
+                it.pieces.push_back(piece);
+                let _ = self.turns.wait(group); // There is room for all groups.
+            }
+            (Some(_), Piece::Message(..)) => {}
+            (Some(_), Piece::Request(connection, request)) => {
+                let why = "the group has too many requests; try again later".to_owned();
+                reply::<S>(group, (connection, request.number), ReplyBody::Busy(why), io);
+            }
+            // Counts as a sign of life of the other node.
+            (None, Piece::Message(from, incarnation, message)) => {
+                self.receive(group, from, incarnation, &message, io);
+            }
+            (None, Piece::Request(connection, request)) => {
+                self.read(DIRECTORY, Reading::Group(group, connection, request), io);
+            }
+        }
+    }
+
+    /// Lets the groups that have something to do take turns.
+    fn work(&mut self, io: &mut impl Io) {
+        let mut left = WORK;
+        while let Some((group, budget)) = self.turns.turn().filter(|_| left > 0) {
+            let mut spent = 0;
+            while spent < budget {
+                match self.work_on(group, budget.saturating_sub(spent), io) {
+                    0 => break,
+                    cost => spent = spent.saturating_add(cost),
+                }
+            }
+            let has_more = self.groups.get(&group).is_some_and(|it| !it.pieces.is_empty());
+            self.turns.spent(group, spent, has_more);
+            left = left.saturating_sub(spent.max(1));
+        }
+    }
+
+    /// Handles a message, a request, or several commands of a group, and returns the cost. Zero if nothing waits.
+    fn work_on(&mut self, group: GroupId, budget: u64, io: &mut impl Io) -> u64 {
+        let Some(it) = self.groups.get_mut(&group) else { return 0 };
+        let most = usize::try_from(budget).unwrap_or(usize::MAX).min(self.settings.limits.batch);
+        let mut batch = Vec::new();
+        while batch.len() < most
+            && let Some(Piece::Request(_, RequestOf::<S> { ask: Ask::Submit(_), .. })) =
+                it.pieces.front()
+        {
+            if let Some(Piece::Request(from, request)) = it.pieces.pop_front()
+                && let Ask::Submit(submitted) = request.ask
+            {
+                it.clients.submits((from, request.number), &submitted);
+                batch.push(submitted);
+            }
+        }
+        self.waiting = self.waiting.saturating_sub(batch.len());
+        if !batch.is_empty() {
+            let input = replica::Input::Submit { requests: &batch };
+            self.step(Input::Group { group, input }, io);
+            return batch.len() as u64;
+        }
+        let piece = it.pieces.pop_front();
+        self.waiting = self.waiting.saturating_sub(usize::from(piece.is_some()));
+        match piece {
+            None => 0,
+            // The node was replaced while its message waited.
+            Some(Piece::Message(from, incarnation, _)) if !self.is_present(from, incarnation) => 1,
+            Some(Piece::Message(from, incarnation, message)) => {
+                self.receive(group, from, incarnation, &message, io);
+                1_u64.saturating_add(message.entries.len() as u64)
+            }
+            Some(Piece::Request(connection, request)) => {
+                self.answer(group, (connection, request.number), request.ask, io);
+                1
+            }
+        }
+    }
+
+    /// Whether a node still has the slot that is in its [incarnation](Life::start).
+    fn is_present(&self, node: NodeId, incarnation: Incarnation) -> bool {
+        let has = |slot: Slot| Life::slot_in(incarnation) == u64::from(slot.number());
+        self.settings.slots().any(|(slot, it)| it == node && has(slot))
+    }
+
+    fn receive(
+        &mut self,
+        group: GroupId,
+        from: NodeId,
+        incarnation: Incarnation,
+        MemberMessage { header, entries, chunk }: &MemberMessage<CommandOf<S>>,
+        io: &mut impl Io,
+    ) {
+        let header = *header;
+        self.step(Input::Message { from, incarnation, group, header, entries, chunk }, io);
+    }
+
+    /// Steps the node, and performs the outputs. If it refuses a request, replies to its client.
+    pub(super) fn step(&mut self, input: Input<'_, CommandOf<S>>, io: &mut impl Io) {
+        let group = match &input {
+            Input::Group { group, .. } => Some(*group),
+            _ => None,
+        };
+        let stepped = self.node.step(self.now, input, &mut self.outbox);
+        let mut outputs = std::mem::take(&mut self.outbox);
+        for output in outputs.drain(..) {
+            match output {
+                Output::Group { group, output } => self.perform(group, output, io),
+                Output::Detector(output) => self.detected(output, io),
+            }
+        }
+        self.outbox = outputs;
+        if let (Err(refused), Some(group)) = (stepped, group)
+            && let Some(it) = self.groups.get_mut(&group)
+        {
+            let (submitted, read) = it.clients.refused();
+            for from in submitted {
+                reply::<S>(group, from, refusal(refused, &self.settings), io);
+            }
+            if let Some(read) = read {
+                let body = refusal(refused, &self.settings);
+                self.end_read(group, read, || body, io);
+            }
+        }
+    }
+
+    fn perform(&mut self, group: GroupId, output: replica::Output, io: &mut impl Io) {
+        let Some(replica) = self.node.group(group) else { return };
+        let Some(it) = self.groups.get_mut(&group) else { return };
+        match output {
+            replica::Output::Persist { receipt, write } => {
+                let rebase = matches!(write, Write::Rebase { .. });
+                let record = record_of(replica, write);
+                io.disk(Task::Group(group, store::Task::Write { receipt, record, rebase }));
+            }
+            replica::Output::Send { to, header } => {
+                let raft = replica.raft();
+                let me = (group, raft.config().me);
+                let time = (self.now.mono, raft.config().election_timeout);
+                let voters = raft.configuration().electorate();
+                let alive = self.settings.slots().filter(|(slot, node)| {
+                    let verdict = || self.node.detector().verdict(*node);
+                    voters.contains(*slot) && (*slot == me.1 || verdict() == Some(Verdict::Alive))
+                });
+                let alive = alive.map(|(slot, _)| slot);
+                if holds_back(me, &header, alive, &mut it.holds_back, time) {
+                    return;
+                }
+                let entries = replica.entries_of(&header);
+                let message = Outgoing { header, entries, chunk: replica.chunk_of(&header) };
+                if encode_message(group, &message, &mut self.item).is_err() {
+                    return;
+                }
+                for slot in to.iter() {
+                    let node = self.settings.place(slot).map(|it| it.node);
+                    if let Some(frames) = node.and_then(|node| self.frames.get_mut(&node)) {
+                        frames.push(&self.item);
+                    }
+                }
+            }
+            replica::Output::Store { snapshot } => {
+                it.storing = it.storing.saturating_add(1);
+                let bytes = replica.bytes_of(&snapshot).to_vec();
+                io.disk(Task::Group(group, store::Task::Snapshot { snapshot, bytes }));
+            }
+            replica::Output::Submitted { first, .. } => it.clients.submitted(first.index),
+            replica::Output::Applied { index } => {
+                self.directory_changed |= group == DIRECTORY;
+                for (from, body) in it.clients.applied(replica, index) {
+                    reply::<S>(group, from, body, io);
+                }
+            }
+            replica::Output::Leading => {
+                it.holds_back = None;
+                self.raising.leads(group);
+                self.may_change(group);
+            }
+            replica::Output::Following { leader } => self.follow(group, leader, io),
+            replica::Output::NotTransferred { .. } => {}
+            replica::Output::Reading { read } => it.clients.reading(read),
+            replica::Output::Readable { read } => {
+                for reading in it.clients.read_up_to(read) {
+                    self.answer_read(group, reading, io);
+                }
+            }
+            replica::Output::Unreadable { read } => {
+                for reading in it.clients.read_up_to(read) {
+                    let body = || ReplyBody::NotLeader { leader: None };
+                    self.end_read(group, reading, body, io);
+                }
+            }
+        }
+    }
+
+    fn detected(&mut self, output: detector::Output, io: &mut impl Io) {
+        match output {
+            detector::Output::Send { to, message } => {
+                if let Some(frames) = self.frames.get_mut(&to) {
+                    frames.push(&encode_item(&Item::Detector(message)));
+                }
+            }
+            detector::Output::Verdict { peer, verdict, .. } => {
+                let line = match verdict {
+                    Verdict::Alive if self.silent.remove(&peer) => {
+                        Line::new(Level::Info, format!("node {peer} answers again"))
+                    }
+                    Verdict::Down if self.silent.insert(peer) => {
+                        Line::new(Level::Warn, format!("node {peer} does not answer"))
+                    }
+                    _ => return,
+                };
+                io.log(&line.by(self.settings.me));
+            }
+            detector::Output::Health { .. } | detector::Output::Outlived { .. } => {}
+        }
+    }
+
+    /// Sends everything that this turn has for other nodes.
+    fn flush(&mut self, io: &mut impl Io) {
+        for (node, frames) in &mut self.frames {
+            // With every frame, because frames may be lost: if this node comes back with less, all others must know.
+            if !frames.is_empty() {
+                frames.push(&encode_item(&Item::Last(self.last)));
+            }
+            frames.take().into_iter().for_each(|frame| io.send(*node, frame));
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Many groups in one process, without its threads and sockets.
+//!
+//! A process with a [`node::Node`](quorate::node::Node) has one log on the disk ([`shared_log`]), one failure detector
+//! and one connection to each other node ([`wire`]) for all of its groups. The [`driver`] feeds the node and replies
+//! to clients. All nodes of the configuration file have all groups.
+//!
+//! Which groups exist is the state of a group itself, the [`directory`]. So groups can be created and removed through
+//! any node, and nodes that were down learn of it. [`known`] tells how nodes notice that one of them has lost its data.
+//!
+//! # Writing a host
+//!
+//! 1. [`opening::open`] the data folder. It returns the driver, the log and what the node [remembers](known::Known).
+//! 2. On a thread for the disk, pass the tasks to [`SharedLog::perform`](crate::storage::shared_log::SharedLog::perform) and then call
+//!    [`stale`](crate::storage::shared_log::SharedLog::stale). Report both to the driver.
+//! 3. Connect to each other node, and send a [`known::Hello`]. Record what [`Known::meet`](known::Known::meet) returns
+//!    before the first message goes either way.
+//! 4. Pass events to [`Driver::turn`](driver::Driver::turn). Until [`admission::Admission`] says that the node takes part,
+//!    call it with no messages of other nodes, and not because of a deadline.
+
+pub mod admission;
+mod answering;
+mod clients;
+mod copy;
+pub mod directory;
+pub mod driver;
+mod identity;
+pub mod known;
+mod lifecycle;
+mod objections;
+pub mod opening;
+mod report;
+mod rules;
+pub mod state;
+mod successor;
+mod transfer;
+pub mod wire;
+
+use quorate::id::{NodeId, Slot};
+
+/// Why [`known::Known::refused`] or the directory ends a node that has to be started again: it has got another slot.
+pub const HAS_MOVED: &str = "the node takes the place of one that lost its data, and starts again";
+
+/// The slots of the nodes, which are the same in every group: first those of all nodes in the order of the list, then one
+/// for each replacement. No node gets the former slots of a replaced one.
+pub(crate) fn slots(nodes: &[NodeId], replaced: &[NodeId]) -> Vec<Option<NodeId>> {
+    let known = replaced.iter().filter(|node| nodes.contains(node));
+    let all: Vec<NodeId> = nodes.iter().chain(known).copied().collect();
+    let is_latest =
+        |at: usize, node: &NodeId| !all.iter().skip(at.saturating_add(1)).any(|it| it == node);
+    all.iter().enumerate().map(|(at, node)| is_latest(at, node).then_some(*node)).collect()
+}
+
+/// The slot of a node.
+pub(crate) fn slot_of(nodes: &[NodeId], replaced: &[NodeId], node: NodeId) -> Option<Slot> {
+    let at = slots(nodes, replaced).iter().position(|it| *it == Some(node))?;
+    u8::try_from(at).ok().map(Slot::new)
+}
+
+/// The effects that a runtime performs. None of these calls may block for long.
+pub trait Io {
+    /// Sends a frame to another node. It may be lost.
+    fn send(&mut self, to: NodeId, frame: Vec<u8>);
+    /// Sends a frame to a client, if it is still connected.
+    fn reply(&mut self, connection: u64, frame: Vec<u8>);
+    /// Hands a task to the disk. Tasks must be performed in this order.
+    fn disk(&mut self, task: crate::storage::shared_log::Task);
+    /// Nodes were replaced: all that ever were, in order. To be remembered in [`known::Known::replaced`].
+    fn replaced(&mut self, nodes: &[NodeId]);
+    /// Logs a line.
+    fn log(&mut self, line: &crate::logging::Line);
+}

@@ -1,0 +1,61 @@
+//! What a node says about itself and its groups.
+
+use super::driver::Driver;
+use super::state::State;
+use crate::service::Service;
+use crate::wire::protocol::{Member, Status};
+use quorate::StateMachine as _;
+use quorate::id::{GroupId, Slot};
+use quorate::replica::Replica;
+
+impl<S: Service> Driver<S> {
+    pub(super) fn figures(&self, replica: &Replica<State<S>>) -> String {
+        let mut text = match replica.state() {
+            State::Directory(it) => format!("groups {}\n", it.groups().count()),
+            State::Service(it) => {
+                it.figures().iter().map(|(name, value)| format!("{name} {value}\n")).collect()
+            }
+        };
+        let led = self.node.groups().filter(|group| self.takes_commands(*group));
+        text += &format!("groups_led {}\n", led.count());
+        let node = |slot| self.settings.place(slot).map_or(0, |it| it.node.number());
+        let rules = replica.state().rules_number().map(|it| self.raising.agreement.standing(it));
+        for (name, value) in rules.iter().flat_map(|it| it.figures(&node)) {
+            text += &format!("{name} {value}\n");
+        }
+        text
+    }
+
+    /// Whether this node leads a group and has applied an entry of its term.
+    pub(super) fn takes_commands(&self, group: GroupId) -> bool {
+        let replica = self.node.group(group);
+        replica.is_some_and(|it| it.raft().leads() && it.applied().entry.term == it.raft().term())
+    }
+
+    pub(super) fn status(&self, group: GroupId, replica: &Replica<State<S>>) -> Status {
+        let number = |slot: Slot| self.settings.place(slot).map(|it| it.node.number());
+        Status::of(replica, self.settings.me.number(), group, number)
+    }
+
+    pub(super) fn members(&self, replica: &Replica<State<S>>) -> Vec<Member> {
+        let (raft, slots) = (replica.raft(), self.settings.slots());
+        let member = |(slot, _): (Slot, _)| {
+            let place = self.settings.place(slot)?;
+            let role = match slot {
+                _ if raft.leader() == Some(slot) => "leader",
+                _ if raft.configuration().electorate().contains(slot) => "voter",
+                _ if raft.configuration().learners().contains(slot) => "learner",
+                _ => "none",
+            };
+            Some(Member {
+                node: place.node.number(),
+                life: None,
+                slot: slot.number(),
+                address: place.address.clone(),
+                role: role.to_owned(),
+                leaves: false,
+            })
+        };
+        slots.filter_map(member).collect()
+    }
+}

@@ -1,0 +1,127 @@
+//! How a node with many groups raises the [rules number](crate::service::rules): first that of the directory, then those of the
+//! groups that it leads.
+
+use super::Io;
+use super::directory::{DIRECTORY, Directory};
+use super::driver::Driver;
+use super::state::{OneOf, State};
+use super::wire::{Item, NODES, encode_item};
+use crate::group::agreement::{Agreement, Group, Message};
+use crate::group::raft::driver::BESIDE;
+use crate::observer::rules_line;
+use crate::service::Service;
+use crate::service::rules::{self, Policy};
+use crate::wire::protocol::MemberMessage;
+use quorate::StateMachine as _;
+use quorate::id::{GroupId, Members, NodeId, Slot};
+use quorate::node::Input;
+use quorate::replica;
+use quorate::rules::RulesNumber;
+use quorate::time::{Instant, Span};
+use std::collections::BTreeSet;
+
+/// How many groups a node raises at once, and the pause before the next ones. Each raise wakes a group that may be idle.
+const AT_ONCE: usize = 64;
+const PAUSE: Span = Span::millis(20);
+
+/// What a node keeps for that.
+pub(super) struct Raising {
+    pub(super) agreement: Agreement,
+    /// The groups that this node may lead and whose number may be lower than that of the directory.
+    behind: BTreeSet<GroupId>,
+    next_at: Instant,
+}
+
+impl Raising {
+    pub(super) fn new(me: Slot, policy: Policy) -> Self {
+        let agreement = Agreement::new(me, policy);
+        Self { agreement, behind: BTreeSet::new(), next_at: Instant::ORIGIN }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        let next_at = (!self.behind.is_empty()).then_some(self.next_at);
+        self.agreement.deadline().into_iter().chain(next_at).min()
+    }
+
+    /// This node has become the leader of a group, which an earlier leader may not have raised.
+    pub(super) fn leads(&mut self, group: GroupId) {
+        self.behind.insert(group);
+    }
+}
+
+impl<S: Service> Driver<S> {
+    /// Handles another node's message about the rules number.
+    pub(super) fn hear_rules(&mut self, (slot, from): (Slot, NodeId), bytes: &[u8]) {
+        let Some(message) = Message::from_bytes(bytes) else { return };
+        let answer = self.raising.agreement.hear(self.now.mono, slot, message, &|_, _| true);
+        answer.into_iter().for_each(|it| self.send_rules(|to| to == from, it));
+    }
+
+    /// Sends a message under a group number that no group has. Version 0.1.0 ignores it, and no idle group wakes.
+    fn send_rules(&mut self, is_receiver: impl Fn(NodeId) -> bool, message: Message) {
+        let message =
+            MemberMessage { header: BESIDE, entries: Vec::new(), chunk: message.to_bytes() };
+        let item = encode_item(&Item::Group(NODES, message));
+        let receivers = self.frames.iter_mut().filter(|(node, _)| is_receiver(**node));
+        receivers.for_each(|(_, frames)| frames.push(&item));
+    }
+
+    /// Takes the steps that are due.
+    pub(super) fn follow_rules(&mut self, io: &mut impl Io) {
+        let Some(rules) = self.directory().and_then(Directory::rules_number) else { return };
+        if !self.raising.agreement.is_settled(rules) {
+            self.agree(rules, io);
+        }
+        if self.raising.behind.is_empty() || self.now.mono < self.raising.next_at {
+            return;
+        }
+        self.raising.next_at = self.now.mono.after(PAUSE);
+        let mut left = AT_ONCE;
+        for group in std::mem::take(&mut self.raising.behind) {
+            let Some(replica) = self.node.group(group) else { continue };
+            let is_behind = replica.state().rules_number().is_some_and(|it| it < rules);
+            if !is_behind || !replica.raft().leads() {
+                continue;
+            }
+            if left > 0 && self.takes_commands(group) && self.raise(group, rules, io) {
+                left = left.saturating_sub(1);
+            } else {
+                self.raising.behind.insert(group);
+            }
+        }
+    }
+
+    /// Agrees with the other nodes on the number of the directory, which has this one.
+    fn agree(&mut self, rules: RulesNumber, io: &mut impl Io) {
+        let members: Members = self.settings.slots().map(|it| it.0).collect();
+        let quorum = (members.len() / 2).saturating_add(1);
+        let timeout = self.settings.election_timeout;
+        let group = Group { rules, members, voters: members, quorum, timeout };
+        let (messages, risen) = self.raising.agreement.settle(self.now.mono, group, &|_| None);
+        messages.into_iter().for_each(|it| self.send_rules(|_| true, it));
+        if let Some(to) = risen {
+            io.log(&rules_line(to.number()).by(self.settings.me));
+            self.raising.behind.extend(self.groups.keys());
+        }
+        if self.takes_commands(DIRECTORY)
+            && let Some((to, _)) = self.raising.agreement.take_raise(1)
+        {
+            // If the directory refuses, the next round tries again.
+            self.raise(DIRECTORY, to, io);
+        }
+    }
+
+    /// Submits the command that raises the number of a group. Returns whether the log has taken it.
+    fn raise(&mut self, group: GroupId, to: RulesNumber, io: &mut impl Io) -> bool {
+        let last = |it: &Self| it.node.group(group).map(|it| it.raft().log().last());
+        let command = match self.node.group(group).map(replica::Replica::state) {
+            Some(State::Directory(_)) => Directory::raise_rules(to).map(OneOf::Directory),
+            _ => S::raise_rules(to).map(OneOf::Service),
+        };
+        let Some(command) = command else { return true };
+        let (before, requests) = (last(self), rules::requests(to, command));
+        let input = replica::Input::Submit { requests: &requests };
+        self.step(Input::Group { group, input }, io);
+        last(self) != before
+    }
+}

@@ -1,0 +1,213 @@
+//! What the groups of a node replicate: one of them the directory, and each other one a service.
+
+use super::directory::{self, Directory};
+use crate::service::Service;
+use crate::wire::protocol::{Ask, Request};
+use quorate::codec::{Codec, Malformed, NoRoom, Sink};
+use quorate::hlc::Stamp;
+use quorate::id::{ClientId, Index};
+use quorate::rules::RulesNumber;
+use quorate::{Position, StateMachine, replica};
+use serde::{Deserialize, Serialize, Serializer};
+
+/// Something of the directory, or of a service.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub enum OneOf<D, S> {
+    /// Of the directory.
+    Directory(D),
+    /// Of a service.
+    Service(S),
+}
+
+/// A command of any group.
+pub type CommandOf<S> = OneOf<directory::Command, <S as StateMachine>::Command>;
+/// A response of any group.
+pub type ResponseOf<S> = OneOf<directory::Response, <S as StateMachine>::Response>;
+/// A query of any group.
+pub type QueryOf<S> = OneOf<directory::Query, <S as Service>::Query>;
+/// An answer of any group.
+pub type AnswerOf<S> = OneOf<directory::Answer, <S as Service>::Answer>;
+/// A client's request to any group.
+pub type RequestOf<S> = Request<CommandOf<S>, QueryOf<S>>;
+
+/// The state of a group.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub enum State<S> {
+    /// The directory.
+    Directory(Directory),
+    /// A service.
+    Service(S),
+}
+
+impl<S: Service> State<S> {
+    /// Whether the answer to a query is known to fit no frame.
+    pub(super) fn is_too_long(&self, query: &QueryOf<S>) -> bool {
+        matches!((self, query), (Self::Service(state), OneOf::Service(it)) if state.is_too_long(it))
+    }
+
+    /// Answers a query. `None` if it is one of another kind of group.
+    pub fn answer(&self, query: &QueryOf<S>) -> Option<AnswerOf<S>> {
+        match (self, query) {
+            (Self::Directory(state), OneOf::Directory(query)) => {
+                Some(OneOf::Directory(state.answer(query)))
+            }
+            (Self::Service(state), OneOf::Service(query)) => {
+                Some(OneOf::Service(state.answer(query)))
+            }
+            _ => None,
+        }
+    }
+}
+
+impl<S: Service> StateMachine for State<S> {
+    type Command = CommandOf<S>;
+    type Response = ResponseOf<S>;
+
+    const MEASURES_TIME: bool = S::MEASURES_TIME;
+
+    fn apply(&mut self, at: Position, command: &Self::Command) -> Self::Response {
+        match (self, command) {
+            (Self::Directory(state), OneOf::Directory(command)) => {
+                OneOf::Directory(state.apply(at, command))
+            }
+            (Self::Service(state), OneOf::Service(command)) => {
+                OneOf::Service(state.apply(at, command))
+            }
+            // No node submits such a command.
+            _ => OneOf::Directory(directory::Response::Invalid),
+        }
+    }
+
+    fn apply_for(
+        &mut self,
+        client: ClientId,
+        at: Position,
+        command: &Self::Command,
+    ) -> Self::Response {
+        match (self, command) {
+            (Self::Service(state), OneOf::Service(command)) => {
+                OneOf::Service(state.apply_for(client, at, command))
+            }
+            (state, command) => state.apply(at, command),
+        }
+    }
+
+    fn weight(command: &Self::Command) -> u64 {
+        match command {
+            OneOf::Directory(command) => Directory::weight(command),
+            OneOf::Service(command) => S::weight(command),
+        }
+    }
+
+    fn leader_changed(&mut self, at: Position) {
+        if let Self::Service(state) = self {
+            state.leader_changed(at);
+        }
+    }
+
+    fn group_begins(&mut self, after: Index) {
+        if let Self::Service(state) = self {
+            state.group_begins(after);
+        }
+    }
+
+    fn due(&self) -> Option<(Stamp, Self::Command)> {
+        match self {
+            Self::Directory(_) => None,
+            Self::Service(state) => state.due().map(|(at, command)| (at, OneOf::Service(command))),
+        }
+    }
+
+    fn rules_number(&self) -> Option<RulesNumber> {
+        match self {
+            Self::Directory(state) => state.rules_number(),
+            Self::Service(state) => state.rules_number(),
+        }
+    }
+
+    fn rules_raised_by(command: &Self::Command) -> Option<RulesNumber> {
+        match command {
+            OneOf::Directory(command) => Directory::rules_raised_by(command),
+            OneOf::Service(command) => S::rules_raised_by(command),
+        }
+    }
+
+    fn rules_needed_by(command: &Self::Command) -> RulesNumber {
+        match command {
+            OneOf::Directory(command) => Directory::rules_needed_by(command),
+            OneOf::Service(command) => S::rules_needed_by(command),
+        }
+    }
+
+    fn snapshot<K: Sink + ?Sized>(&self, sink: &mut K) -> Result<(), NoRoom> {
+        match self {
+            Self::Directory(state) => state.snapshot(sink),
+            Self::Service(state) => state.snapshot(sink),
+        }
+    }
+
+    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+        match self {
+            Self::Directory(state) => state.restore(bytes),
+            Self::Service(state) => state.restore(bytes),
+        }
+    }
+}
+
+impl<D: Codec, S: Codec> Codec for OneOf<D, S> {
+    fn encode<K: Sink + ?Sized>(&self, sink: &mut K) -> Result<(), NoRoom> {
+        match self {
+            Self::Directory(it) => {
+                0_u8.encode(sink)?;
+                it.encode(sink)
+            }
+            Self::Service(it) => {
+                1_u8.encode(sink)?;
+                it.encode(sink)
+            }
+        }
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        match u8::decode(bytes)? {
+            0 => D::decode(bytes).map(Self::Directory),
+            1 => S::decode(bytes).map(Self::Service),
+            _ => Err(Malformed),
+        }
+    }
+}
+
+/// Encodes what is inside, as the clients of one group expect it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Inner<T>(pub(super) T);
+
+impl<D: Serialize, S: Serialize> Serialize for Inner<OneOf<D, S>> {
+    fn serialize<T: Serializer>(&self, to: T) -> Result<T::Ok, T::Error> {
+        match &self.0 {
+            OneOf::Directory(it) => it.serialize(to),
+            OneOf::Service(it) => it.serialize(to),
+        }
+    }
+}
+
+/// The request of a client of one group, as that of a client of any.
+pub(super) fn request_of<C, Q, D, R>(
+    Request { number, ask }: Request<C, Q>,
+    command: impl FnOnce(C) -> D,
+    query: impl FnOnce(Q) -> R,
+) -> Request<D, R> {
+    let ask = match ask {
+        Ask::Submit(replica::Request::Open { client }) => {
+            Ask::Submit(replica::Request::Open { client })
+        }
+        Ask::Submit(replica::Request::Command { client, sequence, command: it }) => {
+            Ask::Submit(replica::Request::Command { client, sequence, command: command(it) })
+        }
+        Ask::Query(it) => Ask::Query(query(it)),
+        Ask::Status => Ask::Status,
+        Ask::Members => Ask::Members,
+        Ask::Join { life, address, replaces } => Ask::Join { life, address, replaces },
+        Ask::Leave { node } => Ask::Leave { node },
+    };
+    Request { number, ask }
+}

@@ -1,0 +1,156 @@
+//! What travels between nodes with many groups, and how the requests of clients are read.
+//!
+//! A node has one connection to each other node, and sends on it what all groups and the failure detector have to
+//! say. A [`Batch`] is one frame with everything that the node sends to the other in one turn of its event loop, so
+//! the heartbeats of a thousand groups are one frame. Clients use the frames of a single group.
+
+use super::directory::{self, DIRECTORY};
+use super::state::{CommandOf, OneOf, RequestOf, request_of};
+use crate::service::Service;
+use crate::wire::frame::{self, Error, Kind};
+use crate::wire::protocol::{MemberMessage, Outgoing, Request};
+use quorate::id::GroupId;
+use quorate::membership::detector;
+use quorate::replica::Entry;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::io::Read;
+
+/// The group that frames between nodes name. No group has this number.
+pub const NODES: GroupId = GroupId::new(u64::MAX);
+
+/// A frame with more bytes than this is sent, and another one is begun. With the largest message, it is still shorter than
+/// a frame may be.
+const FULL: usize = 1 << 20;
+
+/// A message in a [`Batch`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(bound = "C: Serialize + DeserializeOwned")]
+#[non_exhaustive]
+pub enum Item<C> {
+    /// A message of the failure detector.
+    Detector(detector::Message),
+    /// A message of a group.
+    Group(GroupId, MemberMessage<C>),
+    /// The number of the last durable record in the sender's log.
+    Last(u64),
+}
+
+/// What a node sends to another one at once.
+pub type Batch<S> = Vec<Item<CommandOf<S>>>;
+
+/// The frames that are being made for one node.
+#[derive(Debug, Default)]
+pub(super) struct Frames {
+    frame: Vec<u8>,
+    full: Vec<Vec<u8>>,
+}
+
+impl Frames {
+    /// Appends an encoded item.
+    pub(super) fn push(&mut self, item: &[u8]) {
+        if self.frame.is_empty() {
+            frame::begin(&mut self.frame);
+        }
+        self.frame.extend_from_slice(item);
+        if self.frame.len() > FULL {
+            self.seal();
+        }
+    }
+
+    fn seal(&mut self) {
+        let mut frame = std::mem::take(&mut self.frame);
+        // A frame that is too large counts as lost.
+        if !frame.is_empty() && frame::finish(Kind::Member, NODES, &mut frame).is_ok() {
+            self.full.push(frame);
+        }
+    }
+
+    /// Whether there is nothing to be sent.
+    pub(super) fn is_empty(&self) -> bool {
+        self.frame.is_empty() && self.full.is_empty()
+    }
+
+    /// The frames, ready to be sent.
+    pub(super) fn take(&mut self) -> Vec<Vec<u8>> {
+        self.seal();
+        std::mem::take(&mut self.full)
+    }
+}
+
+/// Encodes a message of a group as an [`Item`], into a buffer that is reused.
+pub(super) fn encode_message<'a, C: Serialize + 'a>(
+    group: GroupId,
+    message: &Outgoing<'_, impl Iterator<Item = &'a Entry<C>> + Clone>,
+    item: &mut Vec<u8>,
+) -> Result<(), Error> {
+    item.clear();
+    // The number of the variant, and its content.
+    frame::append(&(1_u8, group), item)?;
+    frame::append(message, item)
+}
+
+/// Encodes another item.
+pub(super) fn encode_item(item: &Item<()>) -> Vec<u8> {
+    postcard::to_stdvec(item).unwrap_or_default()
+}
+
+/// Reads a batch, using a buffer that is reused.
+///
+/// # Errors
+/// [`Error`]; close the stream.
+pub fn read_batch<S: Service>(
+    stream: &mut impl Read,
+    buffer: &mut Vec<u8>,
+) -> Result<Batch<S>, Error> {
+    frame::read_whole(stream, buffer, Kind::Member, Some(NODES))?;
+    let (mut rest, mut batch) = (frame::body_of(buffer, Kind::Member, NODES)?, Vec::new());
+    while !rest.is_empty() {
+        let (item, after) = postcard::take_from_bytes(rest).map_err(|_| Error::Malformed)?;
+        batch.push(item);
+        rest = after;
+    }
+    Ok(batch)
+}
+
+/// Reads the request of a client, and the group that it is for. A client may ask several groups on one connection.
+///
+/// # Errors
+/// [`Error`]; close the stream.
+pub fn read_request<S: Service>(
+    stream: &mut impl Read,
+    buffer: &mut Vec<u8>,
+) -> Result<(GroupId, RequestOf<S>), Error> {
+    let group = frame::read_whole(stream, buffer, Kind::Request, None)?;
+    let request = if group == DIRECTORY {
+        let request: Request<directory::Command, directory::Query> =
+            frame::value_of(buffer, Kind::Request, group)?;
+        request_of(request, OneOf::Directory, OneOf::Directory)
+    } else {
+        let request: Request<S::Command, S::Query> = frame::value_of(buffer, Kind::Request, group)?;
+        request_of(request, OneOf::Service, OneOf::Service)
+    };
+    Ok((group, request))
+}
+
+/// The first frame of a connection.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum First {
+    /// Another node connects.
+    Node(super::known::Hello),
+    /// Something else connects, and names this group: a client, or a member of a single group.
+    Other(GroupId, crate::wire::introduction::FirstFrame),
+}
+
+/// Reads the first frame of a connection.
+///
+/// # Errors
+/// [`Error`]; close the stream.
+pub fn read_first(stream: &mut impl Read, buffer: &mut Vec<u8>) -> Result<First, Error> {
+    let group = frame::read_whole(stream, buffer, Kind::Hello, None)?;
+    if group == NODES {
+        return frame::value_of(buffer, Kind::Hello, group).map(First::Node);
+    }
+    frame::value_of(buffer, Kind::Hello, group).map(|first| First::Other(group, first))
+}

@@ -1,0 +1,196 @@
+//! Which request a member has executed under each number of a client.
+//!
+//! The replicated state has the number and the answer of the last request of each client, but not the request.
+//! Two requests can have one number: a client's clock stood still, or two programs use its key. A member
+//! therefore remembers the names of the last requests, and writes them to its log. It also keeps their short replies in
+//! memory, because one program can ask again after the request of another was executed.
+
+use crate::signing::Reply;
+use crate::storage::council::LastRequest;
+use quorate::id::{ClientId, Digest};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+/// How many requests of each client are remembered.
+const RECENT: usize = 64;
+/// The most bytes of a result that is kept beyond the next request of its client.
+const SHORT: usize = 128;
+
+/// What has happened to a request.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Fate {
+    /// The group may execute it.
+    Open,
+    /// It was the last request of its client that was executed.
+    Last,
+    /// It was not executed and never will be: another request had its number or a higher one.
+    Void,
+    /// It may have been executed before others, or this member does not know.
+    Unknown,
+}
+
+/// The requests of one client.
+#[derive(Clone, Debug, Default)]
+struct History {
+    /// The number of the last request that was executed.
+    last: u64,
+    /// All executed requests with a higher number than this one are in `recent`.
+    since: u64,
+    recent: VecDeque<(u64, Digest)>,
+    /// The short replies to the last requests.
+    replies: VecDeque<Arc<Reply>>,
+}
+
+/// The executed requests of all clients.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Executed {
+    clients: BTreeMap<ClientId, History>,
+    /// The clients whose last request is not in the log yet.
+    unsaved: BTreeSet<ClientId>,
+}
+
+impl Executed {
+    /// Records a request of a payload that was executed, unless it had no effect: another one had its number or a
+    /// higher one before. `newest` is the number of the client's last request in the state after that payload.
+    pub(super) fn push(&mut self, client: ClientId, sequence: u64, name: Digest, newest: u64) {
+        let history = self.clients.entry(client).or_default();
+        let is_named = history.recent.back().is_some_and(|it| it.0 >= sequence);
+        // A state that was adopted together with this payload already counts the newest request.
+        if is_named || !(sequence > history.last || sequence == newest) {
+            return;
+        }
+        history.last = sequence;
+        history.recent.push_back((sequence, name));
+        if history.recent.len() > RECENT
+            && let Some((oldest, _)) = history.recent.pop_front()
+        {
+            history.since = oldest;
+        }
+        self.unsaved.insert(client);
+    }
+
+    /// Adopts the numbers of a state that was read from the disk or fetched. The names that are known stay.
+    pub(super) fn follow(&mut self, state: impl Iterator<Item = (ClientId, u64)>) {
+        let mut known = std::mem::take(&mut self.clients);
+        for (client, last) in state {
+            let history = known.remove(&client).filter(|it| it.last == last);
+            let unnamed = History { last, since: last, ..History::default() };
+            self.clients.insert(client, history.unwrap_or(unnamed));
+        }
+    }
+
+    /// Restores a record of the log. Only the newest one of a client counts.
+    pub(crate) fn restore(&mut self, it: LastRequest) {
+        let LastRequest { client, sequence, name } = it;
+        let recent = VecDeque::from([(sequence, name)]);
+        let history = History { last: sequence, since: sequence, recent, ..History::default() };
+        self.clients.insert(client, history);
+    }
+
+    /// Keeps the reply to a request that was executed, if it is short.
+    pub(super) fn keep_reply(&mut self, reply: &Arc<Reply>) {
+        let history = self.clients.get_mut(&reply.client).filter(|_| reply.result.len() <= SHORT);
+        let Some(History { replies, .. }) = history else { return };
+        if replies.len() >= RECENT {
+            replies.pop_front();
+        }
+        replies.push_back(Arc::clone(reply));
+    }
+
+    /// The reply to the request with this name, while it is kept. A result ends with that name.
+    pub(super) fn reply_to(&self, client: ClientId, name: Digest) -> Option<Arc<Reply>> {
+        let replies = &self.clients.get(&client)?.replies;
+        replies.iter().find(|it| it.result.ends_with(name.bytes())).cloned()
+    }
+
+    /// The name of the last request of a client.
+    pub(super) fn name_of_last(&self, client: ClientId) -> Option<Digest> {
+        let history = self.clients.get(&client)?;
+        history.recent.back().filter(|it| it.0 == history.last).map(|it| it.1)
+    }
+
+    /// The number of the last request of a client, or zero.
+    pub(super) fn last(&self, client: ClientId) -> u64 {
+        self.clients.get(&client).map_or(0, |it| it.last)
+    }
+
+    pub(super) fn fate(&self, client: ClientId, sequence: u64, name: Digest) -> Fate {
+        let Some(history) = self.clients.get(&client) else { return Fate::Open };
+        if sequence > history.last {
+            return Fate::Open;
+        }
+        match history.recent.iter().find(|it| it.0 == sequence) {
+            Some(it) if it.1 != name => Fate::Void,
+            Some(_) if sequence == history.last => Fate::Last,
+            None if sequence > history.since => Fate::Void,
+            _ => Fate::Unknown,
+        }
+    }
+
+    /// The last request of each client that was not returned before.
+    pub(super) fn take_unsaved(&mut self) -> Vec<LastRequest> {
+        let unsaved = std::mem::take(&mut self.unsaved);
+        unsaved.into_iter().filter_map(|client| self.last_request(client)).collect()
+    }
+
+    /// The last request of each client.
+    pub(super) fn all(&mut self) -> Vec<LastRequest> {
+        self.unsaved.clear();
+        self.clients.keys().filter_map(|client| self.last_request(*client)).collect()
+    }
+
+    fn last_request(&self, client: ClientId) -> Option<LastRequest> {
+        let name = self.name_of_last(client)?;
+        Some(LastRequest { client, sequence: self.last(client), name })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CLIENT: ClientId = ClientId::new(7);
+
+    fn name(of: u8) -> Digest {
+        Digest::new([of; 32])
+    }
+
+    #[test]
+    fn a_request_is_void_only_if_its_number_was_certainly_not_executed() {
+        let mut executed = Executed::default();
+        assert_eq!(executed.fate(CLIENT, 5, name(1)), Fate::Open);
+        executed.push(CLIENT, 5, name(1), 5);
+        executed.push(CLIENT, 9, name(2), 9);
+        let fate = |executed: &Executed, sequence, of| executed.fate(CLIENT, sequence, name(of));
+        assert_eq!(fate(&executed, 9, 2), Fate::Last);
+        assert_eq!(fate(&executed, 9, 3), Fate::Void, "another request has its number");
+        assert_eq!(fate(&executed, 7, 3), Fate::Void, "a later one has a higher number");
+        assert_eq!(fate(&executed, 5, 1), Fate::Unknown, "it was executed");
+        assert_eq!(fate(&executed, 10, 3), Fate::Open);
+        for sequence in 10..10 + RECENT as u64 {
+            executed.push(CLIENT, sequence, name(4), sequence);
+        }
+        assert_eq!(fate(&executed, 7, 3), Fate::Unknown, "it is forgotten what had these numbers");
+        let last = 9 + RECENT as u64;
+        let mut restarted = Executed::default();
+        executed.all().into_iter().for_each(|it| restarted.restore(it));
+        restarted.follow([(CLIENT, last)].into_iter());
+        assert_eq!(fate(&restarted, last, 4), Fate::Last);
+        assert_eq!(fate(&restarted, last, 5), Fate::Void);
+        assert_eq!(fate(&restarted, last - 1, 5), Fate::Unknown);
+        restarted.follow([(CLIENT, last + 1)].into_iter());
+        assert_eq!(fate(&restarted, last + 1, 4), Fate::Unknown, "the state has no names");
+        restarted.push(CLIENT, last + 1, name(6), last + 1);
+        assert_eq!(fate(&restarted, last + 1, 6), Fate::Last);
+    }
+    #[test]
+    fn a_second_request_with_an_executed_number_does_not_take_its_name() {
+        let mut restarted = Executed::default();
+        restarted.follow([(CLIENT, 5)].into_iter());
+        // A lying primary ordered this one after the restart, together with a new one.
+        restarted.push(CLIENT, 5, name(2), 6);
+        restarted.push(CLIENT, 6, name(3), 6);
+        assert_eq!(restarted.fate(CLIENT, 5, name(1)), Fate::Unknown);
+        assert_eq!(restarted.fate(CLIENT, 6, name(3)), Fate::Last);
+    }
+}

@@ -1,0 +1,570 @@
+//! The member: the PBFT machine, and the signatures, payloads and states that its host keeps for it.
+
+mod detection;
+mod executed;
+mod health;
+mod input;
+mod joining;
+mod output;
+mod rules;
+mod seen;
+mod states;
+
+pub(crate) use detection::detector;
+pub(crate) use executed::Executed;
+pub(super) use joining::QUESTION;
+pub(super) use rules::RULES;
+pub(crate) use seen::Seen;
+pub(super) use states::Part;
+
+use super::wire::Packet;
+use crate::group::agreement::Agreement;
+use crate::observer::{Durations, EventLog};
+use crate::service::Service;
+use crate::service::rules::Policy;
+use crate::signing::{
+    Accusation, Reply, Request, Signed, SignedStable, Signer, Vault, Verifier, state_digest,
+};
+use crate::storage::council::{Done, Task};
+use input::ABOUT_EACH;
+use joining::Joining;
+use quorate::council::{Council, Input, Output};
+use quorate::hlc::Stamp;
+use quorate::id::{ClientId, Digest, Index, Members, Slot};
+use quorate::machine::Machine;
+use quorate::membership::Detector;
+use quorate::pbft::{self, Checkpoint, Message};
+use quorate::time::{Instant, Now, Span};
+use quorate::{Event, Refused};
+use states::Fetch;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+/// What the runtime must do. Tasks for the disk must keep their order. Everything else may be done in any
+/// order.
+#[derive(Debug)]
+pub enum Effect {
+    /// Send to each of these members. The packet may be lost.
+    Send(Members, Arc<Packet>),
+    /// Send to a client, if it is connected.
+    Reply(Arc<Reply>),
+    /// Pass to [`Store::perform`](crate::storage::council::Store::perform).
+    Disk(Task),
+    /// Report that a member lies, with the proof.
+    Accuse(Box<Accusation>),
+    /// Log a change that matters to the operators of the group.
+    Told(pbft::Output),
+    /// An event inside the machine, for metrics and debugging.
+    Event(Event),
+}
+
+/// A member of a Byzantine group, without IO.
+pub struct Member<S: Service> {
+    council: Council<S>,
+    detector: Detector,
+    me: Slot,
+    signer: Arc<Signer>,
+    verifier: Arc<Verifier>,
+    vault: Vault,
+    /// The payloads by digest, each with the highest position at which it was proposed.
+    payloads: BTreeMap<Digest, (Index, Vec<u8>)>,
+    /// How many payloads were written to the log since its last full image.
+    logged: usize,
+    /// The newest waiting request of each client, with the digest by which the machine knows it.
+    requests: BTreeMap<ClientId, (Digest, Request)>,
+    /// Which request was executed under each number of a client.
+    executed: Executed,
+    /// The requests of the position that was executed in the current step.
+    current: Vec<Request>,
+    /// The last reply to each client.
+    replies: BTreeMap<ClientId, Arc<Reply>>,
+    /// The states from the last but one stable checkpoint on, durable or being written, for members that lack
+    /// one. Also older ones that were just sent to a member.
+    states: BTreeMap<Index, (Checkpoint, Vec<u8>)>,
+    /// The payloads that the machine has asked for since the last step.
+    wanted: Vec<Digest>,
+    /// The payloads that this member does not have and requests from others.
+    missing: BTreeSet<Digest>,
+    /// When they were last requested.
+    asked_at: Instant,
+    /// Set while more packets are about to be handled. The primary proposes after the last one.
+    hears_more: bool,
+    /// What each member was sent lately because it had asked for it.
+    served: BTreeMap<Slot, Served>,
+    /// How much each client was sent lately in reply to stale reads.
+    stale: BTreeMap<ClientId, Quota>,
+    /// The newest vote of each other member.
+    votes: Mutex<BTreeMap<Slot, Signed<Message>>>,
+    seen: Mutex<Seen>,
+    /// Set until a member whose log was empty takes part.
+    joining: Option<Joining<S>>,
+    has_lost_disk: bool,
+    /// The state that is being fetched in parts.
+    fetch: Option<Fetch>,
+    /// The members that have sent a wrong state, or one too slowly.
+    slow: Members,
+    /// The members that were proved to lie before this start.
+    convicted: Members,
+    agreement: Agreement,
+    counters: EventLog,
+    health: health::Health,
+    /// How long writes take.
+    syncs: Arc<Durations>,
+}
+
+/// A rate limit for bytes that are sent on request. A peer can ask without end, and must not exclude others.
+struct Quota {
+    since: Instant,
+    bytes: usize,
+}
+
+impl Quota {
+    const fn full_at(now: Instant) -> Self {
+        Self { since: now, bytes: 0 }
+    }
+
+    /// Whether fewer than `most` bytes were sent. The count starts again after `pause`.
+    fn has_room(&mut self, now: Instant, pause: Span, most: usize) -> bool {
+        if now >= self.since.after(pause) {
+            *self = Self::full_at(now);
+        }
+        self.bytes < most
+    }
+
+    fn spend(&mut self, bytes: usize) {
+        self.bytes = self.bytes.saturating_add(bytes).saturating_add(ABOUT_EACH);
+    }
+}
+
+/// What a member was sent because it had asked for it.
+struct Served {
+    payloads: Quota,
+    /// The position of the state that it was sent last, and when.
+    state: Option<(Index, Instant)>,
+    /// Whether it has asked for a part of a state.
+    takes_parts: bool,
+}
+
+impl Served {
+    const fn none_at(now: Instant) -> Self {
+        Self { payloads: Quota::full_at(now), state: None, takes_parts: false }
+    }
+
+    fn last(&self) -> Instant {
+        let since = self.payloads.since;
+        self.state.map_or(since, |(_, at)| at.max(since))
+    }
+}
+
+impl<S: Service> std::fmt::Debug for Member<S> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Member({:?}, view {})", self.me, self.council.pbft().view())
+    }
+}
+
+/// What a member has read from its disk, beside the machine.
+pub(crate) struct Recovered {
+    pub(crate) vault: Vault,
+    pub(crate) payloads: BTreeMap<Digest, (Index, Vec<u8>)>,
+    pub(crate) states: BTreeMap<Index, (Checkpoint, Vec<u8>)>,
+    pub(crate) executed: Executed,
+    pub(crate) is_log_empty: bool,
+    pub(crate) syncs: Arc<Durations>,
+}
+
+#[derive(Default)]
+struct Out {
+    outputs: Vec<Output>,
+    events: Vec<Event>,
+}
+
+impl quorate::Outbox<Output> for Out {
+    fn is_empty(&self) -> bool {
+        self.outputs.is_empty()
+    }
+    fn room(&self) -> usize {
+        usize::MAX
+    }
+    fn push(&mut self, output: Output) {
+        self.outputs.push(output);
+    }
+    fn event(&mut self, event: Event) {
+        self.events.push(event);
+    }
+}
+
+impl<S: Service> Member<S> {
+    pub(crate) fn new(
+        council: Council<S>,
+        detector: Detector,
+        signer: Arc<Signer>,
+        verifier: Arc<Verifier>,
+        recovered: Recovered,
+    ) -> Self {
+        let Recovered { vault, payloads, states, mut executed, is_log_empty, syncs } = recovered;
+        executed.follow(council.clients());
+        Self {
+            me: council.pbft().config().me,
+            agreement: Agreement::new(council.pbft().config().me, Policy::default()),
+            council,
+            detector,
+            signer,
+            verifier,
+            vault,
+            logged: payloads.len(),
+            payloads,
+            requests: BTreeMap::new(),
+            executed,
+            current: Vec::new(),
+            replies: BTreeMap::new(),
+            states,
+            wanted: Vec::new(),
+            missing: BTreeSet::new(),
+            asked_at: Instant::ORIGIN,
+            hears_more: false,
+            served: BTreeMap::new(),
+            stale: BTreeMap::new(),
+            votes: Mutex::default(),
+            seen: Mutex::default(),
+            joining: is_log_empty.then(Joining::new),
+            has_lost_disk: false,
+            fetch: None,
+            slow: Members::NONE,
+            convicted: Members::NONE,
+            counters: EventLog::default(),
+            health: health::Health::default(),
+            syncs,
+        }
+    }
+
+    /// Also counts these members as proved to lie.
+    pub(crate) fn with_convicted(self, convicted: Members) -> Self {
+        Self { convicted, ..self }
+    }
+
+    /// Remembers there which members have taken part.
+    pub(crate) fn with_seen(self, seen: Seen) -> Self {
+        Self { seen: Mutex::new(seen), ..self }
+    }
+
+    /// The other members that are proved to lie.
+    #[must_use]
+    pub fn accused(&self) -> Members {
+        self.convicted.and(self.council.pbft().accused())
+    }
+
+    /// The counters of the machine's events, by name.
+    pub(super) fn counters(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        self.counters.figures()
+    }
+
+    pub(super) fn syncs(&self) -> &Durations {
+        &self.syncs
+    }
+
+    /// Starts the member: takes the first step, and continues what was under way before a restart. If the log is
+    /// empty, the member first asks the others whether it has taken part before.
+    pub fn wake(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        self.watch(now, effects);
+        if self.joining.is_some() {
+            self.ask_to_join(now, effects);
+        } else {
+            self.begin(now, effects);
+        }
+    }
+
+    fn begin(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        self.write_keys(effects);
+        self.sign_view_change();
+        self.feed(now, Input::Tick, effects);
+        if let Some(new_view) = self.vault.new_view().cloned() {
+            self.feed(now, Input::NewView(new_view.verified()), effects);
+        }
+        if let Some((checkpoint, _)) = self.states.last_key_value().map(|it| it.1) {
+            let checkpoint = *checkpoint;
+            self.feed(now, Input::Stored(checkpoint), effects);
+        }
+        // Only now: the new-view message says which payloads are still needed.
+        self.make_room(effects);
+    }
+
+    /// Whether the log is empty although this member has voted before. The member has stopped. Its disk was lost
+    /// or exchanged, and it must not take part with its old key.
+    #[must_use]
+    pub const fn has_lost_disk(&self) -> bool {
+        self.has_lost_disk
+    }
+
+    /// The last state of a council that [has ended](Council::has_ended), with its proof.
+    #[must_use]
+    pub(crate) fn last_state(&self) -> Option<(&SignedStable, &[u8])> {
+        let stable = self.vault.stable().filter(|_| self.council.has_ended())?;
+        let last = stable.stable.checkpoint;
+        let (checkpoint, bytes) = self.states.get(&self.council.executed())?;
+        (*checkpoint == last).then_some((stable, bytes))
+    }
+
+    /// Whether the log is empty and the member waits for the answers of the others.
+    #[must_use]
+    pub const fn is_joining(&self) -> bool {
+        self.joining.is_some()
+    }
+
+    /// The machine.
+    #[must_use]
+    pub const fn council(&self) -> &Council<S> {
+        &self.council
+    }
+
+    /// The stored signatures.
+    #[must_use]
+    pub const fn vault(&self) -> &Vault {
+        &self.vault
+    }
+
+    /// How many payloads and how many states are held. At most [`most_held`](Self::most_held).
+    #[must_use]
+    pub fn held(&self) -> [usize; 2] {
+        [self.payloads.len(), self.states.len()]
+    }
+
+    /// The most payloads and the most states that are held, whatever others send. Payloads: four windows or,
+    /// if that is more, one window for each member, which may claim them, and two more. States: those of one
+    /// window, one before it, and one for each member that fetches one.
+    #[must_use]
+    pub fn most_held(&self) -> [usize; 2] {
+        let config = self.council.pbft().config();
+        let (slots, interval) = (config.slots as usize, config.interval.max(1) as usize);
+        let states = slots.div_ceil(interval).saturating_add(config.members.len());
+        let windows = WINDOWS.max(config.members.len().saturating_add(2));
+        [windows.saturating_mul(slots), states.saturating_add(1)]
+    }
+
+    /// The verifier of this member, for use on any thread.
+    #[must_use]
+    pub fn verifier(&self) -> Arc<Verifier> {
+        Arc::clone(&self.verifier)
+    }
+
+    /// The signer of this member.
+    #[must_use]
+    pub fn signer(&self) -> Arc<Signer> {
+        Arc::clone(&self.signer)
+    }
+
+    /// Drops what the machine does not want, before its signatures are checked. A member may send only its
+    /// own messages. A payload, which may contain a thousand signatures, is kept only with the proposal that
+    /// the machine waits for.
+    #[must_use]
+    pub fn sift(&self, from: Slot, packet: Packet) -> Option<Packet> {
+        if let Packet::Message(signed, _) = &packet
+            && signed.from == from
+        {
+            self.note_message(signed);
+        }
+        if !self.wants(from, &packet) {
+            return None;
+        }
+        let Packet::Message(signed, payload) = packet else { return Some(packet) };
+        let payload = payload.filter(|_| self.is_proposal(from, &signed.what));
+        Some(Packet::Message(signed, payload))
+    }
+
+    fn wants(&self, from: Slot, packet: &Packet) -> bool {
+        let pbft = self.council.pbft();
+        match packet {
+            Packet::Message(it, _) => it.from == from && pbft.wants(from, &it.what),
+            Packet::ViewChange(it) => {
+                // A member decides by itself that it leaves a view, so nobody else sends its view-change
+                // message.
+                let is_another = it.change.from == from && from != self.me;
+                is_another && it.change.what.view >= pbft.view()
+            }
+            Packet::NewView(it) => {
+                // In the current view, only a new-view message that contradicts the known one matters.
+                let is_news = !pbft.is_active() || it.said().senders() != pbft.begun_by();
+                it.view > pbft.view() || (it.view == pbft.view() && is_news)
+            }
+            Packet::Stable(it) => it.stable.checkpoint.index > pbft.stable().checkpoint.index,
+            // A client is told if its request comes too late. A member that forwards it is not.
+            Packet::Request(it) => !self.is_forwarded(from) || self.is_open(it),
+            Packet::Payload(QUESTION, _) => self.joining.is_some(),
+            Packet::Payload(RULES, _) => {
+                self.is_forwarded(from) && self.council.state().rules_number().is_some()
+            }
+            Packet::Payload(digest, _) => match Part::named(*digest) {
+                Some(part) => self.wants_part(from, part),
+                None => self.missing.contains(digest),
+            },
+            Packet::State(checkpoint, _) => self.council.fetching().any(|it| it == *checkpoint),
+            Packet::NeedPayload(_) | Packet::NeedState(_) | Packet::Sign(_) => true,
+        }
+    }
+
+    /// Whether a request comes from another member. A client's request comes under a slot that no other member
+    /// has.
+    fn is_forwarded(&self, from: Slot) -> bool {
+        self.council.pbft().config().members.without(self.me).contains(from)
+    }
+
+    /// Whether a request has a higher number than all executed requests of its client.
+    fn is_open(&self, it: &Request) -> bool {
+        self.council.answer(it.client).is_none_or(|last| last.sequence < it.sequence)
+    }
+
+    /// When to call [`tick`](Self::tick).
+    #[must_use]
+    pub fn deadline(&self) -> Option<Instant> {
+        if let Some(joining) = &self.joining {
+            let pause = self.council.pbft().config().resend;
+            return Some(joining.asked_at().after(pause)).filter(|_| !self.has_lost_disk);
+        }
+        // A machine that has stopped has no deadline.
+        let council = self.council.deadline()?;
+        self.detector.deadline().into_iter().chain(self.agreement.deadline()).chain([council]).min()
+    }
+
+    /// Handles the passing of time.
+    pub fn tick(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        if self.joining.is_some() {
+            if self.deadline().is_some_and(|at| now.mono >= at) {
+                self.ask_to_join(now, effects);
+            }
+            return self.join(now, effects);
+        }
+        self.feed(now, Input::Tick, effects);
+        self.check_primary(now, effects);
+        self.follow_rules(now, effects);
+        let config = self.council.pbft().config();
+        let (pause, timeout) = (config.resend, config.timeout);
+        // A member that has not asked for this long no longer lacks anything.
+        self.served.retain(|_, it| now.mono < it.last().after(timeout));
+        if now.mono >= self.asked_at.after(pause) {
+            self.request_missing(now, effects);
+        }
+    }
+
+    /// Reports to the machine what has become durable.
+    pub fn done(&mut self, now: Now, done: Done, effects: &mut Vec<Effect>) {
+        let input = match done {
+            Done::Persisted(receipt) => Input::Persisted(receipt),
+            Done::Stored(checkpoint) => Input::Stored(checkpoint),
+        };
+        self.feed(now, input, effects);
+    }
+
+    /// Reports to the machine that the disk has failed. It stops for good.
+    pub fn disk_failed(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        self.feed(now, Input::PersistFailed, effects);
+    }
+
+    /// Drops the request of a client whose key has changed.
+    pub(crate) fn drop_request(&mut self, now: Now, client: ClientId, effects: &mut Vec<Effect>) {
+        self.requests.remove(&client);
+        let mut out = Out::default();
+        // Only a machine that has stopped refuses this.
+        let _ = self.council.drop_request(now, client, &mut out);
+        self.take_events(&mut out, effects);
+        self.perform_all(now, out.outputs, effects);
+    }
+
+    /// Steps the machine, then does what has become possible. Returns whether the machine accepted the input.
+    fn feed(&mut self, now: Now, input: Input<'_, S::Command>, effects: &mut Vec<Effect>) -> bool {
+        let is_taken = self.step(now, input, effects).is_ok();
+        self.go_on(now, effects);
+        is_taken
+    }
+
+    /// Gives the machine the payloads that it needs, and proposes the requests that wait. If more batches can
+    /// be executed, proposes nothing yet: the machine sets a deadline for them, because this step may already
+    /// have taken long.
+    fn go_on(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        self.fetch_claimed(now, effects);
+        loop {
+            if let Some(digest) = self.wanted.pop() {
+                self.load_payload(now, digest, effects);
+            } else if self.council.has_more() || !self.propose(now, effects) {
+                return;
+            }
+        }
+    }
+
+    fn step(
+        &mut self,
+        now: Now,
+        input: Input<'_, S::Command>,
+        effects: &mut Vec<Effect>,
+    ) -> Result<(), Refused> {
+        let mut out = Out::default();
+        let restored = match input {
+            Input::Restore { checkpoint, .. } => Some(checkpoint.stamp),
+            _ => None,
+        };
+        let before = self.council.at().stamp;
+        let is_taken = self.council.step(now, input, &mut out);
+        self.take_events(&mut out, effects);
+        is_taken?;
+        if restored.is_some() {
+            self.executed.follow(self.council.clients());
+        }
+        self.note_executed(restored.unwrap_or(before));
+        self.perform_all(now, out.outputs, effects);
+        self.current.clear();
+        Ok(())
+    }
+
+    fn take_events(&mut self, out: &mut Out, effects: &mut Vec<Effect>) {
+        out.events.iter().for_each(|event| self.counters.count_event(*event));
+        effects.extend(out.events.drain(..).map(Effect::Event));
+    }
+
+    fn perform_all(&mut self, now: Now, outputs: Vec<Output>, effects: &mut Vec<Effect>) {
+        for output in outputs {
+            match output {
+                Output::Pbft(output) => self.perform(output, effects),
+                Output::Reply { client } => self.reply(client, effects),
+                Output::Snapshot { index, stamp } => {
+                    let mut bytes = Bytes(Vec::new());
+                    if self.council.snapshot(&mut bytes).is_ok() {
+                        let state = state_digest(&bytes.0);
+                        let checkpoint = Checkpoint { index, state, stamp };
+                        self.keep_state(checkpoint, bytes.0, effects);
+                    }
+                }
+                Output::Payload { digest, .. } => self.wanted.push(digest),
+                Output::Fetch(_) => self.request_missing(now, effects),
+            }
+        }
+    }
+
+    /// Remembers which requests were executed in this step: the answers to them have a timestamp after `before`.
+    fn note_executed(&mut self, before: Stamp) {
+        if self.council.at().stamp <= before {
+            return;
+        }
+        let payload = self.council.executed_payload().and_then(|it| self.payloads.get(&it));
+        let requests = payload.and_then(|(_, bytes)| Request::read_all(bytes)).unwrap_or_default();
+        for it in &requests {
+            if let Some(last) = self.council.answer(it.client).filter(|it| it.at.stamp > before) {
+                let waited = self.requests.get(&it.client).filter(|(_, waited)| waited == it);
+                let name = waited.map_or_else(|| self.verifier.name_of(it), |(name, _)| *name);
+                self.executed.push(it.client, it.sequence, name, last.sequence);
+            }
+        }
+        self.current = requests;
+    }
+}
+
+/// How many windows of payloads are held before any are removed. Beside those that the machine works on,
+/// there are payloads that were voted for in earlier views, and members may still claim them.
+const WINDOWS: usize = 4;
+
+/// Collects the bytes of a state, to hash them.
+struct Bytes(Vec<u8>);
+
+impl quorate::codec::Sink for Bytes {
+    fn put(&mut self, bytes: &[u8]) -> Result<(), quorate::codec::NoRoom> {
+        self.0.extend_from_slice(bytes);
+        Ok(())
+    }
+}

@@ -1,0 +1,89 @@
+//! The member's part in raising the [rules number](crate::service::rules): it signs its decrees, and submits those of `f + 1` members
+//! as one request.
+//!
+//! Each message travels as a payload with the digest [`RULES`]. Version 0.1.0 drops a payload that it has not asked for.
+
+use super::{Effect, Member};
+use crate::group::agreement::{Agreement, Group, Message, Standing};
+use crate::group::council::Asked;
+use crate::group::council::wire::{Packet, read};
+use crate::service::Service;
+use crate::service::rules::Policy;
+use crate::signing::{Request, Signature};
+use quorate::Event;
+use quorate::id::{Digest, Members, Slot};
+use quorate::quorum;
+use quorate::rules::RulesNumber;
+use quorate::time::Now;
+use std::sync::Arc;
+
+/// The digest of a message about the rules number. No payload has it.
+pub(crate) const RULES: Digest = Digest::new(*b"quorate: which rules do you know");
+
+fn send(to: Members, message: Message) -> Effect {
+    Effect::Send(to, Arc::new(Packet::Payload(RULES, message.to_bytes())))
+}
+
+/// The sequence number and the command of the request that raises the number.
+fn raise<S: Service>(to: RulesNumber) -> Option<(u64, Vec<u8>)> {
+    Some((to.number().into(), Asked::<_, ()>::Command(S::raise_rules(to)?).to_bytes()?))
+}
+
+impl<S: Service> Member<S> {
+    /// The same member, with this policy for the rules number.
+    #[must_use]
+    pub fn with_rules_policy(mut self, policy: Policy) -> Self {
+        self.agreement = Agreement::new(self.me, policy);
+        self
+    }
+
+    /// The rules number for operators. `None` if the state has none.
+    pub(crate) fn rules(&self) -> Option<Standing> {
+        self.council.state().rules_number().map(|it| self.agreement.standing(it))
+    }
+
+    /// Handles another member's message about the rules number.
+    pub(super) fn hear_rules(
+        &mut self,
+        now: Now,
+        from: Slot,
+        bytes: &[u8],
+        effects: &mut Vec<Effect>,
+    ) {
+        let Some(message) = Message::from_bytes(bytes) else { return };
+        let is_valid = |to, signature: Option<Signature>| {
+            raise::<S>(to).zip(signature).is_some_and(|((sequence, command), signature)| {
+                self.verifier.decree(sequence, &command, (from, signature)).is_ok()
+            })
+        };
+        let answer = self.agreement.hear(now.mono, from, message, &is_valid);
+        effects.extend(answer.map(|it| send(Members::only(from), it)));
+        self.follow_rules(now, effects);
+    }
+
+    /// Asks and decrees when that is due, and submits the request once enough members have decreed.
+    pub(super) fn follow_rules(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        let rules = self.council.state().rules_number();
+        let Some(rules) = rules.filter(|it| !self.agreement.is_settled(*it)) else { return };
+        let config = self.council.pbft().config();
+        let (members, timeout) = (config.members, config.timeout);
+        let (others, quorum) = (members.without(self.me), quorum::correct(members.len()));
+        let group = Group { rules, members, voters: members, quorum, timeout };
+        let sign = |to| raise::<S>(to).map(|(sequence, it)| self.signer.decree(sequence, &it));
+        let (messages, risen) = self.agreement.settle(now.mono, group, &sign);
+        effects.extend(messages.into_iter().map(|it| send(others, it)));
+        effects.extend(risen.map(|to| Effect::Event(Event::RulesRaised { to: to.number() })));
+
+        let needed = quorum::liars(members.len()).saturating_add(1);
+        let request = self.agreement.take_raise(needed).and_then(|(to, decrees)| {
+            let (sequence, command) = raise::<S>(to)?;
+            let decrees = decrees.into_iter().map(|(from, it)| Some((from, it?)));
+            Request::decreed(sequence, &command, &decrees.collect::<Option<Vec<_>>>()?)
+        });
+        if let Some(request) = request.and_then(|it| read(&self.verifier, it).ok()) {
+            let packet = Packet::Request(Box::new(request.signed.clone()));
+            effects.push(Effect::Send(others, Arc::new(packet)));
+            self.request(now, self.me, request, effects);
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! A state that is too long for one frame travels in chunks.
+//!
+//! A member that is asked for such a state sends the first chunk, and each further one on request. Only the whole state has a digest, so
+//! the member that lacks it takes a copy from each of the others at the same time: no liar can spoil or delay another member's copy.
+//!
+//! Each message travels as a [`Packet::State`](super::Packet::State). Version 0.1.0 drops it, because its digest is wrong.
+
+use quorate::group::Checkpoint;
+use quorate::id::Slot;
+use quorate::limits::MOST;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The longest state that travels whole.
+const WHOLE: usize = crate::wire::frame::MOST - 4_096;
+/// The bytes of a state in one chunk.
+const CHUNK: usize = 512 << 10;
+/// How a message begins. No snapshot does.
+const MARK: &[u8] = b"quorate: a chunk of a state";
+
+/// A place in the state of a checkpoint.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(super) struct Place {
+    pub(super) checkpoint: Checkpoint,
+    offset: usize,
+}
+
+#[derive(PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(super) enum Message<'a> {
+    /// Asks for the chunk that begins here.
+    Want(Place),
+    /// A chunk of a state of this length.
+    Chunk(Place, usize, #[serde(serialize_with = "as_bytes")] &'a [u8]),
+}
+
+fn as_bytes<S: serde::Serializer>(bytes: &&[u8], to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_bytes(bytes)
+}
+
+impl<'a> Message<'a> {
+    pub(super) fn from_bytes(bytes: &'a [u8]) -> Option<Self> {
+        postcard::from_bytes(bytes.strip_prefix(MARK)?).ok()
+    }
+
+    fn to_bytes(&self) -> Option<Vec<u8>> {
+        postcard::to_extend(self, MARK.to_vec()).ok()
+    }
+}
+
+/// The answer to a request for a state: all of it, or its first chunk.
+pub(super) fn begin(checkpoint: Checkpoint, state: &[u8]) -> Option<Vec<u8>> {
+    if state.len() <= WHOLE {
+        Some(state.to_vec())
+    } else {
+        chunk(Place { checkpoint, offset: 0 }, state)
+    }
+}
+
+/// The answer to a request for a chunk.
+pub(super) fn chunk(place: Place, state: &[u8]) -> Option<Vec<u8>> {
+    Message::Chunk(place, state.len(), state.get(place.offset..)?.chunks(CHUNK).next()?).to_bytes()
+}
+
+/// What follows from a chunk.
+#[derive(PartialEq, Eq, Debug)]
+pub(super) enum Next {
+    /// Send this to the chunk's sender.
+    Ask(Vec<u8>),
+    /// The sender's copy is whole. Its digest is not checked yet.
+    Whole(Vec<u8>),
+}
+
+/// The copies of the state that a member lacks.
+#[derive(Default)]
+pub(super) struct Copies {
+    of: Option<Checkpoint>,
+    /// What each member has sent. None once its copy was whole.
+    received: BTreeMap<Slot, Option<Vec<u8>>>,
+}
+
+impl Copies {
+    /// Takes chunks of this state only, or of none.
+    pub(super) fn want(&mut self, checkpoint: Option<Checkpoint>) {
+        if self.of != checkpoint {
+            *self = Self { of: checkpoint, received: BTreeMap::new() };
+        }
+    }
+
+    pub(super) fn take(
+        &mut self,
+        from: Slot,
+        place: Place,
+        length: usize,
+        chunk: &[u8],
+    ) -> Option<Next> {
+        if self.of != Some(place.checkpoint) || length > MOST.snapshot {
+            return None;
+        }
+        let entry = self.received.entry(from).or_insert_with(|| Some(Vec::new()));
+        let copy = entry.as_mut()?;
+        if place.offset == copy.len() && chunk.len() <= length.saturating_sub(copy.len()) {
+            copy.extend_from_slice(chunk);
+        } else if place.offset > 0 {
+            return None;
+        }
+        if copy.len() == length {
+            return entry.take().map(Next::Whole);
+        }
+        // The group repeats its request for the state, so the first chunk comes again and again. That makes up for lost messages.
+        Message::Want(Place { offset: copy.len(), ..place }).to_bytes().map(Next::Ask)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate::codec::Codec;
+
+    fn checkpoint(byte: u8) -> Checkpoint {
+        Checkpoint::decode(&mut &[byte; 128][..]).unwrap()
+    }
+
+    fn take(copies: &mut Copies, from: u8, bytes: &[u8]) -> Option<Next> {
+        let Some(Message::Chunk(place, length, chunk)) = Message::from_bytes(bytes) else {
+            panic!("no chunk")
+        };
+        copies.take(Slot::new(from), place, length, chunk)
+    }
+
+    #[test]
+    fn a_long_state_arrives_once_although_chunks_are_lost_and_a_liar_sends_its_own() {
+        let (of, state) = (checkpoint(1), [1, 2, 3].repeat(WHOLE / 3 + 1));
+        assert_eq!(begin(of, &state[..WHOLE]).map(|it| it.len()), Some(WHOLE));
+        let (mut copies, first) = (Copies::default(), begin(of, &state).unwrap());
+        copies.want(Some(of));
+        let (mut answer, mut requests) = (first.clone(), 0);
+        let whole = loop {
+            take(&mut copies, 3, &chunk(Place { checkpoint: of, offset: 0 }, b"false").unwrap());
+            let request = match take(&mut copies, 1, &answer).unwrap() {
+                Next::Whole(whole) => break whole,
+                Next::Ask(request) => request,
+            };
+            let Some(Message::Want(place)) = Message::from_bytes(&request) else {
+                panic!("no request")
+            };
+            requests += 1;
+            answer = if requests % 4 == 0 { first.clone() } else { chunk(place, &state).unwrap() };
+        };
+        assert!(whole == state);
+        assert_eq!((requests, take(&mut copies, 1, &first)), (41, None));
+    }
+
+    #[test]
+    fn chunks_of_other_states_and_of_too_long_ones_take_no_memory() {
+        let (mut copies, from) = (Copies::default(), Slot::new(1));
+        let [wanted, other] = [1, 2].map(|it| Place { checkpoint: checkpoint(it), offset: 0 });
+        copies.want(Some(wanted.checkpoint));
+        assert_eq!(copies.take(from, other, 10, b"abc"), None);
+        assert_eq!(copies.take(from, wanted, MOST.snapshot + 1, b"abc"), None);
+        assert!(copies.received.is_empty());
+        assert!(matches!(copies.take(from, wanted, MOST.snapshot, b"abc"), Some(Next::Ask(_))));
+        assert_eq!(chunk(Place { offset: usize::MAX, ..wanted }, b"abc"), None);
+    }
+}

@@ -1,0 +1,304 @@
+//! The machine that the driver of such a node steps: a group with its replica.
+
+use super::generation::{Answers, Generation};
+use crate::group::agreement::Standing;
+use crate::group::degraded::DegradedCore;
+use crate::group::raft::driver::Core;
+use crate::service::Service;
+use crate::signing::LogHash;
+use crate::wire::diagnostics;
+use quorate::codec::Codec;
+use quorate::group::{
+    Charter, Checkpoint, Decree, Fetch, Group, Input, Mergeable, Mode, Output, Segment,
+};
+use quorate::id::{EntryId, Index, Members, Slot, View};
+use quorate::replica::{self, Entry, Replica};
+use quorate::time::{Instant, Now, Span};
+use quorate::{Event, Machine, Outbox, Refused};
+
+/// What the group wants beside the outputs of its replica, with everything that they refer to.
+pub(super) enum Errand<C> {
+    /// Submit a decree to the council, as this member's request of that number.
+    Decree(u64, Decree<C>),
+    /// Ask a member for entries.
+    Fetch(Slot, Fetch),
+    /// Send entries to a member.
+    Segment(Slot, Segment, Vec<Entry<C>>),
+    /// Fetch a state of the log.
+    State(Checkpoint),
+    /// Ask the council for its next view.
+    EndTurn,
+}
+
+/// A group, for a [`Driver`](crate::group::raft::driver::Driver).
+pub struct GroupCore<S: Service> {
+    group: Group<S, LogHash>,
+    errands: Vec<Errand<S::Command>>,
+    generation: Answers,
+    /// The node at each slot.
+    nodes: Vec<u64>,
+    /// `None` until the member of the council has started.
+    council: Option<CouncilView>,
+}
+
+/// What the node's member of the council says, for operators.
+#[derive(Clone, Copy)]
+pub(super) struct CouncilView {
+    pub(super) view: View,
+    pub(super) primary: Slot,
+    /// Whether the view has begun.
+    pub(super) is_active: bool,
+    pub(super) committed: Index,
+    pub(super) waiting: usize,
+    /// The members that are proved to lie.
+    pub(super) accused: Members,
+    pub(super) rules: Standing,
+    /// How far its last timestamp is ahead of the node's civil clock.
+    pub(super) ahead: Span,
+}
+
+impl CouncilView {
+    fn figures(self, node_at: impl Fn(Slot) -> u64) -> Vec<(&'static str, u64)> {
+        vec![
+            ("council_view", self.view.number()),
+            ("council_primary", node_at(self.primary)),
+            ("council_has_primary", self.is_active.into()),
+            ("council_committed", self.committed.number()),
+            ("council_waiting", self.waiting as u64),
+            ("council_accused", self.accused.len() as u64),
+        ]
+    }
+
+    /// The same in one line for operators.
+    fn line(self, node_at: impl Fn(Slot) -> u64) -> String {
+        let Self { view, committed, waiting, .. } = self;
+        let primary = match node_at(self.primary) {
+            node if self.is_active => format!("node {node} is the primary of view {view}"),
+            _ => format!("waits for view {view}"),
+        };
+        let accused: Vec<_> = self.accused.iter().map(|it| node_at(it).to_string()).collect();
+        let liars = if accused.is_empty() {
+            String::new()
+        } else {
+            format!("; proved to lie: node {}", accused.join(", "))
+        };
+        let clock = match self.ahead.as_millis() / 1_000 {
+            0..2 => String::new(),
+            secs => format!(
+                "; its last timestamp is {secs} s ahead of this clock: correct the clock, or wait that long"
+            ),
+        };
+        format!(
+            "{primary}, {committed} positions are committed, {waiting} requests wait{liars}{clock}"
+        )
+    }
+}
+
+impl<S: Service<Command: Codec>> GroupCore<S> {
+    pub(crate) fn new(group: Group<S, LogHash>, generation: &Generation, nodes: Vec<u64>) -> Self {
+        let generation = Answers::new(generation);
+        Self { group, errands: Vec::new(), generation, nodes, council: None }
+    }
+
+    /// Answers others with a newer generation from now on.
+    pub(super) fn tell(&mut self, generation: &Generation) {
+        self.generation = Answers::new(generation);
+    }
+
+    /// Takes what the member of the council says.
+    pub(super) const fn note_council(&mut self, council: CouncilView) {
+        self.council = Some(council);
+    }
+
+    /// The group.
+    #[must_use]
+    pub const fn group(&self) -> &Group<S, LogHash> {
+        &self.group
+    }
+
+    pub(super) fn take_errands(&mut self) -> Vec<Errand<S::Command>> {
+        std::mem::take(&mut self.errands)
+    }
+
+    /// Takes what the council has decided.
+    pub(super) fn follow(
+        &mut self,
+        now: Now,
+        charter: &Charter<S::Command, LogHash>,
+        out: &mut impl Outbox<replica::Output>,
+    ) {
+        self.feed(now, Input::Charter(charter), out);
+    }
+
+    /// Takes an input that is not for the replica. Only a replica that has stopped refuses it.
+    pub(super) fn feed(
+        &mut self,
+        now: Now,
+        input: Input<'_, S::Command, LogHash>,
+        out: &mut impl Outbox<replica::Output>,
+    ) {
+        let _ = self.step_group(now, input, out);
+    }
+
+    fn step_group(
+        &mut self,
+        now: Now,
+        input: Input<'_, S::Command, LogHash>,
+        out: &mut impl Outbox<replica::Output>,
+    ) -> Result<(), Refused> {
+        let mut split = Split { out, others: Vec::new() };
+        self.group.step(now, input, &mut split)?;
+        for output in split.others {
+            // Encoded now, because it refers to the present state.
+            self.errands.push(match output {
+                Output::Decree { sequence } => {
+                    Errand::Decree(sequence, self.group.decree(sequence))
+                }
+                Output::Fetch { to, request } => Errand::Fetch(to, request),
+                Output::Segment { to, segment } => {
+                    let entries = self.group.entries_of(&segment).cloned().collect();
+                    Errand::Segment(to, segment, entries)
+                }
+                Output::State(checkpoint) => Errand::State(checkpoint),
+                Output::EndTurn => Errand::EndTurn,
+                _ => continue,
+            });
+        }
+        Ok(())
+    }
+
+    fn node_at(&self, slot: Slot) -> u64 {
+        self.nodes.get(slot.position()).copied().unwrap_or(0)
+    }
+
+    /// The epoch of the group, in one line for operators.
+    fn epoch(&self) -> String {
+        let opening = self.group.opening();
+        let (epoch, first) = (opening.epoch, opening.base.entry.index.next());
+        let [members, former] = self.group.members();
+        let why = match opening.commands.len() {
+            _ if epoch == 0 => "when the group was founded".to_owned(),
+            0 if members != former => format!("at entry {first}, with other members"),
+            0 => format!("at entry {first}, because members wished it"),
+            1 => format!("at entry {first}, with a critical command"),
+            count => format!("at entry {first}, with {count} critical commands"),
+        };
+        match self.group.mode() {
+            Mode::Open => format!("takes part in epoch {epoch}, which began {why}"),
+            Mode::Closed => format!("has left epoch {epoch}; PBFT decides how the next one begins"),
+            Mode::Removed => format!("is no member any more since epoch {epoch}"),
+            _ => format!("fetches the beginning of epoch {epoch}, which began {why}"),
+        }
+    }
+}
+
+impl<S: Service<Command: Codec>> Core<S> for GroupCore<S> {
+    fn replica(&self) -> &Replica<S> {
+        self.group.replica()
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        self.group.deadline()
+    }
+
+    fn room_for_requests(&self) -> Option<usize> {
+        self.group.room_for_requests()
+    }
+
+    fn recall_commit(&mut self, entry: EntryId) {
+        self.group.recall_commit(entry);
+    }
+
+    fn answer(&self, request: u64) -> Option<String> {
+        if request == diagnostics::EPOCH {
+            return Some(self.epoch());
+        }
+        if request == diagnostics::COUNCIL {
+            return self.council.map(|it| it.line(|slot| self.node_at(slot)));
+        }
+        // A node that follows this answer is no longer connected to removed members. So it must find the entries of the
+        // epoch here.
+        self.generation.answer(request).filter(|_| self.group.mode() != Mode::Behind)
+    }
+
+    fn figures(&self) -> Vec<(&'static str, u64)> {
+        self.council.map(|it| it.figures(|slot| self.node_at(slot))).unwrap_or_default()
+    }
+
+    fn council_progress(&self) -> Option<(Index, usize)> {
+        self.council.map(|it| (it.committed, it.waiting))
+    }
+
+    /// The replica follows the charter's rules number with the next opening, and the lower number is shown.
+    fn named_figures(&self) -> Vec<(String, u64)> {
+        let Some(CouncilView { mut rules, .. }) = self.council else { return Vec::new() };
+        let of_replica = self.group.replica().state().rules_number();
+        rules.number = rules.number.min(of_replica.unwrap_or(rules.number));
+        rules.figures(&|slot| self.node_at(slot))
+    }
+
+    fn step<X: Outbox<replica::Output>>(
+        &mut self,
+        now: Now,
+        input: replica::Input<'_, S::Command>,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        self.step_group(now, Input::Replica(input), out)
+    }
+}
+
+/// A machine for the driver of such a node: a [`GroupCore`], or one with something beside it.
+pub trait GroupHolder<S: Service<Command: Codec>>: Core<S> {
+    /// The machine of the group.
+    fn inner(&self) -> &GroupCore<S>;
+
+    /// The machine of the group, to step.
+    fn inner_mut(&mut self) -> &mut GroupCore<S>;
+}
+
+impl<S: Service<Command: Codec>> GroupHolder<S> for GroupCore<S> {
+    fn inner(&self) -> &GroupCore<S> {
+        self
+    }
+
+    fn inner_mut(&mut self) -> &mut GroupCore<S> {
+        self
+    }
+}
+
+impl<S: Service<Command: Codec> + Mergeable> GroupHolder<S> for DegradedCore<S, GroupCore<S>> {
+    fn inner(&self) -> &GroupCore<S> {
+        self.inner_core()
+    }
+
+    fn inner_mut(&mut self) -> &mut GroupCore<S> {
+        self.inner_core_mut()
+    }
+}
+
+/// Separates the outputs of the replica from those of the group.
+struct Split<'a, X> {
+    out: &'a mut X,
+    others: Vec<Output>,
+}
+
+impl<X: Outbox<replica::Output>> Outbox<Output> for Split<'_, X> {
+    fn is_empty(&self) -> bool {
+        self.out.is_empty()
+    }
+
+    fn room(&self) -> usize {
+        self.out.room()
+    }
+
+    fn push(&mut self, output: Output) {
+        match output {
+            Output::Replica(output) => self.out.push(output),
+            other => self.others.push(other),
+        }
+    }
+
+    fn event(&mut self, event: Event) {
+        self.out.event(event);
+    }
+}

@@ -1,0 +1,364 @@
+//! Which members take part, and the proof of it.
+//!
+//! The configuration file lists all nodes that may belong to the group. PBFT decides which of them do. Each change ends the
+//! council and begins the next *generation* of it, with the new members, from the last state of the old one. A node that
+//! finds out about a new generation writes it down, stops, and must be started again: [`MEMBERS_CHANGED`].
+//!
+//! A generation is believed if more members have signed the last checkpoint than may lie, by the keys in this node's file.
+//! So a node that joins, or that was away, can get it from any other node ([`Search`]).
+
+use super::{Rules, StartError};
+use crate::clock::random;
+use crate::config::council::Config as CouncilConfig;
+use crate::config::hybrid::{Config, as_client};
+use crate::disk::snapshot::{Key, Snapshots};
+use crate::disk::{Disk, RealDisk};
+use crate::group::council::{self, Beginning};
+use crate::service::Service;
+use crate::signing::{PublicKey, Roll, SignedStable, Verifier, state_digest};
+use crate::text::{hex, unhex};
+use crate::wire::diagnostics;
+use crate::wire::generation::group_of;
+use quorate::codec::Codec;
+use quorate::id::{GroupId, Members, NodeId, Slot};
+use quorate::limits::Limits;
+use quorate::quorum;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::Path;
+
+/// Why a node has stopped that must be started again: the members of its group have changed.
+pub const MEMBERS_CHANGED: &str = "the members of the group have changed; start the node again";
+
+/// How many bytes of a generation one answer contains.
+const PART: usize = 64 << 10;
+/// The most parts that a node fetches.
+const PARTS: u64 = 256;
+
+/// The members that take part.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Generation {
+    number: u32,
+    members: Members,
+    /// None for the members that founded the group.
+    end: Option<End>,
+}
+
+/// The end of the council before.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+struct End {
+    members: Vec<(Slot, PublicKey)>,
+    stable: SignedStable,
+    state: Vec<u8>,
+}
+
+impl Generation {
+    /// The first generation: all members in the file.
+    fn first(config: &Config) -> Self {
+        let members = config.council.members.iter().map(|it| Slot::new(it.slot)).collect();
+        Self { number: 0, members, end: None }
+    }
+
+    /// How often the members have changed.
+    #[must_use]
+    pub const fn number(&self) -> u32 {
+        self.number
+    }
+
+    /// The members.
+    #[must_use]
+    pub const fn members(&self) -> Members {
+        self.members
+    }
+
+    /// The generation that follows the one of this council, if that has ended.
+    pub(super) fn after<S: Service<Command: Codec>>(
+        council: &council::Member<Rules<S>>,
+    ) -> Option<Self> {
+        let (stable, state) = council.last_state()?;
+        let charter = council.council().state().charter();
+        let members = council.verifier().member_keys();
+        let end = End { members, stable: stable.clone(), state: state.to_vec() };
+        Some(Self { number: charter.generation(), members: charter.members(), end: Some(end) })
+    }
+
+    /// Whether correct members have signed this, by the keys in the node's file.
+    #[must_use]
+    pub fn is_proved<S: Service<Command: Codec>>(&self, config: &Config) -> bool {
+        let Some(End { members, stable, state }) = &self.end else { return false };
+        let listed = |slot: Slot, key: &PublicKey| {
+            let mut all = config.council.members.iter();
+            all.any(|it| {
+                it.slot == slot.number() && it.key.parse().is_ok_and(|it: PublicKey| it == *key)
+            })
+        };
+        let known = members.iter().filter(|(slot, key)| listed(*slot, key));
+        let known: Members = known.map(|(slot, _)| *slot).collect();
+        let signers = stable.stable.signers.minus(stable.stable.signers.minus(known));
+        let Ok(roll) = Roll::new(members) else { return false };
+        let Some(before) = self.number.checked_sub(1) else { return false };
+        let machine = quorate::pbft::Config::lan(Slot::new(0), roll.members(), 0);
+        let scope = roll.scope(group_of(GroupId::new(config.node.group.id), before), 1, 0);
+        let verifier = Verifier::new(roll, scope, &machine);
+        signers.len() > quorum::liars(config.council.members.len())
+            && verifier.stable(stable.clone(), true).is_ok()
+            && state_digest(state) == stable.stable.checkpoint.state
+            && self.is_in::<S>(state, stable)
+    }
+
+    /// Whether the charter in a state says the same.
+    fn is_in<S: Service<Command: Codec>>(&self, state: &[u8], stable: &SignedStable) -> bool {
+        let rules = Rules::<S>::new(self.members, &Limits::default());
+        let charter = council::state_in(stable.stable.checkpoint, state, rules);
+        charter.is_some_and(|it| {
+            (it.charter().generation(), it.charter().members()) == (self.number, self.members)
+        })
+    }
+
+    pub(crate) fn beginning(&self) -> Beginning {
+        let floor = self.end.as_ref().map(|it| (it.stable.stable.checkpoint, it.state.clone()));
+        Beginning { generation: self.number, floor }
+    }
+}
+
+/// The configuration of the council with these members, which is the one after so many others.
+///
+/// # Errors
+/// [`StartError::Members`] if the file lacks a member, and [`StartError::Removed`] if it lacks the key of a removed one.
+pub fn council_of(
+    config: &Config,
+    number: u32,
+    members: Members,
+) -> Result<CouncilConfig, StartError> {
+    let mut council = config.council.clone();
+    council.group = group_of(council.group, number);
+    council.members.retain(|it| members.contains(Slot::new(it.slot)));
+    let mut missing = members.minus(council.members.iter().map(|it| Slot::new(it.slot)).collect());
+    for member in &config.removed {
+        let slot = Slot::new(member.slot);
+        if missing.contains(slot) {
+            missing = missing.without(slot);
+            council.clients.push(as_client(member));
+            council.members.push(member.clone());
+        }
+    }
+    let ids = config.node.member_ids();
+    match missing.iter().next().map(|slot| ids.get(slot.position())) {
+        None => Ok(council),
+        Some(Some(id)) => Err(StartError::Removed(NodeId::new(*id))),
+        Some(None) => Err(StartError::Members(missing)),
+    }
+}
+
+/// The configuration of the council as it is now, from what nodes have answered under [`diagnostics::GENERATION`]. None if fewer
+/// of them say the same than one correct node needs.
+#[must_use]
+pub fn present_council(config: &Config, answers: &[Present]) -> Option<CouncilConfig> {
+    let most = quorum::liars(config.council.members.len());
+    let is_sure = |it: &&Present| {
+        let same =
+            |other: &&Present| (other.generation, other.members) == (it.generation, it.members);
+        answers.iter().filter(same).count() > most
+    };
+    let newest = answers.iter().filter(is_sure).max()?;
+    council_of(config, newest.generation, newest.members).ok()
+}
+
+/// What a node says of the present members: how often they have changed, and who they are.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[non_exhaustive]
+pub struct Present {
+    /// How often the members have changed.
+    pub generation: u32,
+    /// The members.
+    pub members: Members,
+    /// The length of the proof.
+    length: usize,
+}
+
+impl Present {
+    /// Reads the answer to a request under the number [`diagnostics::GENERATION`].
+    #[must_use]
+    pub fn read(answer: &str) -> Option<Self> {
+        let mut words = answer.split(' ');
+        let generation = words.next()?.parse().ok()?;
+        let members = Members::from_bits(words.next()?.parse().ok()?);
+        Some(Self { generation, members, length: words.next()?.parse().ok()? })
+    }
+}
+
+/// What a node answers to others that ask for the generation: first its number and length, then its parts.
+pub(super) struct Answers {
+    number: u32,
+    members: Members,
+    bytes: Vec<u8>,
+}
+
+impl Answers {
+    pub(super) fn new(generation: &Generation) -> Self {
+        let bytes = postcard::to_stdvec(generation).unwrap_or_default();
+        Self { number: generation.number, members: generation.members, bytes }
+    }
+
+    pub(super) fn answer(&self, request: u64) -> Option<String> {
+        match diagnostics::GENERATION.checked_sub(request)? {
+            0 => Some(format!("{} {} {}", self.number, self.members.bits(), self.bytes.len())),
+            nth => {
+                let part = self.bytes.chunks(PART).nth(usize::try_from(nth).ok()?.checked_sub(1)?);
+                part.map(hex)
+            }
+        }
+    }
+}
+
+/// Asks the other nodes, one after the other, whether there is a newer generation.
+///
+/// A node leaves its council for a newer one only if `f + 1` members of the newer one say that they take part in it. At least
+/// one of them is correct, and has the entries with which the present epoch began. Before that, a removed member may be the
+/// only one that has them, and only the older council is connected to it.
+#[derive(Debug)]
+pub struct Search {
+    /// The nodes, each with its slot if that is known.
+    nodes: Vec<(String, Option<Slot>)>,
+    /// In which generation each node takes part, as it says.
+    said: BTreeMap<Slot, u32>,
+    /// How many nodes to ask without a pause, because one has spoken of a newer generation.
+    hurries: usize,
+    /// The newest generation that is known.
+    known: Option<u32>,
+    /// The node that is asked, how many parts it has sent, and these parts.
+    at: usize,
+    parts: u64,
+    length: usize,
+    bytes: Vec<u8>,
+}
+
+impl Search {
+    /// A search among all nodes in the file. `known` is the generation that this node takes part in, if it does.
+    #[must_use]
+    pub fn new(config: &Config, known: Option<u32>) -> Self {
+        let ids = config.node.member_ids();
+        let slot_of = |id: u64| {
+            let place = ids.iter().position(|it| *it == id)?;
+            u8::try_from(place).ok().map(Slot::new)
+        };
+        let others = config.node.members.iter().filter(|it| it.id != config.node.node.id);
+        let nodes: Vec<_> = others.map(|it| (it.address.clone(), slot_of(it.id))).collect();
+        let at = usize::try_from(random()).unwrap_or_default();
+        let at = at.checked_rem(nodes.len()).unwrap_or(0);
+        let (said, bytes) = (BTreeMap::new(), Vec::new());
+        Self { nodes, said, hurries: 0, known, at, parts: 0, length: 0, bytes }
+    }
+
+    /// The same search among these nodes.
+    #[must_use]
+    pub fn among(mut self, addresses: Vec<String>) -> Self {
+        (self.nodes, self.at) = (addresses.into_iter().map(|it| (it, None)).collect(), 0);
+        self
+    }
+
+    /// Which node to ask next, under which [number](diagnostics::request_under).
+    #[must_use]
+    pub fn next(&self) -> (&str, u64) {
+        let address = self.nodes.get(self.at).map_or("", |it| &it.0);
+        (address, diagnostics::GENERATION.saturating_sub(self.parts))
+    }
+
+    /// Whether to ask on at once. Otherwise pause before the next question.
+    #[must_use]
+    pub const fn is_fetching(&self) -> bool {
+        self.parts > 0 || self.hurries > 0
+    }
+
+    /// Takes the answer. Returns a newer generation to which this node belongs, once one is found and proved.
+    pub fn hear<S: Service<Command: Codec>>(
+        &mut self,
+        config: &Config,
+        answer: Option<String>,
+    ) -> Option<Generation> {
+        let has_more = answer.is_some_and(|it| self.take(&it));
+        if has_more && self.bytes.len() < self.length {
+            return None;
+        }
+        let bytes = std::mem::take(&mut self.bytes);
+        let found = postcard::from_bytes::<Generation>(&bytes).ok().filter(|_| has_more);
+        (self.parts, self.length) = (0, 0);
+        self.hurries = self.hurries.saturating_sub(1);
+        self.at = self.at.saturating_add(1).checked_rem(self.nodes.len()).unwrap_or(0);
+        let found = found.filter(|it| {
+            let is_newer = self.known.is_none_or(|known| it.number > known);
+            is_newer && it.members.contains(config.council.me) && it.is_proved::<S>(config)
+        })?;
+        if self.known.is_none() || self.is_confirmed(&found) {
+            return Some(found);
+        }
+        if self.hurries == 0 {
+            self.hurries = self.nodes.len();
+        }
+        None
+    }
+
+    /// Whether enough members of a generation say that they take part in it.
+    fn is_confirmed(&self, found: &Generation) -> bool {
+        let is_there = |it: &(&Slot, &u32)| found.members.contains(*it.0) && *it.1 >= found.number;
+        self.said.iter().filter(is_there).count() > quorum::liars(found.members.len())
+    }
+
+    /// Takes a part. Returns whether it was the expected one.
+    fn take(&mut self, answer: &str) -> bool {
+        if self.parts == 0 {
+            let Some(present) = Present::read(answer) else { return false };
+            if let Some((_, Some(slot))) = self.nodes.get(self.at) {
+                self.said.insert(*slot, present.generation);
+            }
+            (self.parts, self.length) = (1, present.length);
+            let is_newer = self.known.is_none_or(|known| present.generation > known);
+            return is_newer && self.length > 0 && self.length.div_ceil(PART) as u64 <= PARTS;
+        }
+        let Some(part) = unhex(answer) else { return false };
+        let expected = PART.min(self.length.saturating_sub(self.bytes.len()));
+        self.parts = self.parts.saturating_add(1);
+        self.bytes.extend_from_slice(&part);
+        part.len() == expected
+    }
+}
+
+/// The folder with the newest generation that the node knows.
+pub(crate) struct Generations<D: Disk = RealDisk>(Snapshots<D>);
+
+impl Generations {
+    /// Opens the folder in the data folder of the council.
+    pub(crate) fn open(data: &Path) -> Result<Self, StartError> {
+        let disk = RealDisk::open(data.join("members"));
+        let disk = disk.map_err(|error| StartError::Generation(error.into()))?;
+        Snapshots::open(disk).map(Self).map_err(StartError::Generation)
+    }
+}
+
+impl<D: Disk> Generations<D> {
+    /// The newest generation. The first one is written down when the group begins, so that nodes which are added to the
+    /// file later do not count as founders.
+    pub(crate) fn newest_or_first(&self, config: &Config) -> Result<Generation, StartError> {
+        match self.newest()? {
+            Some(generation) => Ok(generation),
+            None => {
+                let first = Generation::first(config);
+                self.save(&first)?;
+                Ok(first)
+            }
+        }
+    }
+
+    pub(crate) fn newest(&self) -> Result<Option<Generation>, StartError> {
+        let newest = self.0.newest().map_err(StartError::Generation)?;
+        let read = |(_, bytes): (Key, Vec<u8>)| postcard::from_bytes(&bytes);
+        newest.map(read).transpose().map_err(|_| StartError::Record)
+    }
+
+    pub(crate) fn save(&self, generation: &Generation) -> Result<(), StartError> {
+        let key = Key { index: generation.number.into(), term: 0, digest: 0 };
+        let bytes = postcard::to_stdvec(generation).map_err(|_| StartError::Record)?;
+        self.0.save(key, &bytes).map_err(StartError::Generation)?;
+        self.0.remove_older(key).map_err(StartError::Generation)
+    }
+}

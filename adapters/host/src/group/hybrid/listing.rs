@@ -1,0 +1,112 @@
+//! The clients in a node's file, beside those that the group [lists](Clients): what the member offers, and where they differ.
+
+use crate::config::hybrid::Config;
+use crate::service::Service;
+use crate::signing::{PublicKey, Verifier};
+use quorate::group::{Clients, Listed, Listing, OFFERED, Offer, lister_of};
+use quorate::id::{ClientId, Slot};
+use quorate::lease::Name;
+use std::collections::BTreeMap;
+
+/// The most differences that a node names one by one.
+const NAMED: usize = 8;
+
+/// The key and the holder of each `[[client]]`.
+pub(crate) struct Tables(BTreeMap<ClientId, (PublicKey, Option<Name>)>);
+
+impl Tables {
+    pub(crate) fn of(config: &Config) -> Self {
+        let holders: BTreeMap<_, _> = config.holders.iter().copied().collect();
+        let table = |(client, key)| (client, (key, holders.get(&client).copied()));
+        Self(config.clients().map(table).collect())
+    }
+
+    /// The first clients that the group lacks. Client zero follows the last one.
+    pub(super) fn offer<S: Service>(&self, listed: &Clients) -> Offer<S::Command> {
+        let all =
+            self.0.iter().map(|(client, (key, holder))| (*client, Some(*key.bytes()), *holder));
+        let new = all.chain([(ClientId::ZERO, None, None)]).filter(|it| listed.get(it.0).is_none());
+        let mut offer = Offer::new();
+        for (client, key, holder) in new.take(OFFERED) {
+            let _ = offer.push(Listing::new(client, key, holder, S::list_client(client, holder)));
+        }
+        offer
+    }
+
+    /// Where the file differs from the group, in lines that say what to do.
+    pub(super) fn differences(&self, listed: &Clients) -> Vec<String> {
+        let in_file = self.0.iter().filter_map(|(client, table)| match listed.get(*client) {
+            Some(it) => difference(client.number(), *table, it),
+            None => listed.is_complete().then(|| {
+                format!(
+                    "client {} is in this file and not in the group, so its commands wait; put the same [[client]] into the \
+                     files of the other nodes, or add it with `quorate council client`",
+                    client.number()
+                )
+            }),
+        });
+        let deleted =
+            listed.iter().filter(|it| !it.1.is_from_operator && !self.0.contains_key(&it.0));
+        let deleted = deleted.map(|(client, _)| {
+            let id = client.number();
+            format!(
+                "client {id} is in the group and not in this file, so it cannot connect to this node; add its [[client]], or lock it out \
+                 with `quorate council client {id} --remove`"
+            )
+        });
+        let mut all = in_file.chain(deleted);
+        let mut lines: Vec<_> = all.by_ref().take(NAMED).collect();
+        let more = all.count();
+        lines.extend(
+            (more > 0)
+                .then(|| format!("{more} more clients differ between this file and the group")),
+        );
+        lines
+    }
+}
+
+fn difference(
+    id: u64,
+    (key, holder): (PublicKey, Option<Name>),
+    listed: &Listed,
+) -> Option<String> {
+    let advice =
+        format!("correct the file, or change the group with `quorate council client {id}`");
+    Some(if listed.key.is_none() {
+        format!(
+            "the operator has locked out client {id}, so its [[client]] has no effect; delete it"
+        )
+    } else if listed.holder != holder {
+        let (group, file) = (holder_words(listed.holder), holder_words(holder));
+        format!(
+            "client {id} has {file} in this file and {group} in the group, which counts; {advice}"
+        )
+    } else if listed.key == Some(*key.bytes()) {
+        return None;
+    } else {
+        let counts = if listed.is_from_operator { "the operator's" } else { "this file's" };
+        format!(
+            "client {id} has another `key` in this file than in the group, and this node accepts {counts}; {advice}"
+        )
+    })
+}
+
+pub(super) fn holder_words(holder: Option<Name>) -> String {
+    holder.map_or_else(|| "no `holder`".to_owned(), |it| format!("`holder = {:?}`", it.as_str()))
+}
+
+/// Tells the verifier what the group has listed. Returns the clients whose keys may have changed.
+pub(super) fn give_keys(listed: &Clients, verifier: &Verifier) -> Vec<ClientId> {
+    let of_files = listed.iter().filter(|it| !it.1.is_from_operator);
+    verifier.accept_foreign_clients(
+        of_files.filter_map(|(client, it)| Some((client, PublicKey::new(it.key?)))),
+    );
+    verifier.replace_client_keys(&keys(listed, &verifier.member_keys()))
+}
+
+/// The keys that count instead of the file's: what the operator has listed, and those with which members sign their offers.
+fn keys(listed: &Clients, members: &[(Slot, PublicKey)]) -> Vec<(ClientId, Option<PublicKey>)> {
+    let of_operator = listed.iter().filter(|it| it.1.is_from_operator);
+    let of_operator = of_operator.map(|(client, it)| (client, it.key.map(PublicKey::new)));
+    of_operator.chain(members.iter().map(|(slot, key)| (lister_of(*slot), Some(*key)))).collect()
+}

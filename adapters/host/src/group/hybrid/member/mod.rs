@@ -1,0 +1,511 @@
+//! The member: a node with its log, and beside it a member of the council that governs the log.
+
+mod clients;
+
+use super::chunks::{self, Copies, Message, Next, Place};
+use super::core::{CouncilView, Errand, GroupCore, GroupHolder};
+use super::generation::Generation;
+use super::pauses::Pauses;
+use super::reads::Reads;
+use super::rules::{Decided, Epoch, Rules};
+use crate::clock::Pulse;
+use crate::group::Stopped;
+use crate::group::council::{self, Answered, Asked, Heard, check};
+use crate::group::raft::driver;
+use crate::legacy::work::{self, Work};
+use crate::observer::Durations;
+use crate::service::Service;
+use crate::signing::{Accusation, LogHash, Reply, Signer, Verifier};
+use crate::storage::council::Done;
+use crate::wire::protocol::MemberMessage;
+use quorate::codec::Codec;
+use quorate::council::Work as CouncilWork;
+use quorate::group::{Answer, Checkpoint, Decree, Fetch, Group, Input, Mode, Segment, client_of};
+use quorate::hlc::Stamp;
+use quorate::id::{ClientId, GroupId, Index, Members, Slot};
+use quorate::replica::{Entry, Outcome};
+use quorate::state_machine::Position;
+use quorate::time::{Instant, Now, Span};
+use quorate::{Event, pbft};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A packet between members. The sender is known by its connection.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(bound(deserialize = "C: serde::de::DeserializeOwned"))]
+pub enum Packet<C> {
+    /// A packet of the council.
+    Council(council::Packet),
+    /// A frame with a message of Raft.
+    Log(#[serde(with = "crate::wire::protocol::bytes")] Vec<u8>),
+    /// Asks for entries.
+    Fetch(Fetch),
+    /// Entries that were asked for.
+    Segment(Segment, Vec<Entry<C>>),
+    /// Asks for the state of the log at a checkpoint.
+    NeedState(Checkpoint),
+    /// The state that was asked for.
+    State(#[serde(with = "crate::wire::protocol::bytes")] Vec<u8>),
+}
+
+impl<C> Packet<C> {
+    /// Whether the packet may be long and is useful only to a member that has asked for it.
+    #[must_use]
+    pub const fn is_bulk(&self) -> bool {
+        match self {
+            Self::Council(packet) => packet.is_bulk(),
+            Self::Segment(..) | Self::State(_) => true,
+            Self::Log(_) | Self::Fetch(_) | Self::NeedState(_) => false,
+        }
+    }
+}
+
+/// What the runtime must do for the council, in any order except that the tasks for the disk keep theirs. What the node
+/// itself does goes through its [`Wires`](work::Wires).
+#[derive(Debug)]
+pub enum Effect<C> {
+    /// Send to each of these members. The packet may be lost.
+    Send(Members, Packet<C>),
+    /// Send to a client of critical commands, if it is connected.
+    Reply(Arc<Reply>),
+    /// Pass to the council's [`Store::perform`](crate::storage::council::Store::perform).
+    Disk(crate::storage::council::Task),
+    /// Report that a member lies, with the proof.
+    Accuse(Box<Accusation>),
+    /// Log a change that matters to the operators of the group.
+    Told(pbft::Output),
+    /// An event inside the council, for metrics and debugging.
+    Event(Event),
+}
+
+/// The least time between two answers to one member: with entries, with a state, and with a chunk of one.
+const BETWEEN_SEGMENTS: Span = Span::micros(200);
+const BETWEEN_STATES: Span = Span::millis(100);
+const BETWEEN_CHUNKS: Span = Span::millis(1);
+
+fn send_state<C>(to: Slot, bytes: Option<Vec<u8>>) -> Option<Effect<C>> {
+    bytes.map(|it| Effect::Send(Members::only(to), Packet::State(it)))
+}
+
+/// How many accepted commands of one client may wait for their responses. Programs that share a key have one each.
+const ACCEPTED: usize = 64;
+
+/// A critical command that the council has accepted and that has not taken effect here.
+struct Accepted {
+    /// The council's reply, which says only that the command was accepted, and the name of the request.
+    reply: Arc<Reply>,
+    name: Vec<u8>,
+}
+
+/// A member, without its sockets and threads.
+pub struct Member<S: Service<Command: Codec>, M = GroupCore<S>> {
+    me: Slot,
+    group: GroupId,
+    others: Members,
+    council: council::Member<Rules<S>>,
+    node: Work<S, M>,
+    accepted: BTreeMap<(ClientId, Index), Accepted>,
+    /// The last position of the council that the group knows.
+    followed: Option<Index>,
+    /// The requests of other members: for entries, for a state, and for a chunk of one.
+    segments: Pauses<Fetch>,
+    states: Pauses<Checkpoint>,
+    chunks: Pauses<Place>,
+    copies: Copies,
+    clients: clients::Listing,
+    reads: Reads<S>,
+}
+
+impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
+    /// A member, from what was recovered.
+    #[must_use]
+    pub fn new(group: GroupId, council: council::Member<Rules<S>>, node: Work<S, M>) -> Self {
+        let config = council.council().pbft().config();
+        let (me, others) = (config.me, config.members.without(config.me));
+        Self {
+            me,
+            group,
+            others,
+            council,
+            node,
+            accepted: BTreeMap::new(),
+            followed: None,
+            segments: Pauses::new(BETWEEN_SEGMENTS),
+            states: Pauses::new(BETWEEN_STATES),
+            chunks: Pauses::new(BETWEEN_CHUNKS),
+            copies: Copies::default(),
+            clients: clients::Listing::default(),
+            reads: Reads::new(),
+        }
+    }
+
+    /// The group.
+    #[must_use]
+    pub fn group(&self) -> &Group<S, LogHash> {
+        self.node.core().inner().group()
+    }
+
+    /// The member of the council.
+    #[must_use]
+    pub const fn council(&self) -> &council::Member<Rules<S>> {
+        &self.council
+    }
+
+    /// The members that follow those of this council. None until the council has ended, its last checkpoint is stable, and
+    /// this node holds the beginning of the epoch: removed members are not connected to the next council.
+    pub(crate) fn next_generation(&self) -> Option<Generation> {
+        let council = self.council.council();
+        let has_opening = || {
+            let group = self.group();
+            let epoch = council.state().charter().opening().epoch;
+            group.opening().epoch == epoch && group.mode() != Mode::Behind
+        };
+        (council.has_ended() && has_opening()).then(|| Generation::after(&self.council)).flatten()
+    }
+
+    /// Answers other nodes that ask for the members.
+    pub(crate) fn tell(&mut self, generation: &Generation) {
+        self.node.step_core(|core, _| core.inner_mut().tell(generation));
+    }
+
+    pub(crate) fn show_syncs(&mut self, syncs: Arc<Durations>) {
+        self.node.show_syncs(syncs);
+    }
+
+    pub(crate) fn show_pulse(&mut self, pulse: Option<Pulse>) {
+        self.node.show_pulse(pulse);
+    }
+
+    /// Takes an event of the council, for the log and the counters of the node.
+    pub(crate) fn observe(&mut self, now: Now, event: Event) {
+        self.node.observe(now, event);
+    }
+
+    /// The verifier of the council, for use on any thread.
+    #[must_use]
+    pub fn verifier(&self) -> Arc<Verifier> {
+        self.council.verifier()
+    }
+
+    /// The signer of the member.
+    #[must_use]
+    pub fn signer(&self) -> Arc<Signer> {
+        self.council.signer()
+    }
+
+    /// Begins to take part. Call this once, first.
+    pub fn wake(&mut self, now: Now, effects: &mut Vec<Effect<S::Command>>) {
+        let mut all = Vec::new();
+        self.council.wake(now, &mut all);
+        self.go_on(now, all, effects);
+    }
+
+    /// When to call [`turn`](Self::turn) even if nothing happens.
+    #[must_use]
+    pub fn deadline(&self) -> Option<Instant> {
+        [
+            self.node.deadline(),
+            self.council.deadline(),
+            self.segments.deadline(),
+            self.chunks.deadline(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
+    }
+
+    /// Handles a checked packet of the council, or a client's critical request.
+    pub fn hear(
+        &mut self,
+        now: Now,
+        from: Slot,
+        heard: Heard<Rules<S>>,
+        effects: &mut Vec<Effect<S::Command>>,
+    ) {
+        let heard = match heard {
+            Heard::Request(request) if !self.admits(&request) => return,
+            Heard::Request(request) if council::reads_the_log(&request.signed.command) => {
+                // Replies may be long, so a member cannot cause them by forwarding a read.
+                if !self.others.contains(from) {
+                    self.reads.push(now.mono, request);
+                }
+                return self.go_on(now, Vec::new(), effects);
+            }
+            other => other,
+        };
+        if let Heard::Request(request) = &heard
+            && let CouncilWork::Command(Decree::Critical(_)) = &request.request.work
+            && self
+                .council
+                .council()
+                .answer(request.request.client)
+                .is_none_or(|last| last.sequence < request.request.sequence)
+        {
+            let (client, sequence) = (request.request.client, request.request.sequence);
+            self.feed(now, Input::Request { client, sequence });
+        }
+        let mut all = Vec::new();
+        self.council.hear(now, from, heard, &mut all);
+        self.go_on(now, all, effects);
+    }
+
+    /// Handles any other packet of a member. Returns the event for the node that it contains, if it does.
+    pub fn receive(
+        &mut self,
+        now: Now,
+        from: Slot,
+        packet: Packet<S::Command>,
+        effects: &mut Vec<Effect<S::Command>>,
+    ) -> Option<work::Event<S>> {
+        match packet {
+            Packet::Council(_) => {}
+            Packet::Log(frame) => {
+                let message = MemberMessage::of_frame(&frame, self.group).ok()?;
+                return Some(work::Event::Driver(driver::Event::Member(from, message)));
+            }
+            Packet::Fetch(request) => {
+                let request = self.segments.admit(now.mono, from, request)?;
+                self.feed(now, Input::Fetch { from, request });
+            }
+            Packet::Segment(segment, entries) => {
+                self.feed(now, Input::Segment { from, segment, entries: &entries })
+            }
+            Packet::NeedState(checkpoint) => {
+                let checkpoint = self.states.admit(now.mono, from, checkpoint)?;
+                let state = self.group().state_at(&checkpoint);
+                effects
+                    .extend(send_state(from, state.and_then(|it| chunks::begin(checkpoint, it))));
+            }
+            Packet::State(bytes) => match Message::from_bytes(&bytes) {
+                Some(Message::Want(place)) => self.send_chunk(now, from, place, effects),
+                Some(Message::Chunk(place, length, chunk)) => {
+                    match self.copies.take(from, place, length, chunk)? {
+                        Next::Ask(request) => effects.extend(send_state(from, Some(request))),
+                        Next::Whole(state) => self.feed(now, Input::State(&state)),
+                    }
+                }
+                None => self.feed(now, Input::State(&bytes)),
+            },
+        }
+        self.go_on(now, Vec::new(), effects);
+        None
+    }
+
+    fn feed(&mut self, now: Now, input: Input<'_, S::Command, LogHash>) {
+        self.node.step_observed(now, |core, out| core.inner_mut().feed(now, input, out));
+    }
+
+    fn send_chunk(
+        &mut self,
+        now: Now,
+        to: Slot,
+        place: Place,
+        effects: &mut Vec<Effect<S::Command>>,
+    ) {
+        let Some(place) = self.chunks.admit(now.mono, to, place) else { return };
+        let state = self.group().state_at(&place.checkpoint);
+        effects.extend(send_state(to, state.and_then(|it| chunks::chunk(place, it))));
+    }
+
+    /// Reports what the council's disk has made durable.
+    pub fn done(&mut self, now: Now, done: Done, effects: &mut Vec<Effect<S::Command>>) {
+        let mut all = Vec::new();
+        self.council.done(now, done, &mut all);
+        self.go_on(now, all, effects);
+    }
+
+    /// Reports that the council's disk has failed. The member stops for good.
+    pub fn disk_failed(&mut self, now: Now, effects: &mut Vec<Effect<S::Command>>) {
+        let mut all = Vec::new();
+        self.council.disk_failed(now, &mut all);
+        self.go_on(now, all, effects);
+    }
+
+    /// Handles the events of the node and the passing of time. Returns `false` once the node was asked to stop and may.
+    ///
+    /// # Errors
+    /// [`Stopped`], if the node must end.
+    pub fn turn(
+        &mut self,
+        now: Now,
+        events: impl Iterator<Item = work::Event<S>>,
+        effects: &mut Vec<Effect<S::Command>>,
+    ) -> Result<bool, Stopped> {
+        while let Some((from, request)) = self.segments.take_due(now.mono) {
+            self.receive(now, from, Packet::Fetch(request), effects);
+        }
+        while let Some((from, place)) = self.chunks.take_due(now.mono) {
+            self.send_chunk(now, from, place, effects);
+        }
+        let goes_on = self.node.turn(now, events)?;
+        let mut all = Vec::new();
+        if self.council.deadline().is_some_and(|at| at <= now.mono) {
+            self.council.tick(now, &mut all);
+        }
+        self.go_on(now, all, effects);
+        if let Some(why) = self.council.council().pbft().stopped() {
+            return Err(Stopped::of_machine("the council's member", why));
+        }
+        Ok(goes_on)
+    }
+
+    /// Tells the group what the council has decided and the council what the group wants, until neither has news.
+    fn go_on(
+        &mut self,
+        now: Now,
+        mut new: Vec<council::Effect>,
+        effects: &mut Vec<Effect<S::Command>>,
+    ) {
+        loop {
+            for effect in new.drain(..) {
+                effects.extend(self.translate(effect));
+            }
+            let executed = self.council.council().executed();
+            if self.followed != Some(executed) {
+                self.followed = Some(executed);
+                let charter = self.council.council().state().charter();
+                self.node.step_observed(now, |core, out| {
+                    core.inner_mut().follow(now, charter, out);
+                });
+            }
+            let has_offered = self.follow_clients(now, &mut new, effects);
+            self.serve_reads(now, effects);
+            let errands = self.node.step_core(|core, _| core.inner_mut().take_errands());
+            if errands.is_empty() && new.is_empty() && !has_offered {
+                break;
+            }
+            for errand in errands {
+                match errand {
+                    Errand::Decree(sequence, decree) => {
+                        self.submit(now, (client_of(self.me), sequence), decree, &mut new, effects);
+                    }
+                    Errand::Fetch(to, request) => {
+                        effects.push(Effect::Send(Members::only(to), Packet::Fetch(request)));
+                    }
+                    Errand::Segment(to, segment, entries) => {
+                        let packet = Packet::Segment(segment, entries);
+                        effects.push(Effect::Send(Members::only(to), packet));
+                    }
+                    Errand::EndTurn => self.council.end_turn(),
+                    Errand::State(checkpoint) => {
+                        self.copies.want(Some(checkpoint));
+                        // All are asked, because some may lie and others may not have it.
+                        effects.push(Effect::Send(self.others, Packet::NeedState(checkpoint)));
+                    }
+                }
+            }
+        }
+        if self.group().mode() != Mode::Behind {
+            self.copies.want(None);
+        }
+        self.answer_accepted(effects);
+        let (council, pbft) = (self.council.council(), self.council.council().pbft());
+        let view = CouncilView {
+            view: pbft.view(),
+            primary: pbft.primary(),
+            is_active: pbft.is_active(),
+            committed: pbft.committed(),
+            waiting: council.waiting(),
+            accused: self.council.accused(),
+            rules: self.council.rules().unwrap_or_default(),
+            ahead: now.wall.map_or(Span::ZERO, |it| {
+                council.at().stamp.since(Stamp::at_millis(it.as_millis()))
+            }),
+        };
+        self.node.step_core(|core, _| core.inner_mut().note_council(view));
+    }
+
+    fn serve_reads(&mut self, now: Now, effects: &mut Vec<Effect<S::Command>>) {
+        let (group, council) = (self.node.core().inner().group(), &mut self.council);
+        let wishes = self.reads.serve(now.mono, group, |request, at, answer| {
+            effects.extend(council.unordered_reply(now, request, at, answer).map(Effect::Reply));
+        });
+        if wishes {
+            self.feed(now, Input::Wish);
+        }
+    }
+
+    /// Sends a request of this member to all members of the council, itself included.
+    fn submit(
+        &mut self,
+        now: Now,
+        (client, sequence): (ClientId, u64),
+        decree: Decree<S::Command>,
+        new: &mut Vec<council::Effect>,
+        effects: &mut Vec<Effect<S::Command>>,
+    ) {
+        let asked = Asked::<_, ()>::Command(decree).to_bytes();
+        let Some(signed) = asked.and_then(|it| self.signer().request(client, sequence, &it)) else {
+            return;
+        };
+        let packet = council::Packet::Request(Box::new(signed));
+        effects.push(Effect::Send(self.others, Packet::Council(packet.clone())));
+        let verifier = self.council.verifier();
+        for heard in check::<Rules<S>>(&verifier, vec![packet]).flatten() {
+            self.council.hear(now, self.me, heard, new);
+        }
+    }
+
+    fn translate(&mut self, effect: council::Effect) -> Option<Effect<S::Command>> {
+        Some(match effect {
+            council::Effect::Send(to, packet) => {
+                Effect::Send(to, Packet::Council(Arc::unwrap_or_clone(packet)))
+            }
+            council::Effect::Reply(reply) => return self.take_reply(reply),
+            council::Effect::Disk(task) => Effect::Disk(task),
+            council::Effect::Accuse(accusation) => Effect::Accuse(accusation),
+            council::Effect::Told(output) => Effect::Told(output),
+            council::Effect::Event(event) => Effect::Event(event),
+        })
+    }
+
+    /// Keeps a reply that says that a command was accepted: its client waits for the response. Passes on the others.
+    fn take_reply(&mut self, reply: Arc<Reply>) -> Option<Effect<S::Command>> {
+        let decoded =
+            postcard::take_from_bytes::<Answered<Decided<S::Response>, Epoch>>(&reply.result);
+        match decoded {
+            Ok((Answered::Done(Decided::Said(Answer::Accepted)), name)) if !reply.is_stale => {
+                let (client, name) = (reply.client, name.to_vec());
+                self.accepted.insert((client, reply.entry.index), Accepted { reply, name });
+                let own = (client, Index::ZERO)..=(client, Index::new(u64::MAX));
+                if let Some((&oldest, _)) = self.accepted.range(own).nth_back(ACCEPTED) {
+                    self.accepted.remove(&oldest);
+                }
+                None
+            }
+            _ => Some(Effect::Reply(reply)),
+        }
+    }
+
+    /// Answers the critical commands that have taken effect here.
+    fn answer_accepted(&mut self, effects: &mut Vec<Effect<S::Command>>) {
+        let (group, signer) = (self.node.core().inner().group(), self.council.signer());
+        self.accepted.retain(|(client, index), accepted| {
+            let reply = &accepted.reply;
+            let earlier = || group.earlier_response(*client, *index);
+            let outcome = match group.outcome(*client, *index) {
+                Outcome::Superseded => earlier().map_or(Outcome::Superseded, Outcome::Done),
+                outcome => outcome,
+            };
+            match outcome {
+                Outcome::Done(response) => {
+                    let answer = Answered::<_, Epoch>::Done(Decided::Done(response.clone()));
+                    let at = Position { entry: reply.entry, stamp: reply.stamp };
+                    let signed = postcard::to_stdvec(&answer).ok().and_then(|mut bytes| {
+                        bytes.extend_from_slice(&accepted.name);
+                        signer.reply(*client, reply.sequence, at, &bytes, false)
+                    });
+                    effects.extend(signed.map(Arc::new).map(Effect::Reply));
+                    false
+                }
+                // Many later commands of this client have taken effect since, so the response is lost.
+                Outcome::Superseded => false,
+                Outcome::Opened | Outcome::NoSession => true,
+            }
+        });
+    }
+}
+
+/// Replaces each packet that a member sends by any number of others: makes a lying member for demonstrations and tests.
+pub type PacketRewriter<C> = Box<dyn FnMut(Members, Packet<C>) -> Vec<(Members, Packet<C>)> + Send>;

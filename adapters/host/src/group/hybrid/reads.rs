@@ -1,0 +1,119 @@
+//! Reads that `f + 1` members sign: each answers from the state at its last opening, which no liar can change.
+//!
+//! A client names the earliest epoch that it accepts. With epoch 0 the read takes one round trip. For the newest state, the client first
+//! asks the council in which epoch the group is (`Asked::Read`), and names the next one. The members then end the present epoch.
+
+use crate::group::council::{self, Answered, Asked, Understood};
+use crate::service::Service;
+use crate::signing::LogHash;
+use crate::wire::frame;
+use quorate::codec::Codec;
+use quorate::group::{CertifiedState, Group};
+use quorate::id::ClientId;
+use quorate::state_machine::Position;
+use quorate::time::{Instant, Span};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
+
+/// How long a read waits after its client has last sent it.
+const WAITS: Span = Span::secs(10);
+/// The most bytes of an answer. The rest of a frame is for the signature and what it covers.
+const LONGEST: usize = frame::MOST - 1_024;
+
+/// An answer from the state at the beginning of an epoch.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Certified<A> {
+    /// The epoch.
+    pub epoch: u32,
+    /// The last entry of its opening. The answer shows all commands up to there, and no later one.
+    pub at: Position,
+    /// The answer.
+    pub answer: A,
+}
+
+impl<A: DeserializeOwned> Certified<A> {
+    /// The bytes of a read that accepts this epoch or a later one. Send them as
+    /// [`Kind::StaleRead`](quorate::client::broadcast::Kind::StaleRead). `None` if the query cannot be encoded.
+    #[must_use]
+    pub fn request<Q: Serialize>(query: &Q, earliest: u32) -> Option<Vec<u8>> {
+        Asked::<(), _>::StaleRead((council::OF_THE_LOG, earliest, query)).to_bytes()
+    }
+
+    /// Decodes what the members have answered. `None` if the answer was too long for a frame, or is of another type.
+    #[must_use]
+    pub fn of(at: Position, answer: &[u8]) -> Option<Self> {
+        let Answered::<_, ()>::Done((epoch, answer)) = Answered::from_bytes(answer)? else {
+            return None;
+        };
+        Option::map(answer, |answer| Self { epoch, at, answer })
+    }
+}
+
+struct Read<S: Service<Command: Codec>> {
+    request: Box<Understood<super::Rules<S>>>,
+    query: S::Query,
+    earliest: u32,
+    until: Instant,
+}
+
+/// The reads that wait at a member: the last of each client.
+pub(super) struct Reads<S: Service<Command: Codec>> {
+    waiting: BTreeMap<ClientId, Read<S>>,
+    /// Made for the first read that the replica's own state cannot answer.
+    second: Option<CertifiedState<S>>,
+    /// The last epoch that this member has wished to end.
+    wished: Option<u32>,
+}
+
+impl<S: Service<Command: Codec>> Reads<S> {
+    pub(super) const fn new() -> Self {
+        Self { waiting: BTreeMap::new(), second: None, wished: None }
+    }
+
+    /// Takes a client's read, unless its query cannot be decoded.
+    pub(super) fn push(&mut self, now: Instant, request: Box<Understood<super::Rules<S>>>) {
+        let asked = postcard::from_bytes::<Asked<(), ([u8; 8], _, _)>>(&request.signed.command);
+        if let Ok(Asked::StaleRead((_, earliest, query))) = asked {
+            let read = Read { request, query, earliest, until: now.after(WAITS) };
+            self.waiting.insert(read.request.signed.client, read);
+        }
+    }
+
+    /// Answers the reads that can be answered. Returns whether the member should now wish the epoch to end.
+    pub(super) fn serve(
+        &mut self,
+        now: Instant,
+        group: &Group<S, LogHash>,
+        mut reply: impl FnMut(&Understood<super::Rules<S>>, Position, &dyn Fn() -> Vec<u8>),
+    ) -> bool {
+        let (epoch, end) = (group.opening().epoch, group.opening().end);
+        let is_needed = self.waiting.values().any(|it| it.earliest <= epoch);
+        if is_needed && self.second.is_none() && group.certified_state().is_none() {
+            self.second = group.replica().state().duplicate().map(CertifiedState::new);
+        }
+        let state =
+            self.second.as_mut().and_then(|it| it.follow(group)).or(group.certified_state());
+        self.waiting.retain(|_, read| {
+            let Some(state) = state.filter(|_| read.earliest <= epoch) else {
+                return now < read.until;
+            };
+            let at = Position { entry: end.entry, stamp: end.stamp };
+            reply(&read.request, at, &|| encode(epoch, &state.answer(&read.query)));
+            false
+        });
+        // Without a second state, only the moment at which an epoch begins has a certified one.
+        let needs_opening = |it: &Read<S>| {
+            it.earliest == epoch.saturating_add(1)
+                || (it.earliest <= epoch && self.second.is_none())
+        };
+        self.waiting.values().any(needs_opening) && self.wished.replace(epoch) != Some(epoch)
+    }
+}
+
+fn encode<A: Serialize>(epoch: u32, answer: &A) -> Vec<u8> {
+    let bytes =
+        |answer: Option<&A>| postcard::to_stdvec(&Answered::<_, ()>::Done((epoch, answer))).ok();
+    bytes(Some(answer)).filter(|it| it.len() <= LONGEST).or_else(|| bytes(None)).unwrap_or_default()
+}

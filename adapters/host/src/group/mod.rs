@@ -1,0 +1,11 @@
+//! A node's member of a group, for each kind of group. Nothing here uses a clock, a thread, a file or a socket.
+
+pub(crate) mod agreement;
+pub mod cluster;
+pub mod council;
+pub mod degraded;
+pub mod hybrid;
+pub mod raft;
+pub(crate) mod stopped;
+
+pub use stopped::Stopped;

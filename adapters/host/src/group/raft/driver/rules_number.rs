@@ -1,0 +1,52 @@
+//! The driver's part in raising the [rules number](crate::service::rules) of a Raft group.
+
+use super::{Core, Driver, Io};
+use crate::group::agreement::{Group, Message};
+use crate::observer::rules_line;
+use crate::service::{Service, rules};
+use quorate::id::{Members, Slot};
+use quorate::replica::Input;
+use quorate::rules::RulesNumber;
+use quorate::time::Now;
+
+impl<S: Service, M: Core<S>> Driver<S, M> {
+    /// Handles another member's message about the rules number.
+    pub(super) fn hear_rules(&mut self, now: Now, from: Slot, bytes: &[u8], io: &mut impl Io) {
+        let heard = self.agreement.as_mut().zip(Message::from_bytes(bytes));
+        let answer = heard.and_then(|(it, message)| it.hear(now.mono, from, message, &|_, _| true));
+        answer.into_iter().for_each(|it| self.send_beside(from, &it.to_bytes(), io));
+    }
+
+    /// Asks and decrees when that is due. As the leader, raises the number once a member has decreed that.
+    #[cold]
+    pub(super) fn follow_rules(&mut self, now: Now, rules: RulesNumber, io: &mut impl Io) {
+        let Some(agreement) = &mut self.agreement else { return };
+        let (replica, raft) = (self.core.replica(), self.core.replica().raft());
+        // The book also has the nodes that have joined and are not in the configuration yet.
+        let joined: Members = self.book.others().map(|(slot, _)| slot).collect();
+        let (members, voters) =
+            (raft.configuration().members().and(joined), raft.configuration().electorate());
+        let (quorum, timeout) =
+            ((voters.len() / 2).saturating_add(1), raft.config().election_timeout);
+        let group = Group { rules, members, voters, quorum, timeout };
+        let (messages, risen) = agreement.settle(now.mono, group, &|_| None);
+        // Before it has applied an entry of its term, a leader does not know whether its log has the command already.
+        let leads = raft.leads() && replica.applied().entry.term == raft.term();
+        let raise = if leads { agreement.take_raise(1) } else { None };
+
+        for bytes in messages.into_iter().map(Message::to_bytes) {
+            members
+                .without(self.book.slot())
+                .iter()
+                .for_each(|to| self.send_beside(to, &bytes, io));
+        }
+        if let Some(to) = risen {
+            io.log(&rules_line(to.number()).by(self.book.me().node));
+        }
+        let requests = raise.and_then(|(to, _)| Some(rules::requests(to, S::raise_rules(to)?)));
+        // If the replica refuses, the next round tries again.
+        if requests.is_some_and(|it| self.step(now, Input::Submit { requests: &it }).is_ok()) {
+            self.perform(io);
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! When a node votes whose data folder [is a copy](crate::disk::origin).
+//!
+//! 1. It takes no part until *every* other member has accepted it: only then does none of them remember that it had more.
+//! 2. The members may not know of the last acknowledgements of this node, but one of them has the entries. So the node asks each
+//!    where its log ends, votes only for a log that is as new as all of these, and campaigns only with such a log.
+//! 3. A copy that knows no other member may be from before they joined. So it waits [`ALONE`] for them to connect.
+
+use super::{Founding, GroupRecord, WARNING};
+use crate::disk::origin::{self, IF_NEWEST};
+use crate::wire::address_book::Book;
+use quorate::id::{EntryId, Index, Members, NodeId};
+use quorate::time::{Instant, Span};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// How long a node waits whose copy knows no other member.
+const ALONE: Span = Span::secs(2);
+
+/// What the members have answered to a node whose folder is a copy.
+#[derive(Debug)]
+pub(super) struct Copied {
+    folder: PathBuf,
+    began: Option<Instant>,
+    accepted: Vec<NodeId>,
+    /// The earliest end of its log that each member has told. Later entries were written without this node, or will be replaced.
+    ends: BTreeMap<NodeId, EntryId>,
+}
+
+impl Copied {
+    /// A member has accepted this node.
+    pub(super) fn accepted_by(&mut self, node: NodeId) {
+        if !self.accepted.contains(&node) && self.accepted.len() < Members::MOST {
+            self.accepted.push(node);
+        }
+    }
+
+    /// A member has told where its log ends. That counts only once it has accepted this node, and so is of its group.
+    pub(super) fn told_by(&mut self, node: NodeId, last: EntryId) {
+        // Index zero stands for a term without entries, which no log can reach.
+        let last = if last.index > Index::ZERO { last } else { EntryId::ZERO };
+        if self.accepted.contains(&node) {
+            self.ends.entry(node).and_modify(|it| *it = last.min(*it)).or_insert(last);
+        }
+    }
+}
+
+impl GroupRecord {
+    /// Says that the data folder is a copy.
+    pub(crate) fn doubt_folder(&mut self, folder: PathBuf) {
+        let (began, accepted) = (None, Vec::new());
+        self.copied = Some(Copied { folder, began, accepted, ends: BTreeMap::new() });
+    }
+
+    /// How far a node may take part whose log ends with `last`.
+    pub(super) fn admit_copy(&mut self, now: Instant, book: &Book, last: EntryId) -> Founding {
+        let Some(copied) = &mut self.copied else { return Founding::TakesPart };
+        let waited = now.since(*copied.began.get_or_insert(now));
+        if book.others().next().is_none() && waited < ALONE {
+            return Founding::Asks;
+        }
+        let missing =
+            book.others().map(|(_, it)| it.node).filter(|it| !copied.ends.contains_key(it));
+        let missing: Vec<_> = missing.map(|it| it.to_string()).collect();
+        let newest = copied.ends.values().copied().max().unwrap_or(EntryId::ZERO);
+        let (verdict, until) = if !missing.is_empty() {
+            (
+                Founding::Asks,
+                format!("every member has accepted it, and waits for node {}", missing.join(", ")),
+            )
+        } else if last < newest {
+            (Founding::Follows(newest), format!("a leader has sent it entry {}", newest.index))
+        } else {
+            origin::accept(&copied.folder);
+            let why = match book.others().next() {
+                Some(_) => {
+                    "is used because every other member has accepted it; if older folders were put back on all nodes, run \
+                     `quorate recover` on one, or fencing tokens are given twice"
+                }
+                None => {
+                    "no other member can check it; if the node has run since the copy was made, stop it and run `quorate recover`, \
+                     or fencing tokens are given twice"
+                }
+            };
+            let line = format!("{} is a copy, and {why}", copied.folder.display());
+            (self.copied, self.asks_others) = (None, true);
+            self.say(&line);
+            return Founding::TakesPart;
+        };
+        if waited >= WARNING {
+            let folder = copied.folder.display();
+            let line = format!(
+                "{folder} is a copy, so this node takes no part until {until}; {IF_NEWEST}"
+            );
+            self.log(self.me.node.node, line);
+        }
+        verdict
+    }
+}

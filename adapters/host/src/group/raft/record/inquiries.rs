@@ -1,0 +1,44 @@
+//! Whom a node asks how they stand, beside its connections to the members: [suspects](super::rivals), and all members while its data
+//! folder is a [copy](super::copy).
+
+use super::{Ends, GroupRecord, NoLink};
+use crate::wire::address_book::Book;
+use crate::wire::introduction::{Answer, Refusal};
+use quorate::id::{EntryId, NodeId};
+use std::collections::BTreeMap;
+
+impl GroupRecord {
+    /// Records the end of the node's log, and whether the node knows a leader.
+    pub(crate) fn follow(&mut self, last: EntryId, has_leader: bool) {
+        self.reached = self.reached.max(last.index);
+        (self.last, self.has_leader) = (last, has_leader);
+    }
+
+    /// The nodes to ask, with their addresses.
+    pub(crate) fn inquiries(&self, book: &Book) -> BTreeMap<NodeId, String> {
+        let members = book.others().filter(|_| self.copied.is_some());
+        members.map(|(_, it)| (it.node, it.address.clone())).chain(self.suspects(book)).collect()
+    }
+
+    /// Whether these may have changed, although the members have not.
+    pub(crate) fn take_change_of_inquiries(&mut self) -> bool {
+        std::mem::take(&mut self.asks_others)
+    }
+
+    /// What the answer to an inquiry means. The connection is of no further use.
+    pub(super) fn hear_inquired(&mut self, book: &Book, ends: &Ends, answer: &Answer) -> NoLink {
+        let peer = &answer.by;
+        let standing = match answer.refusal {
+            Some(Refusal::OnlyAsked(standing)) => Some(standing),
+            _ => None,
+        };
+        let is_member = peer.node.node == ends.to && peer.identity == self.me.identity;
+        if let Some(copied) = self.copied.as_mut().filter(|_| is_member) {
+            // An older program says only where its log ended when it started.
+            copied.told_by(ends.to, standing.map_or(peer.last, |it| it.last));
+            // The log must not say that there is no connection to it.
+            self.away.remove(&ends.to);
+        }
+        self.hear_suspect(book, ends, (peer, standing))
+    }
+}

@@ -1,0 +1,20 @@
+//! What earlier releases had in modules that still exist. Each of those modules has one line that exports its part.
+
+pub(crate) mod evidence {
+    pub use crate::storage::evidence::EvidenceFolder;
+}
+
+pub(crate) mod observer {
+    pub use crate::legacy::link_log::LinkLog;
+}
+
+pub(crate) mod server {
+    pub use crate::group::raft::record::{Ends, NoLink, linked};
+    pub use crate::legacy::context::*;
+    pub use crate::storage::group_file::Surroundings;
+    pub use crate::stream::{SILENCE, break_when_cut};
+}
+
+pub(crate) mod signing {
+    pub use crate::legacy::pool::Pool;
+}

@@ -1,0 +1,67 @@
+//! What a node needs of a state machine, beside applying commands.
+
+use quorate::StateMachine;
+use quorate::id::ClientId;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// A state machine that can be served: what travels has a form in bytes, and it answers queries.
+pub trait Service:
+    StateMachine<
+        Command: Serialize + DeserializeOwned + Send + 'static,
+        Response: Serialize + DeserializeOwned + Send + 'static,
+    > + Send
+    + 'static
+{
+    /// What can be asked without changing anything.
+    type Query: Serialize + DeserializeOwned + Clone + Send + 'static;
+    /// What a query is answered.
+    type Answer: Serialize + DeserializeOwned + Send + 'static;
+
+    /// What recordings call it: a replay refuses those of another kind. It changes when equal
+    /// commands come to mean something else.
+    const KIND: &'static str = "unnamed";
+
+    /// Answers a query from the present state.
+    fn answer(&self, query: &Self::Query) -> Self::Answer;
+
+    /// The answer to a query for a page of leases, if this is one. It is no part of [`answer`](Self::answer), which must be
+    /// the same on all members of a council, whatever their programs.
+    #[doc(hidden)]
+    fn answer_page(&self, _query: &Self::Query) -> Option<Self::Answer> {
+        None
+    }
+
+    /// Whether the answer to a query is known to fit no frame, so that the node need not make it.
+    #[doc(hidden)]
+    fn is_too_long(&self, _query: &Self::Query) -> bool {
+        false
+    }
+
+    /// A second state with the same configuration. Its content does not matter. In a group with Raft and PBFT it stays at the last
+    /// opening, and answers [signed reads](crate::group::hybrid::Certified). Without one, each such read ends an epoch.
+    fn duplicate(&self) -> Option<Self>
+    where
+        Self: Sized,
+    {
+        None
+    }
+
+    /// The command that says for which holder of leases a client speaks, if the state has holders: see
+    /// [`Clients`](quorate::group::Clients). A state that contains one with holders passes this call on to it.
+    #[must_use]
+    fn list_client(_: ClientId, _: Option<quorate::lease::Name>) -> Option<Self::Command> {
+        None
+    }
+
+    /// Whether microcontrollers in the group know this command. An entry that they do not know would stop them.
+    fn is_for_boards(_: &Self::Command) -> bool {
+        true
+    }
+
+    /// Figures about the state for operators, such as how many leases are held and how many may be. Names have lower-case
+    /// letters and underscores.
+    fn figures(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
+}

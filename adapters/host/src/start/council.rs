@@ -1,0 +1,347 @@
+//! Recovers a council's member from its data folder.
+
+use crate::config::council::{Config, ConfigError};
+use crate::config::settings::Settings;
+use crate::disk::folder::Lock;
+use crate::disk::log::{self, Log, Options};
+use crate::disk::origin::{self};
+use crate::disk::snapshot::Snapshots;
+use crate::disk::transient::repeat;
+use crate::disk::{self, Disk, RealDisk};
+use crate::group::council::Beginning;
+use crate::group::council::member::{Executed, Member, Recovered, Seen, detector};
+use crate::group::council::wire::recall;
+use crate::observer::Durations;
+use crate::service::{Service, rules};
+use crate::signing::{
+    FormerKeys, Keys, PublicKey, Rejected, SignedPrepared, SignedStable, Signer, Vault, Verifier,
+    payload_digest, state_digest,
+};
+use crate::storage::council::{Entry, OpenError, Proof, Store};
+use crate::storage::evidence::EvidenceFolder;
+use quorate::council::{self, Council};
+use quorate::hlc;
+use quorate::id::{Index, Slot};
+use quorate::pbft::{Checkpoint, Write};
+use quorate::quorum;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::fs::{File, TryLockError};
+use std::io;
+use std::sync::Arc;
+
+/// The length of a log segment. Short, because each stable checkpoint begins the log again.
+const SEGMENT: u64 = 4 << 20;
+
+/// Recovers a member from its data folder, or creates one there.
+///
+/// # Errors
+/// [`OpenError`]. The member's votes and certificates are still on the disk.
+pub fn open<S: Service>(config: &Config, state: S) -> Result<(Member<S>, Store), OpenError> {
+    open_with(config, &Settings::default(), state)
+}
+
+/// Like [`open`], with [`Settings::accept_copy`].
+///
+/// # Errors
+/// As [`open`].
+pub fn open_with<S: Service>(
+    config: &Config,
+    settings: &Settings,
+    state: S,
+) -> Result<(Member<S>, Store), OpenError> {
+    open_after(config, Beginning::default(), settings.accept_copy, state)
+}
+
+/// Like [`open`], for a council that continues another one.
+pub(crate) fn open_after<S: Service>(
+    config: &Config,
+    beginning: Beginning,
+    accept_copy: bool,
+    state: S,
+) -> Result<(Member<S>, Store), OpenError> {
+    let lock = lock(config)?;
+    // Members that may lie cannot vouch for a copy.
+    if origin::check(&config.data, accept_copy) {
+        return Err(OpenError::Copied(config.data.clone()));
+    }
+    let keys = Keys::open(&config.data.join("key")).map_err(OpenError::Keys)?;
+    let folder = match beginning.generation {
+        0 => config.data.clone(),
+        generation => config.data.join(generation.to_string()),
+    };
+    let disk = |name: &str| {
+        let folder = RealDisk::open(folder.join(name));
+        folder.map_err(|error: disk::Error| OpenError::Folder(error.to_string()))
+    };
+    let disks = (disk("log")?, disk("states")?);
+    let (member, store) = recover(config, beginning, keys, disks, SEGMENT, state)?;
+    let convicted = EvidenceFolder::new(&config.data, member.verifier()).accused();
+    let seen = Seen::open(config.data.join("seen"), config.machine(0).members);
+    let member = member.with_probe(config.data.clone());
+    Ok((member.with_convicted(convicted).with_seen(seen), Store { _lock: Some(lock), ..store }))
+}
+
+/// Like [`open`], with the disks and the key given by the caller: a simulator, for example.
+///
+/// # Errors
+/// [`OpenError`]. The member's votes and certificates are still on the disk.
+pub fn open_on<S: Service, D: Disk>(
+    config: &Config,
+    keys: Keys,
+    log: D,
+    states: D,
+    state: S,
+) -> Result<(Member<S>, Store<D>), OpenError> {
+    open_with_segments(config, keys, (log, states), SEGMENT, state)
+}
+
+/// Like [`open_on`], with log segments of this length. A simulator would spend most of its time filling long ones with zeros.
+#[doc(hidden)]
+pub fn open_with_segments<S: Service, D: Disk>(
+    config: &Config,
+    keys: Keys,
+    disks: (D, D),
+    segment_bytes: u64,
+    state: S,
+) -> Result<(Member<S>, Store<D>), OpenError> {
+    recover(config, Beginning::default(), keys, disks, segment_bytes, state)
+}
+
+fn recover<S: Service, D: Disk>(
+    config: &Config,
+    beginning: Beginning,
+    keys: Keys,
+    (log, states): (D, D),
+    segment_bytes: u64,
+    state: S,
+) -> Result<(Member<S>, Store<D>), OpenError> {
+    let roll = config.roll().map_err(OpenError::Roll)?;
+    let scope = config.scope(&roll);
+    let states = Snapshots::open(states).map_err(OpenError::State)?;
+    let mut entries: Result<Vec<Entry>, postcard::Error> = Ok(Vec::new());
+    let options = Options { segment_bytes, salt: config.salt() };
+    let (log, _) = Log::open(log, options, |record| {
+        let (log::Record::Base(bytes) | log::Record::Batch(bytes)) = record;
+        if let Ok(known) = &mut entries {
+            match postcard::from_bytes::<Vec<Entry>>(bytes) {
+                Ok(more) => known.extend(more),
+                Err(error) => entries = Err(error),
+            }
+        }
+    })
+    .map_err(OpenError::Log)?;
+
+    let entries = entries.map_err(|_| OpenError::Record)?;
+    let is_log_empty = entries.is_empty();
+    let mut pbft = config.machine(log.boots());
+    if let Some((floor, _)) = &beginning.floor {
+        pbft.floor = *floor;
+    }
+    let verifier = Arc::new(Verifier::new(roll.clone(), scope, &pbft));
+    for keys in former_keys(&entries, &verifier.member_keys(), config.window)? {
+        verifier.accept_former_keys(keys).map_err(OpenError::Roll)?;
+    }
+    let signer = Signer::new(keys, &roll, scope, pbft.me).map_err(OpenError::NotMine)?;
+    let mut vault = Vault::new(&pbft);
+    let clock = hlc::Config { max_offset: pbft.max_offset, reserve: None };
+    let detector = detector(&pbft).map_err(|error| {
+        OpenError::Config(ConfigError(format!("request_timeout_ms is too short: {error}")))
+    })?;
+    let setup = council::Config { pbft, clock, epoch: scope.epoch, depth: config.depth };
+    let mut council = Council::new(setup, rules::at_first(state)).map_err(OpenError::Machine)?;
+    let mut payloads = BTreeMap::new();
+    let mut executed = Executed::default();
+    for entry in entries {
+        match entry {
+            Entry::Payload(at, bytes) => {
+                // Do not check the signatures again. The payload was checked before it was written, and may
+                // be decided already, so it counts even if one of its clients is no longer listed.
+                let digest = payload_digest(&bytes);
+                let payload =
+                    recall::<S>(&verifier, digest, bytes).map_err(|_| OpenError::Record)?;
+                payloads.insert(payload.digest, (at, payload.bytes));
+            }
+            Entry::Executed(requests) => requests.into_iter().for_each(|it| executed.restore(it)),
+            Entry::Keys { .. } => {}
+            Entry::Write(write, proof) => {
+                let at = match write {
+                    Write::Accepted { index, .. } => index,
+                    Write::Prepared(prepared) => prepared.index,
+                    _ => Index::ZERO,
+                };
+                if at > council.pbft().high() {
+                    let why =
+                        "the window is smaller than before the restart; set it to its former size";
+                    return Err(OpenError::Config(ConfigError(why.to_owned())));
+                }
+                council.replay(&write);
+                if let Write::Accepted { index, value, .. } = write {
+                    payloads.entry(value.digest).and_modify(|it| it.0 = it.0.max(index));
+                }
+                if let (Write::Left { view }, Some(own)) = (&write, council.pbft().view_change()) {
+                    // Now, because a later checkpoint removes the certificates that this message needs.
+                    if own.view == *view
+                        && let Some(proofs) = vault.proofs(own)
+                    {
+                        let signed = signer.view_change(own.clone(), proofs);
+                        let _ = vault.keep_view_change(&Arc::new(signed));
+                    }
+                }
+                keep(&mut vault, &verifier, &write, proof)?;
+            }
+        }
+    }
+    let mut known: BTreeMap<_, _> =
+        beginning.floor.into_iter().map(|it| (it.0.index, it)).collect();
+    for (checkpoint, bytes) in read_states(&states)? {
+        // Skip a state at the stable checkpoint's position with another digest: it is wrong, and may have
+        // been saved before the right one was fetched.
+        let stable = council.pbft().stable().checkpoint;
+        if checkpoint.index != stable.index || checkpoint == stable {
+            known.insert(checkpoint.index, (checkpoint, bytes));
+        }
+    }
+    if let Some((checkpoint, bytes)) = known.values().next_back() {
+        council.recover(*checkpoint, bytes).map_err(|_| OpenError::Record)?;
+    }
+    let syncs = Arc::<Durations>::default();
+    let recovered = Recovered {
+        vault,
+        payloads,
+        states: known,
+        executed,
+        is_log_empty,
+        syncs: Arc::clone(&syncs),
+    };
+    let member = Member::new(council, detector, Arc::new(signer), verifier, recovered);
+    Ok((member, Store { log, states, syncs, _lock: None }))
+}
+
+/// The keys from before replacements of members that still count in certificates.
+///
+/// A replaced member counts as one that lies until a checkpoint is stable beyond all positions for which its
+/// former key may have voted, because its new disk does not have these votes. So no more than `f` members can be
+/// replaced until then.
+fn former_keys(
+    entries: &[Entry],
+    now: &[(Slot, PublicKey)],
+    window: u32,
+) -> Result<Vec<FormerKeys>, OpenError> {
+    let keys = entries.iter().rev().find_map(|it| match it {
+        Entry::Keys { members, former } => Some((members, former)),
+        _ => None,
+    });
+    let Some((members, former)) = keys else { return Ok(Vec::new()) };
+    let mut former = former.clone();
+    if members != now {
+        let last = entries.iter().map(|it| match it {
+            Entry::Write(Write::Accepted { index, .. }, _) => *index,
+            Entry::Write(Write::Prepared(it), _) => it.index,
+            Entry::Write(Write::Stable(it), _) => it.checkpoint.index,
+            _ => Index::ZERO,
+        });
+        let until = last.max().unwrap_or_default().plus(u64::from(window));
+        former.push(FormerKeys { members: members.clone(), until });
+    }
+    let is_new = |it: &&(Slot, PublicKey)| former.iter().any(|old| !old.members.contains(it));
+    let replaced = now.iter().filter(is_new).count();
+    let most = quorum::liars(now.len());
+    if replaced > most || former.iter().any(|it| it.members.len() != now.len()) {
+        let why = format!(
+            "{replaced} members have other keys than before, or there are more or fewer members; replace at most \
+             {most} at a time, and the next one when {window} more requests were answered"
+        );
+        return Err(OpenError::Config(ConfigError(why)));
+    }
+    Ok(former)
+}
+
+/// The states on the disk with their checkpoints, the oldest first.
+fn read_states<D: Disk>(states: &Snapshots<D>) -> Result<Vec<(Checkpoint, Vec<u8>)>, OpenError> {
+    let read = |key| {
+        let content = states.load(key).map_err(OpenError::State)?;
+        let state: (Checkpoint, Vec<u8>) =
+            postcard::from_bytes(&content).map_err(|_| OpenError::Record)?;
+        let is_it = state_digest(&state.1) == state.0.state;
+        if is_it { Ok(state) } else { Err(OpenError::Record) }
+    };
+    states.list().map_err(OpenError::State)?.into_iter().map(read).collect()
+}
+
+fn lock(config: &Config) -> Result<Lock, OpenError> {
+    let in_words =
+        |what: &dyn fmt::Display| OpenError::Folder(format!("{}: {what}", config.data.display()));
+    // The folder's name must be durable before the key, and before any vote.
+    RealDisk::open(&config.data).map_err(|error| in_words(&error))?;
+    let lock =
+        repeat(|| File::create(config.data.join("lock"))).map_err(|error| in_words(&error))?;
+    match lock.try_lock() {
+        Ok(()) => Ok(Lock(lock)),
+        Err(TryLockError::WouldBlock) => Err(in_words(&"another process uses this folder")),
+        Err(TryLockError::Error(error)) => Err(in_words(&error)),
+    }
+}
+
+/// Puts the signatures that were stored with a write back into the vault, if they are valid.
+fn keep(
+    vault: &mut Vault,
+    verifier: &Verifier,
+    write: &Write,
+    proof: Proof,
+) -> Result<(), OpenError> {
+    let wrong = |why| match why {
+        Rejected::Forged(_) => {
+            let why = "the log was written with other keys of the members, which it does not contain; start \
+                       this member once with the former keys, then replace a key";
+            OpenError::Config(ConfigError(why.to_owned()))
+        }
+        _ => OpenError::Record,
+    };
+    // The vault refuses what is older than what it has, which does no harm.
+    match (*write, proof) {
+        (Write::Prepared(prepared), Proof::Some(certificate)) => {
+            let it = verifier.prepared(SignedPrepared { prepared, certificate }).map_err(wrong)?;
+            let _ = vault.keep_prepared(it);
+        }
+        (Write::Stable(stable), Proof::Some(certificate)) => {
+            let it = verifier.stable(SignedStable { stable, certificate }, true).map_err(wrong)?;
+            let _ = vault.keep_stable(it);
+        }
+        (Write::Entered { view, .. }, Proof::NewView(new_view)) => {
+            let it = verifier.new_view(*new_view, true).map_err(wrong)?;
+            let _ = vault.keep_new_view(Arc::new(it));
+            vault.enter(view);
+        }
+        (Write::Left { view }, Proof::None) => vault.enter(view),
+        _ => {}
+    }
+    Ok(())
+}
+
+/// Why a member did not start.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum StartError {
+    /// The member's data folder, keys, log or state cannot be used.
+    Open(OpenError),
+    /// The node of a group that tolerates lying members cannot be recovered.
+    Hybrid(crate::group::hybrid::StartError),
+    /// The member cannot listen on its address.
+    Listen(String, io::Error),
+    /// A thread cannot be started.
+    Threads(io::Error),
+}
+
+impl fmt::Display for StartError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Open(error) => error.fmt(f),
+            Self::Hybrid(error) => error.fmt(f),
+            Self::Listen(address, error) => write!(f, "cannot listen on {address}: {error}"),
+            Self::Threads(error) => write!(f, "cannot start a thread: {error}"),
+        }
+    }
+}
+
+impl std::error::Error for StartError {}

@@ -1,0 +1,55 @@
+//! Why a node did not start.
+
+use crate::disk::folder;
+use crate::storage::store::OpenError;
+use std::fmt;
+
+/// Why a node did not start, in one line.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum StartError {
+    /// The replica could not be recovered.
+    Open(OpenError),
+    /// The operating system refused to listen on the address.
+    Listen {
+        /// The address.
+        address: String,
+        /// The operating system's error.
+        error: std::io::Error,
+    },
+    /// The operating system could not start a thread.
+    Threads(std::io::Error),
+    /// The certificate that the configuration file names cannot be used.
+    Settings(crate::config::Error),
+}
+
+impl StartError {
+    /// Whether the error is in the configuration, rather than in the state of the machine.
+    #[must_use]
+    pub const fn is_usage(&self) -> bool {
+        matches!(
+            self,
+            Self::Open(OpenError::Folder(
+                folder::Error::OtherIdentity { .. }
+                    | folder::Error::OtherFormat { .. }
+                    | folder::Error::NotOurs { .. }
+                    | folder::Error::OtherLimits { .. }
+            )) | Self::Settings(_)
+        )
+    }
+}
+
+impl fmt::Display for StartError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Open(error) => error.fmt(f),
+            Self::Settings(error) => error.fmt(f),
+            Self::Listen { address, error } => {
+                write!(f, "cannot listen on {address}: {error}; choose another address or port")
+            }
+            Self::Threads(error) => write!(f, "cannot start a thread: {error}"),
+        }
+    }
+}
+
+impl std::error::Error for StartError {}

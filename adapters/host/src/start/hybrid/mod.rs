@@ -1,0 +1,157 @@
+//! Recovers a member of a hybrid group from its data folder: the node's replica, and the member of the council.
+
+mod history;
+pub(crate) mod holders;
+
+use crate::config::hybrid::Config;
+use crate::config::settings::Settings;
+use crate::group::council;
+use crate::group::hybrid::StartError;
+use crate::group::hybrid::core::GroupCore;
+use crate::group::hybrid::generation::{Generation, Generations, council_of};
+use crate::group::hybrid::rules::Rules;
+use crate::service::Service;
+use crate::signing::words::Names;
+use crate::storage::held_back::HeldBack;
+use crate::storage::store::{self, AmongLiars, Store};
+use crate::wire::address_book::{Book, Entry, Page};
+use quorate::codec::Codec;
+use quorate::group::Group;
+use quorate::id::{EntryId, Index, Members, NodeId, Slot};
+use quorate::limits::Limits;
+use quorate::time::Now;
+use std::collections::BTreeMap;
+
+/// What was recovered from a data folder.
+#[non_exhaustive]
+pub struct Opened<S: Service<Command: Codec>> {
+    /// The machine for the node's driver.
+    pub core: GroupCore<S>,
+    /// The node's disk.
+    pub store: Store,
+    /// The node's address book.
+    pub book: Book,
+    /// The member of the council, and its disk.
+    pub council: (council::Member<Rules<S>>, crate::storage::council::Store),
+    /// The configuration. Its council has the members that take part, and no others.
+    pub config: Config,
+    /// How often the members have changed.
+    pub generation: u32,
+}
+
+/// Whether a node has taken part in its group before, or was entered with [`enter`].
+///
+/// # Errors
+/// [`StartError`] if the disk fails.
+pub fn has_entered(config: &Config) -> Result<bool, StartError> {
+    let newest = Generations::open(&config.council.data)?.newest()?;
+    Ok(newest.is_some_and(|it| it.members().contains(config.council.me)))
+}
+
+/// Writes down that a node takes part in a generation. Call it before the node is started, or after it has stopped.
+///
+/// # Errors
+/// [`StartError`] if the disk fails.
+pub fn enter(config: &Config, generation: &Generation) -> Result<(), StartError> {
+    Generations::open(&config.council.data)?.save(generation)
+}
+
+/// The address book of a node, with these members. The log of such a group has no roster, and the book on the disk names
+/// only the nodes that founded the group, so the others come from the configuration file.
+fn book_with(members: Members, config: &Config, stored: &Book) -> Book {
+    let ids = config.node.member_ids();
+    let entry = |slot: Slot| {
+        let id = ids.get(slot.position())?;
+        let member = config.node.members.iter().find(|it| it.id == *id)?;
+        let (node, address) = (NodeId::new(*id), member.address.clone());
+        let entry = Entry { node, incarnation: None, since: Index::ZERO, address, leaves: false };
+        Some((slot, entry))
+    };
+    let entries = members.iter().filter_map(entry).collect();
+    let page = Page { as_of: Index::ZERO, belong: members, members: entries };
+    let me = (stored.me(), stored.slot(), Index::ZERO);
+    let mut book = Book::new(me, stored.address(), BTreeMap::new(), page);
+    book.applied = stored.applied;
+    book
+}
+
+/// Recovers a member from its data folder, or creates one there.
+///
+/// # Errors
+/// [`StartError`].
+pub fn open<S: Service<Command: Codec>>(
+    config: &Config,
+    state: S,
+    now: Now,
+) -> Result<Opened<S>, StartError> {
+    open_with(config, &Settings::default(), state, now)
+}
+
+/// Like [`open`], with [`Settings::accept_copy`].
+///
+/// # Errors
+/// As [`open`].
+pub fn open_with<S: Service<Command: Codec>>(
+    config: &Config,
+    settings: &Settings,
+    state: S,
+    now: Now,
+) -> Result<Opened<S>, StartError> {
+    let mark = crate::start::hybrid::history::check(config)?;
+    let AmongLiars { replica, store, newest } =
+        store::open_among_liars(&config.node, state, now).map_err(StartError::Node)?;
+    let generation = Generations::open(&config.council.data)?.newest_or_first(config)?;
+    if !generation.members().contains(config.council.me) {
+        return Err(StartError::NoMember);
+    }
+    let rules = Rules::new(generation.members(), &Limits::default());
+    let is_empty = replica.raft().log().last() == EntryId::ZERO;
+    let held_back = HeldBack::new(&config.council.data).read()?;
+    let group = Group::new(replica).map_err(StartError::Group)?;
+    let mut group = group.with_time_held_back(now, held_back);
+    if let Some(newest) = newest {
+        group = group.with_snapshot(&newest);
+    }
+    let council = council_of(config, generation.number(), generation.members())?;
+    let mut config = config.clone();
+    config.council = council;
+    let names = Names(config.node.member_ids());
+    let removed = config.removed.iter().map(|it| Slot::new(it.slot));
+    config.unused.extend(removed.filter(|it| generation.members().contains(*it)).map(|slot| {
+        format!(
+            "`removed` has no effect until this node learns that {} was removed; if it was not, remove it with \
+             `quorate council members`",
+            names.of(slot)
+        )
+    }));
+    let council = crate::start::council::open_after(
+        &config.council,
+        generation.beginning(),
+        settings.accept_copy,
+        rules,
+    );
+    let mut council = council.map_err(StartError::Council)?;
+    let listed = council.0.council().state().charter().clients();
+    crate::start::hybrid::holders::check(&config, listed, group.replica().raft().log().start())?;
+    if is_empty || mark.is_some() {
+        council.0.doubt_node(mark).map_err(crate::start::hybrid::history::failed)?;
+    }
+    let book = book_with(generation.members(), &config, store.book());
+    let core = GroupCore::new(group, &generation, config.node.member_ids());
+    let generation = generation.number();
+    Ok(Opened { core, store, book, council, config, generation })
+}
+
+impl Config {
+    /// The settings with which the node runs: these, and the file's `[tls]` and `max_divergence_duration_ms` where they have
+    /// the default.
+    ///
+    /// # Errors
+    /// [`StartError::Settings`] if the certificate cannot be read.
+    pub fn complete(&self, settings: Settings) -> Result<Settings, StartError> {
+        self.source
+            .complete(settings)
+            .map(|it| it.watched(&self.node))
+            .map_err(StartError::Settings)
+    }
+}

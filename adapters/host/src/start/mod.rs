@@ -1,0 +1,8 @@
+//! Recovers the member of a group from a data folder, and says why that has failed.
+
+pub mod council;
+mod error;
+pub mod hybrid;
+pub mod lasting;
+
+pub use error::StartError;

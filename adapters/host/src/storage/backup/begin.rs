@@ -1,0 +1,408 @@
+//! Begins a new group on the disk of one node: from a backup, or from what the node still has.
+
+use super::file::Backup;
+use super::overlay::Overlay;
+use super::replacing::{finish, replace};
+use crate::clock::random;
+use crate::config::Config;
+use crate::disk::folder::{self, Folder, Identity, LOCK, Lock, Membership, StateLimits};
+use crate::disk::log::Options;
+use crate::disk::origin;
+use crate::disk::snapshot::Snapshots;
+use crate::service::Service;
+use crate::storage::files::keep;
+use crate::storage::store::{
+    self, Disks, OpenError, address_of, bytes_of_page, open_log, replica_config,
+};
+use crate::storage::unmerged::Changes;
+use crate::wire::address_book::{Book, Entry, Page, written};
+use crate::wire::protocol::LogWrite;
+use crate::wire::state_limits::founder_for;
+use quorate::crdt::Document;
+use quorate::group::Mergeable;
+use quorate::hlc;
+use quorate::id::{Incarnation, Index, Members, NodeId, Slot};
+use quorate::limits::Limits;
+use quorate::raft::Write;
+use quorate::replica::{Replica, base_of};
+use quorate::time::{Now, Wall};
+use std::fmt;
+use std::fs::File;
+use std::path::PathBuf;
+
+/// The slot of the member with which a group begins.
+const FIRST: Slot = Slot::new(0);
+
+/// Why no new group began. The data folder is unchanged.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Error {
+    /// The data folder cannot be used.
+    Folder(folder::Error),
+    /// The node's state could not be recovered.
+    Open(OpenError),
+    /// The data folder holds nothing, or its node never took part in a group.
+    Empty {
+        /// The folder.
+        folder: PathBuf,
+    },
+    /// A part of the data folder is a link or on another file system, so it cannot be moved.
+    Elsewhere {
+        /// The part.
+        path: PathBuf,
+    },
+    /// The backup is of a group that replicates something else.
+    OtherKind {
+        /// What it replicates.
+        found: String,
+        /// What this program replicates.
+        wanted: &'static str,
+    },
+    /// The state in the backup cannot be read, or is too large.
+    State,
+    /// The clock of the machine is not set, or is behind the data.
+    Clock,
+    /// The group can no longer merge changes that a node has taken without a quorum, because their actors have retired.
+    Retired {
+        /// How many values these actors have written in the node's document.
+        values: usize,
+        /// Where the changes stay.
+        folder: PathBuf,
+    },
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Folder(error) => error.fmt(f),
+            Self::Open(error) => error.fmt(f),
+            Self::Empty { folder } => write!(
+                f,
+                "{} holds no data of a group; give the configuration file of a node that has taken part in it",
+                folder.display()
+            ),
+            Self::Elsewhere { path } => write!(
+                f,
+                "{} is a link or on another file system; move it into the data folder, and try again",
+                path.display()
+            ),
+            Self::OtherKind { found, wanted } => {
+                write!(f, "the backup is of a group that replicates {found:?}, and this program replicates {wanted:?}")
+            }
+            Self::State => {
+                f.write_str("the state cannot be read, or is too large; use the program that wrote it, and the group's `sessions` and `leases`")
+            }
+            Self::Retired { values, folder } => {
+                write!(f, "{}; they stay in {}", crate::storage::divergence::kept::words(*values), folder.display())
+            }
+            Self::Clock => {
+                f.write_str("the clock of this machine is not set, or is behind the data; correct it and try again")
+            }
+        }
+    }
+}
+
+impl std::error::Error for Error {}
+
+impl From<folder::Error> for Error {
+    fn from(error: folder::Error) -> Self {
+        Self::Folder(error)
+    }
+}
+
+impl From<OpenError> for Error {
+    fn from(error: OpenError) -> Self {
+        Self::Open(error)
+    }
+}
+
+impl From<crate::disk::Error> for Error {
+    fn from(error: crate::disk::Error) -> Self {
+        Self::Folder(error.into())
+    }
+}
+
+/// A new group that has begun.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Begun {
+    /// The identity of the group.
+    pub identity: u64,
+    /// The folder with the former data of the node, if it had any. No node may use it again.
+    pub former: Option<PathBuf>,
+    /// The changes from a time without a quorum for which the state had no room. They stay with the former data.
+    pub unmerged: Option<Changes>,
+}
+
+/// Finishes what [`restore`] or [`Survivor::begin_group`] was doing in the data folder when it was interrupted. Returns whether
+/// there was something to finish. Then the node is the only member of the new group.
+///
+/// # Errors
+/// [`Error`].
+pub fn finish_interrupted(config: &Config) -> Result<bool, Error> {
+    finish(&config.node.data)
+}
+
+/// The limits of the group's state with which a node has begun. The usual ones if its data folder does not say.
+#[must_use]
+pub fn limits_of(config: &Config) -> StateLimits {
+    folder::limits_in(&config.node.data).unwrap_or_default()
+}
+
+/// The identity of the group that a node has begun alone, as long as it has met no other member.
+#[doc(hidden)]
+#[must_use]
+pub fn begun_alone(config: &Config) -> Option<u64> {
+    crate::storage::group_file::identity_if_alone(&config.node.data, NodeId::new(config.node.id))
+}
+
+/// A node with data, whose group has lost its majority for good. Its data folder stays locked, and no byte in it changes before
+/// [`begin_group`](Self::begin_group).
+#[derive(Debug)]
+pub struct Survivor<S: Service + Mergeable> {
+    config: Config,
+    pub(super) replica: Replica<S>,
+    /// The changes that the node has taken without a quorum.
+    aside: Option<Document<S::Place, S::Data>>,
+    book: Book,
+    /// The limits of the new group.
+    limits: StateLimits,
+    /// None if the folder has no file for the lock. Then no node uses it.
+    pub(super) lock: Option<Lock>,
+}
+
+impl<S: Service + Mergeable> Survivor<S> {
+    /// Opens the data folder of a node that does not run, and applies everything in its log, whether it was committed or
+    /// not. `state` is the empty state of a new group, with the [limits](limits_of) of the lost one.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub fn open(config: &Config, state: S, now: Now) -> Result<Self, Error> {
+        let data = &config.node.data;
+        let is_empty = || Error::Empty { folder: data.clone() };
+        if folder::check_empty(data).is_ok() {
+            return Err(is_empty());
+        }
+        let lock =
+            || folder::lock_with(data, &data.display().to_string(), File::options().read(true));
+        let lock = data.join(LOCK).exists().then(lock).transpose()?;
+        let identity = Identity { group: config.group.id, node: config.node.id };
+        let folder = Folder::open_at(data.clone(), Overlay::of(data)?, identity, 0)?;
+        let (log, snapshots) =
+            (Overlay::of(&data.join("log"))?, Overlay::of(&data.join("snapshots"))?);
+        let (limits, options) = (folder.limits(), Options::default());
+        let disks = Disks {
+            folder,
+            log,
+            snapshots,
+            options,
+            limits: limits.and(Limits::default()),
+            seed: 0,
+        };
+        let (mut replica, store) = store::open_on(config, disks, state, now, None)?;
+        replica.apply_whole_log();
+        if replica.applied().entry.index == Index::ZERO {
+            return Err(is_empty());
+        }
+        let aside = crate::storage::divergence::read(data).map_err(OpenError::Aside)?;
+        Ok(Self {
+            config: config.clone(),
+            replica,
+            aside,
+            book: store.book().clone(),
+            limits,
+            lock,
+        })
+    }
+
+    /// Gives the new group the usual limits of the state, in place of those of the lost group.
+    #[must_use]
+    pub fn with_usual_limits(self) -> Self {
+        Self { limits: StateLimits::default(), ..self }
+    }
+
+    /// The replica, with everything applied that was in its log.
+    #[must_use]
+    pub const fn replica(&self) -> &Replica<S> {
+        &self.replica
+    }
+
+    /// The changes that the node has taken without a quorum, and that its log lacks.
+    #[must_use]
+    pub fn unmerged(&self) -> Option<Changes> {
+        Changes::between(self.replica.state().document(), self.aside.as_ref()?)
+    }
+
+    /// The identity of the lost group, if the node had learned it.
+    #[must_use]
+    pub fn identity(&self) -> Option<u64> {
+        crate::storage::group_file::identity_in(&self.config.node.data)
+    }
+
+    /// The other members, with each address at which they may be.
+    pub fn others(&self) -> impl Iterator<Item = (NodeId, String)> {
+        let book = &self.book;
+        book.others().flat_map(|(_, entry)| {
+            let moved = book.roster_address(entry.node).map(written);
+            let moved = moved.filter(|address| *address != entry.address);
+            [Some(entry.address.clone()), moved].into_iter().flatten().map(|it| (entry.node, it))
+        })
+    }
+
+    /// Begins a new group with this state, whose only member is this node. Changes that the node has taken without a quorum
+    /// belong to the state, if it has room for them. The former data moves to a subfolder.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub fn begin_group(self, now: Now) -> Result<Begun, Error> {
+        let mut unmerged = self.unmerged();
+        let Self { config, replica, aside, book, limits, lock } = self;
+        let former = book.me().incarnation.number();
+        drop(lock);
+        let merge = |state: &mut S| {
+            let mut merged = state.document().clone();
+            if let Some(aside) = aside.filter(|aside| merged.catch_up(aside).is_ok()) {
+                unmerged = Changes::retired(&merged, &aside);
+                *state.document_mut() = merged;
+            }
+            Ok(())
+        };
+        let begun = begin(&config, limits, replica, merge, former, now)?;
+        Ok(Begun { unmerged, ..begun })
+    }
+}
+
+/// Begins a new group from a backup, in the empty data folder of one node. `state` is the empty state of a new group.
+///
+/// # Errors
+/// [`Error`].
+pub fn restore<S: Service>(
+    config: &Config,
+    backup: &Backup,
+    state: S,
+    now: Now,
+) -> Result<Begun, Error> {
+    restore_within(config, StateLimits::default(), backup, state, now)
+}
+
+/// Like [`restore`], for a node whose [settings](crate::config::settings::Settings::state) have these limits. `state` must have the same.
+///
+/// # Errors
+/// [`Error`].
+pub fn restore_within<S: Service>(
+    config: &Config,
+    limits: StateLimits,
+    backup: &Backup,
+    state: S,
+    now: Now,
+) -> Result<Begun, Error> {
+    folder::check_empty(&config.node.data)?;
+    begin(config, limits, replica_of(config, limits, backup, state)?, |_| Ok(()), 0, now)
+}
+
+/// A replica with the state in a backup.
+pub(crate) fn replica_of<S: Service>(
+    config: &Config,
+    limits: StateLimits,
+    backup: &Backup,
+    state: S,
+) -> Result<Replica<S>, Error> {
+    if backup.kind != S::KIND {
+        return Err(Error::OtherKind { found: backup.kind.clone(), wanted: S::KIND });
+    }
+    let base = base_of(&backup.state).map_err(|_| Error::State)?;
+    let membership = first_member(backup.replication_factor, backup.election_timeout_ms);
+    let setup = replica_config(config, membership, limits.and(Limits::default()), 0);
+    let replica = Replica::recover(setup, state, Some((base.snapshot, &backup.state)));
+    replica.map_err(|_| Error::State)
+}
+
+/// The membership of the node with which a group begins.
+fn first_member(replication_factor: u32, heartbeat_timeout_ms: u64) -> Membership {
+    let founders = Members::first(1).bits();
+    Membership {
+        slot: FIRST.number(),
+        since: 0,
+        founders,
+        replication_factor,
+        heartbeat_timeout_ms,
+    }
+}
+
+/// Writes the data folder of a node that is the first member of a new group, with the state of this replica. `former` is the
+/// last incarnation of the node.
+fn begin<S: Service>(
+    config: &Config,
+    limits: StateLimits,
+    mut replica: Replica<S>,
+    prepare: impl FnOnce(&mut S) -> Result<(), Error>,
+    former: u64,
+    now: Now,
+) -> Result<Begun, Error> {
+    let at = Index::new(now.wall.map(Wall::as_micros).ok_or(Error::Clock)?);
+    let behind = replica.clock().ahead_by(now).unwrap_or_default();
+    // A clock that is behind would give fencing tokens a second time.
+    if at <= replica.applied().entry.index || behind > hlc::Config::default().max_offset {
+        return Err(Error::Clock);
+    }
+    let state = first_state(&mut replica, at, prepare)?;
+    let identity = random();
+    let address = written(address_of(&config.node)?);
+    let former = replace(&config.node.data, |path| {
+        let of = Identity { group: config.group.id, node: config.node.id };
+        let mut folder = Folder::open(path, of)?;
+        folder.raise_incarnation(former)?;
+        folder.expect_limits(limits)?;
+        write_state(&mut folder, &state)?;
+        // A copy that is made before the first start must be noticed too.
+        origin::accept(path);
+        let me = Entry {
+            node: NodeId::new(config.node.id),
+            incarnation: Some(Incarnation::new(folder.incarnation())),
+            since: Index::ZERO,
+            address,
+            leaves: false,
+        };
+        let members = [(FIRST, me)].into();
+        let page = Page { as_of: Index::ZERO, belong: Members::first(1), members };
+        folder.keep_members(&bytes_of_page(&page))?;
+        let founders =
+            [Some(NodeId::new(config.node.id)), founder_for(&limits.and(Limits::default()))];
+        crate::storage::group_file::begin(
+            path,
+            identity,
+            founders.into_iter().flatten().collect(),
+        )?;
+        let timeout = replica.raft().config().election_timeout.as_millis();
+        let voters = replica.roster_config().replication_factor;
+        Ok(folder.set_membership(first_member(voters, timeout))?)
+    })?;
+    Ok(Begun { identity, former, unmerged: None })
+}
+
+/// The first snapshot of a group whose positions begin after `at`.
+pub(super) fn first_state<S: Service>(
+    replica: &mut Replica<S>,
+    at: Index,
+    prepare: impl FnOnce(&mut S) -> Result<(), Error>,
+) -> Result<Vec<u8>, Error> {
+    replica.begin_group(at, prepare)?;
+    let mut state = Vec::new();
+    replica.write_backup(&mut state).map_err(|_| Error::State)?;
+    if state.len() > Limits::default().snapshot { Err(Error::State) } else { Ok(state) }
+}
+
+/// Saves the first snapshot of a group, and begins a log that continues after it.
+pub(super) fn write_state(folder: &mut Folder, state: &[u8]) -> Result<(), Error> {
+    let base = base_of(state).map_err(|_| Error::State)?;
+    let snapshots = Snapshots::open(folder.disk("snapshots")?).map_err(OpenError::Snapshot)?;
+    keep(&snapshots, &base.snapshot, state).map_err(OpenError::Snapshot)?;
+    let disk = folder.disk("log")?;
+    let options = Options { salt: random(), ..Options::default() };
+    let (mut log, _) = open_log::<LogWrite<()>, _>(folder, disk, options)?;
+    let term = base.snapshot.boundary.term;
+    let writes: [LogWrite<()>; 1] = [(Write::Rebase { term, vote: None, base }, Vec::new())];
+    let record = postcard::to_stdvec(writes.as_slice()).map_err(|_| Error::State)?;
+    log.rebase(&record).and_then(|_| log.sync()).map_err(OpenError::Log)?;
+    Ok(())
+}

@@ -1,0 +1,218 @@
+//! The disk of a council's member: the log of the machine's writes, and the newest states.
+
+use super::store::DiskFailed;
+use crate::config::council::ConfigError;
+use crate::disk::folder::Lock;
+use crate::disk::log::{self, Log};
+use crate::disk::origin::IF_NEWEST;
+use crate::disk::snapshot::{self, Key, Snapshots};
+use crate::disk::{Disk, RealDisk};
+use crate::observer::Durations;
+use crate::signing::{
+    Certificate, FormerKeys, KeysError, NotMine, PublicKey, RollError, SignedNewView,
+};
+use quorate::id::{ClientId, Digest};
+use quorate::id::{Index, Slot};
+use quorate::pbft::{self, Checkpoint, Receipt, Write};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// An entry of the log.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Entry {
+    /// A write of the machine, with the signatures that prove it.
+    Write(Write, Proof),
+    /// A payload, and the position at which it was proposed.
+    Payload(Index, Vec<u8>),
+    /// The last executed requests of some clients. The first release does not know this entry.
+    Executed(Vec<LastRequest>),
+    /// The keys of the members, and those from before replacements. The first release does not know this entry.
+    Keys {
+        /// Each member with its key, in the order of the slots.
+        members: Vec<(Slot, PublicKey)>,
+        /// The keys that still count in certificates.
+        former: Vec<FormerKeys>,
+    },
+}
+
+/// The signatures that are stored with a write.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Proof {
+    /// The write needs no signatures.
+    None,
+    /// The signatures of the signers that the write names.
+    Some(Certificate),
+    /// The new-view message with which a view began.
+    NewView(Box<SignedNewView>),
+}
+
+/// Work for the disk.
+#[derive(Debug)]
+pub enum Task {
+    /// Append a record to the log, or replace the log by it.
+    Write {
+        /// What to report to the machine once the record is durable, if anything.
+        receipt: Option<Receipt>,
+        /// The record.
+        record: Vec<u8>,
+        /// Whether the record is a full image, so that nothing before it is needed any more.
+        rebase: bool,
+    },
+    /// Save a state.
+    State {
+        /// The checkpoint of the state.
+        checkpoint: Checkpoint,
+        /// The state.
+        bytes: Vec<u8>,
+        /// The position of the stable checkpoint. Older states are no longer needed.
+        from: Index,
+    },
+}
+
+impl Task {
+    fn make(receipt: Option<Receipt>, entries: &[Entry], rebase: bool) -> Self {
+        // Cannot fail, because every type in an entry can be encoded.
+        let record = postcard::to_stdvec(entries).unwrap_or_default();
+        Self::Write { receipt, record, rebase }
+    }
+
+    pub(crate) fn write(receipt: Option<Receipt>, entries: &[Entry]) -> Self {
+        Self::make(receipt, entries, false)
+    }
+
+    pub(crate) fn rebase(receipt: Option<Receipt>, entries: &[Entry]) -> Self {
+        Self::make(receipt, entries, true)
+    }
+}
+
+/// Why a member could not be recovered. Its votes and certificates are still on the disk.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum OpenError {
+    /// The folder cannot be used, or another process uses it.
+    Folder(String),
+    /// The member's key cannot be read or created.
+    Keys(KeysError),
+    /// The configuration lists another public key for this member.
+    NotMine(NotMine),
+    /// The keys in the configuration are invalid.
+    Roll(RollError),
+    /// The configuration does not fit what is on the disk, or the request timeout is too short.
+    Config(ConfigError),
+    /// The configuration is invalid for the machine.
+    Machine(pbft::ConfigError),
+    /// The log is damaged, or the disk failed.
+    Log(log::Error),
+    /// A state is damaged, or the disk failed.
+    State(snapshot::Error),
+    /// A record or a state is undamaged but cannot be decoded: another program wrote it.
+    Record,
+    /// This folder is a copy, and [`Settings::accept_copy`] is not set.
+    Copied(PathBuf),
+}
+
+impl fmt::Display for OpenError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Folder(why) => f.write_str(why),
+            Self::Keys(error) => error.fmt(f),
+            Self::NotMine(error) => error.fmt(f),
+            Self::Roll(error) => error.fmt(f),
+            Self::Config(error) => error.fmt(f),
+            Self::Machine(error) => error.fmt(f),
+            Self::Log(error) => error.fmt(f),
+            Self::State(error) => error.fmt(f),
+            Self::Record => f.write_str("the log holds records of another program or version"),
+            Self::Copied(folder) => write!(
+                f,
+                "{} is a copy, so this member may have forgotten its votes; {IF_NEWEST}. Otherwise move the data folder away and \
+                 give the member a new key; with `tolerates = \"byzantine\"` also a new id, by `quorate council members`",
+                folder.display()
+            ),
+        }
+    }
+}
+
+impl std::error::Error for OpenError {}
+
+/// The log and the states of a member, open for writing.
+pub struct Store<D: Disk = RealDisk> {
+    pub(crate) log: Log<D>,
+    pub(crate) states: Snapshots<D>,
+    pub(crate) syncs: Arc<Durations>,
+    /// Holds the lock on the folder for as long as the store exists.
+    pub(crate) _lock: Option<Lock>,
+}
+
+impl<D: Disk> fmt::Debug for Store<D> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Store(boot {})", self.log.boots())
+    }
+}
+
+impl<D: Disk> Store<D> {
+    /// How long the writes take that share a sync.
+    pub(crate) fn syncs(&self) -> &Durations {
+        &self.syncs
+    }
+
+    /// Performs tasks in order, with one sync for all of their writes, and returns what has become durable.
+    ///
+    /// # Errors
+    /// [`DiskFailed`]: the store must not be used any more.
+    pub fn perform(
+        &mut self,
+        tasks: impl IntoIterator<Item = Task>,
+    ) -> Result<Vec<Done>, DiskFailed> {
+        let failed = |error: &dyn fmt::Display| DiskFailed(error.to_string());
+        let (mut done, mut newest) = (Vec::new(), None);
+        for task in tasks {
+            match task {
+                Task::Write { receipt, record, rebase: false } => {
+                    self.log.append(&record).map_err(|error| failed(&error))?;
+                    newest = receipt.or(newest);
+                }
+                Task::Write { receipt, record, rebase: true } => {
+                    self.log.rebase(&record).map_err(|error| failed(&error))?;
+                    newest = receipt.or(newest);
+                }
+                Task::State { checkpoint, bytes, from } => {
+                    let content = postcard::to_stdvec(&(checkpoint, bytes));
+                    let content = content.map_err(|error| failed(&error))?;
+                    let saved = self.states.save(key_of(&checkpoint), &content);
+                    saved.map_err(|error| failed(&error))?;
+                    let from = Key { index: from.number(), term: 0, digest: 0 };
+                    self.states.remove_older(from).map_err(|error| failed(&error))?;
+                    done.push(Done::Stored(checkpoint));
+                }
+            }
+        }
+        self.log.sync().map_err(|error| failed(&error))?;
+        done.extend(newest.map(Done::Persisted));
+        Ok(done)
+    }
+}
+
+fn key_of(checkpoint: &Checkpoint) -> Key {
+    let digest = checkpoint.state.bytes().first_chunk().map_or(0, |it| u64::from_le_bytes(*it));
+    Key { index: checkpoint.index.number(), term: 0, digest }
+}
+
+/// What has become durable.
+#[derive(Clone, Copy, Debug)]
+pub enum Done {
+    /// This write and all before it are durable.
+    Persisted(Receipt),
+    /// This state is durable.
+    Stored(Checkpoint),
+}
+
+/// The last request of a client: its number and its name.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct LastRequest {
+    pub(crate) client: ClientId,
+    pub(crate) sequence: u64,
+    pub(crate) name: Digest,
+}

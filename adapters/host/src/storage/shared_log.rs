@@ -1,0 +1,368 @@
+//! One write-ahead log for all groups of a node.
+//!
+//! It is a [`Log`] whose records each name their group, so one sync makes durable what all groups have written.
+//! A group's snapshots are records too: a node with a thousand groups needs no thousand folders, and a snapshot
+//! costs no sync of its own.
+//!
+//! **Which records a group needs:** its newest snapshot, and its log from the newest full image on. Everything
+//! before that is superseded. The disk space of a superseded record is free again once its whole segment is
+//! superseded, and segments are removed in order. So a quiet group would keep every later segment. If the log
+//! is [long](SharedLog::stale), its host writes the groups that need the oldest segment anew, at the end of the log.
+//!
+//! A group that was removed has a last record that says so. It supersedes all others of the group.
+
+use super::store::{self, DiskFailed, Done, OpenError};
+use crate::disk::Disk;
+use crate::disk::log::{Log, Options, Record};
+use quorate::id::GroupId;
+use quorate::raft::{Receipt, Snapshot};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+/// The length of a segment. It is short, so that a node that starts for the first time fills little with zeros.
+const SEGMENT: u64 = 16 << 20;
+/// The segments that a log may always have. Below that, nothing is written anew.
+const SEGMENTS: u64 = 4;
+/// A longer log may be so many times as long as what the groups need of it. So each byte is written anew only
+/// after several others were appended.
+const SLACK: u64 = 3;
+/// The most groups that are written anew at once, so that the writes of others do not wait for long.
+const AT_ONCE: usize = 16;
+/// The most bytes that they have together, unless one of them has more.
+const BYTES_AT_ONCE: u64 = 4 << 20;
+
+/// The settings of a node's log.
+#[must_use]
+pub fn options() -> Options {
+    Options { segment_bytes: SEGMENT, salt: crate::clock::random() }
+}
+
+/// Work for the disk.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Task {
+    /// A write or a snapshot of one group. The addresses of members ([`store::Task::Members`]) are not kept here.
+    Group(GroupId, store::Task),
+    /// Everything that a group needs, anew: its snapshot, and a record with the full image of its log.
+    Rewrite(GroupId, Option<(Snapshot, Vec<u8>)>, Vec<u8>),
+    /// The group was removed.
+    Remove(GroupId),
+    /// What the node remembers of other nodes: see [`Known`](crate::group::cluster::known::Known).
+    Known(Vec<u8>),
+}
+
+/// Everything that a group needs to be recovered.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct Image {
+    /// The newest snapshot and its bytes.
+    pub snapshot: Option<(Snapshot, Vec<u8>)>,
+    /// The log, as one or more records of [`store::Task::Write`].
+    pub records: Vec<Vec<u8>>,
+}
+
+/// What the log has when it is opened.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Contents {
+    /// How often the log was opened, this time included.
+    pub boot: u64,
+    /// The number of its last record. It rises with each record, also across restarts.
+    pub last: u64,
+    /// What the node remembers of other nodes.
+    pub known: Option<Vec<u8>>,
+    /// The groups that were not removed.
+    pub groups: BTreeMap<GroupId, Image>,
+}
+
+/// What a record of the log says. Its bytes follow.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+enum Head {
+    /// Writes of a group.
+    Write(GroupId),
+    /// A full image of a group's log.
+    Base(GroupId),
+    /// A snapshot of a group.
+    Snapshot(GroupId, Snapshot),
+    /// The snapshot of a group, if it has one, and then a full image of its log.
+    Rewrite(GroupId, Option<Snapshot>),
+    /// The group was removed.
+    Remove(GroupId),
+    /// What the node remembers of other nodes.
+    Known,
+}
+
+/// Where the records are that a group needs.
+#[derive(Clone, Copy, Debug, Default)]
+struct Needs {
+    /// The segment in which its log begins, and the bytes of its log.
+    log: (u64, u64),
+    /// The segment that has its newest snapshot, the snapshot's bytes, and its index and term.
+    snapshot: Option<(u64, u64, (u64, u64))>,
+}
+
+impl Needs {
+    fn since(&self) -> u64 {
+        self.snapshot.map_or(self.log.0, |(segment, ..)| segment.min(self.log.0))
+    }
+
+    fn bytes(&self) -> u64 {
+        self.log.1.saturating_add(self.snapshot.map_or(0, |(_, bytes, _)| bytes))
+    }
+
+    /// Whether a snapshot is the newest of the group.
+    fn is_newest(&self, snapshot: &Snapshot) -> bool {
+        self.snapshot.is_none_or(|(_, _, known)| age(snapshot) >= known)
+    }
+}
+
+/// Orders the snapshots of a group by their age.
+fn age(snapshot: &Snapshot) -> (u64, u64) {
+    (snapshot.boundary.index.number(), snapshot.boundary.term.number())
+}
+
+/// The log of all groups, open for appending.
+pub struct SharedLog<D: Disk> {
+    log: Log<D>,
+    options: Options,
+    needs: BTreeMap<GroupId, Needs>,
+    /// The bytes that all groups need.
+    needed: u64,
+    /// What the node remembers of others, and the segment that has it.
+    known: (u64, Vec<u8>),
+    /// The first segment.
+    oldest: u64,
+    /// The groups that the host was asked to write anew.
+    asked: BTreeSet<GroupId>,
+}
+
+impl<D: Disk> fmt::Debug for SharedLog<D> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "SharedLog(segments {} to {})", self.oldest, self.log.segment())
+    }
+}
+
+impl<D: Disk> SharedLog<D> {
+    /// Opens the log in a folder, or creates one if the folder is empty.
+    ///
+    /// # Errors
+    /// [`OpenError::Log`], or [`OpenError::Record`] if another program has written it.
+    pub fn open(disk: D, options: Options) -> Result<(Self, Contents), OpenError> {
+        let mut index = Index::default();
+        let mut is_understood = true;
+        let (log, _) = Log::open_located(disk, options, |segment, record| {
+            let (Record::Base(bytes) | Record::Batch(bytes)) = record;
+            is_understood &= index.take(segment, bytes).is_some();
+        })
+        .map_err(OpenError::Log)?;
+        if !is_understood {
+            return Err(OpenError::Record);
+        }
+        let Index { needs, groups, known, oldest } = index;
+        let last = log.last();
+        let contents =
+            Contents { boot: log.boots(), last, known: known.clone().map(|it| it.1), groups };
+        let needed = needs.values().map(Needs::bytes).sum();
+        let here = log.segment();
+        let (known, oldest) = (known.unwrap_or((here, Vec::new())), oldest.unwrap_or(here));
+        Ok((Self { log, options, needs, needed, known, oldest, asked: BTreeSet::new() }, contents))
+    }
+
+    /// Performs the tasks in order, and makes all of them durable with one sync. Returns what has become durable of
+    /// each group.
+    ///
+    /// # Errors
+    /// [`DiskFailed`]: the log accepts nothing more, and the process must end.
+    pub fn perform(
+        &mut self,
+        tasks: impl Iterator<Item = Task>,
+    ) -> Result<Vec<(GroupId, Done)>, DiskFailed> {
+        let mut done = Vec::new();
+        let mut persisted: BTreeMap<GroupId, Receipt> = BTreeMap::new();
+        for task in tasks {
+            match task {
+                Task::Group(group, store::Task::Write { receipt, record, rebase }) => {
+                    let head = if rebase { Head::Base(group) } else { Head::Write(group) };
+                    self.append(head, &[&record])?;
+                    persisted.insert(group, receipt);
+                }
+                Task::Group(group, store::Task::Snapshot { snapshot, bytes }) => {
+                    self.append(Head::Snapshot(group, snapshot), &[&bytes])?;
+                    done.push((group, Done::Stored(snapshot)));
+                }
+                Task::Group(_, store::Task::Members(_)) => {}
+                Task::Rewrite(group, snapshot, record) => {
+                    self.asked.remove(&group);
+                    let (snapshot, bytes) = snapshot.unzip();
+                    let bytes = bytes.unwrap_or_default();
+                    self.append(Head::Rewrite(group, snapshot), &[&bytes, &record])?;
+                }
+                Task::Remove(group) => {
+                    self.asked.remove(&group);
+                    self.append(Head::Remove(group), &[])?;
+                }
+                Task::Known(bytes) => {
+                    self.append(Head::Known, &[&bytes])?;
+                    self.known.1 = bytes;
+                }
+            }
+        }
+        self.log.sync().map_err(failed)?;
+        done.extend(persisted.into_iter().map(|(group, it)| (group, Done::Persisted(it))));
+        Ok(done)
+    }
+
+    /// The number of the last durable record.
+    pub fn last(&self) -> u64 {
+        self.log.last()
+    }
+
+    /// Marks in the log what is durable. Call this when no task waits: see [`Log::mark`].
+    ///
+    /// # Errors
+    /// As [`perform`](Self::perform).
+    pub fn idle(&mut self) -> Result<(), DiskFailed> {
+        self.log.mark().map_err(failed)
+    }
+
+    /// Removes segments that no group needs, if the log is long. Returns groups that need the oldest segment: the
+    /// host hands over a [`Task::Rewrite`] for each. Call this after [`perform`](Self::perform).
+    ///
+    /// # Errors
+    /// As [`perform`](Self::perform).
+    pub fn stale(&mut self) -> Result<Vec<GroupId>, DiskFailed> {
+        while self.is_long() {
+            if !self.asked.is_empty() {
+                return Ok(Vec::new());
+            }
+            let oldest = self.oldest;
+            let needing = self.needs.iter().filter(|(_, needs)| needs.since() <= oldest);
+            let mut bytes = 0_u64;
+            let fits = |(_, needs): &(&GroupId, &Needs)| {
+                let is_first = bytes == 0;
+                bytes = bytes.saturating_add(needs.bytes().max(1));
+                is_first || bytes <= BYTES_AT_ONCE
+            };
+            let stale: Vec<GroupId> =
+                needing.take_while(fits).map(|(group, _)| *group).take(AT_ONCE).collect();
+            if !stale.is_empty() {
+                self.asked.extend(&stale);
+                return Ok(stale);
+            }
+            if self.known.0 <= oldest && !self.known.1.is_empty() {
+                let bytes = self.known.1.clone();
+                self.append(Head::Known, &[&bytes])?;
+            }
+            let needed = self.needs.values().map(Needs::since).min().unwrap_or(u64::MAX);
+            let known = if self.known.1.is_empty() { u64::MAX } else { self.known.0 };
+            let first = needed.min(known).min(self.log.segment());
+            self.log.trim(first).map_err(failed)?;
+            self.oldest = first;
+        }
+        Ok(Vec::new())
+    }
+
+    /// Whether it is worth while to remove the oldest segment.
+    fn is_long(&self) -> bool {
+        let segments = self.log.segment().saturating_sub(self.oldest).saturating_add(1);
+        let bytes = segments.saturating_mul(self.options.segment_bytes);
+        segments > SEGMENTS && bytes > self.needed.saturating_mul(SLACK)
+    }
+
+    fn append(&mut self, head: Head, parts: &[&[u8]]) -> Result<(), DiskFailed> {
+        let mut record = postcard::to_stdvec(&head).map_err(failed)?;
+        parts.iter().for_each(|part| record.extend_from_slice(part));
+        self.log.append(&record).map_err(failed)?;
+        let (segment, bytes) = (self.log.segment(), record.len() as u64);
+        match head {
+            Head::Known => self.known.0 = segment,
+            Head::Remove(group) => {
+                let gone = self.needs.remove(&group).unwrap_or_default();
+                self.needed = self.needed.saturating_sub(gone.bytes());
+            }
+            Head::Write(group)
+            | Head::Base(group)
+            | Head::Snapshot(group, _)
+            | Head::Rewrite(group, _) => {
+                let needs =
+                    self.needs.entry(group).or_insert(Needs { log: (segment, 0), snapshot: None });
+                let before = needs.bytes();
+                update(needs, head, segment, bytes);
+                self.needed = self.needed.saturating_sub(before).saturating_add(needs.bytes());
+            }
+        }
+        Ok(())
+    }
+}
+
+fn failed(error: impl fmt::Display) -> DiskFailed {
+    DiskFailed(error.to_string())
+}
+
+/// Takes into account what a record of the group supersedes.
+fn update(needs: &mut Needs, head: Head, segment: u64, bytes: u64) {
+    match head {
+        Head::Write(_) => needs.log.1 = needs.log.1.saturating_add(bytes),
+        Head::Base(_) => needs.log = (segment, bytes),
+        Head::Snapshot(_, snapshot) if needs.is_newest(&snapshot) => {
+            needs.snapshot = Some((segment, bytes, age(&snapshot)));
+        }
+        Head::Rewrite(_, snapshot) => {
+            let size = |it: Snapshot| u64::from(it.size);
+            needs.log = (segment, bytes.saturating_sub(snapshot.map_or(0, size)));
+            needs.snapshot = snapshot.map(|it| (segment, size(it), age(&it)));
+        }
+        Head::Snapshot(..) | Head::Remove(_) | Head::Known => {}
+    }
+}
+
+/// What recovery has read so far.
+#[derive(Default)]
+struct Index {
+    needs: BTreeMap<GroupId, Needs>,
+    groups: BTreeMap<GroupId, Image>,
+    known: Option<(u64, Vec<u8>)>,
+    oldest: Option<u64>,
+}
+
+impl Index {
+    /// Takes the next record. `None` if it is not understood.
+    fn take(&mut self, segment: u64, record: &[u8]) -> Option<()> {
+        self.oldest.get_or_insert(segment);
+        let (head, rest) = postcard::take_from_bytes::<Head>(record).ok()?;
+        let group = match head {
+            Head::Known => {
+                self.known = Some((segment, rest.to_vec()));
+                return Some(());
+            }
+            Head::Remove(group) => {
+                self.needs.remove(&group);
+                self.groups.remove(&group);
+                return Some(());
+            }
+            Head::Write(group)
+            | Head::Base(group)
+            | Head::Snapshot(group, _)
+            | Head::Rewrite(group, _) => group,
+        };
+        let needs = self.needs.entry(group).or_insert(Needs { log: (segment, 0), snapshot: None });
+        let image = self.groups.entry(group).or_default();
+        match head {
+            Head::Base(_) => image.records = vec![rest.to_vec()],
+            Head::Snapshot(_, snapshot) if needs.is_newest(&snapshot) => {
+                image.snapshot = Some((snapshot, rest.to_vec()));
+            }
+            Head::Snapshot(..) => {}
+            Head::Rewrite(_, snapshot) => {
+                let size = snapshot.map_or(0, |it| it.size as usize);
+                let (bytes, log) = rest.split_at_checked(size)?;
+                image.snapshot = snapshot.map(|it| (it, bytes.to_vec()));
+                image.records = vec![log.to_vec()];
+            }
+            _ => image.records.push(rest.to_vec()),
+        }
+        update(needs, head, segment, record.len() as u64);
+        Some(())
+    }
+}

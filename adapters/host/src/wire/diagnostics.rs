@@ -1,0 +1,93 @@
+//! Asks a node what its status does not say: what keeps it from working, and the epoch of its group.
+//!
+//! The request is [`Ask::Status`] under the number [`NUMBER`], [`EPOCH`] or [`GENERATION`]. A node that has something to say answers it
+//! with [`ReplyBody::Busy`], whose text says it. Every other node answers with its status, and so does a node of an older
+//! version, which does not know the number.
+
+use super::frame;
+use super::protocol::{Ask, ReplyBody, Request};
+use crate::wire::diagnostics;
+use quorate::id::GroupId;
+
+/// The number of the request. Clients number their other requests from 1.
+pub const NUMBER: u64 = u64::MAX;
+
+/// The number of the request for the [epoch](quorate::group) of a group that tolerates lying members.
+pub const EPOCH: u64 = u64::MAX - 1;
+
+/// The number of the request for the members that take part in such a group. The parts of the answer have the numbers
+/// below it.
+pub const GENERATION: u64 = u64::MAX - 2;
+
+/// The number of the request whether the node works without a quorum.
+pub const DEGRADED: u64 = u64::MAX - 1_000;
+
+/// The number of the request for the figures of a node: one in each line, as `name value`.
+///
+/// | figure | |
+/// |---|---|
+/// | `sync_us_sum`, `sync_us_count` | how long all writes waited until they were durable, in microseconds, and how many there were |
+/// | `sync_us_le_1000` | how many of them waited 1,000 microseconds or less; there are more such bounds |
+/// | `commit_us_…` | the same for the commands of clients, from their submission at the leader until they were applied |
+/// | `lag_node_2` | on a leader: how many entries node 2 has not acknowledged |
+/// | `silent_ms_node_2` | on a leader: for how long it has not heard node 2 |
+/// | `clock_ahead_ms`, `clock_behind_ms` | how far this node's civil clock differs from the group's time, if entries have lately shown it |
+/// | `rules`, `rules_known` | the [rules number](crate::service::rules) of the state, and the highest to which this node agrees |
+/// | `rules_held_by_2` | 1 if node 2 did not agree to a higher number when this node last asked |
+/// | `council_view`, `council_primary`, … | in a group that tolerates lying members: what the node's member of the council says |
+///
+/// All others are counters, and what the state machine says about itself.
+pub const FIGURES: u64 = u64::MAX - 1_001;
+
+/// The number of the request for what the council of a group that tolerates lying members does, as the node's member knows it.
+pub const COUNCIL: u64 = u64::MAX - 1_002;
+
+/// The number of the request for the keys of a node's file that have no effect. The answer has a line for each reason.
+pub const UNUSED: u64 = u64::MAX - 1_003;
+
+/// The number of the request whether the node is ready. [`Readiness::read`](crate::observer::health::Readiness::read) reads the answer.
+pub const READY: u64 = u64::MAX - 1_100;
+
+/// The first of the 64 numbers, downwards, of requests to [hand leadership over](crate::wire::transfer).
+pub(crate) const TRANSFER: u64 = u64::MAX - 2_000;
+
+/// The number of the request for the identity of a node's group, and for its members. [`KnownGroup`](crate::client::session::KnownGroup)
+/// reads the answer.
+pub const IDENTITY: u64 = u64::MAX - 1_101;
+
+/// The number of the request for a [backup](crate::storage::backup). The further parts have the numbers below it.
+pub const BACKUP: u64 = u64::MAX - 10_000;
+
+/// The frame of the request for trouble.
+///
+/// # Errors
+/// As [`frame::encode`].
+pub fn request(group: GroupId) -> Result<Vec<u8>, frame::Error> {
+    request_under(NUMBER, group)
+}
+
+/// The frame of the request with this number.
+///
+/// # Errors
+/// As [`frame::encode`].
+pub fn request_under(number: u64, group: GroupId) -> Result<Vec<u8>, frame::Error> {
+    let ask: Ask<(), ()> = Ask::Status;
+    frame::encode(frame::Kind::Request, group, &Request { number, ask })
+}
+
+/// What the answer says, if the node has anything to say.
+#[must_use]
+pub fn named_in(answer: ReplyBody<(), ()>) -> Option<String> {
+    match answer {
+        ReplyBody::Busy(trouble) => Some(trouble),
+        _ => None,
+    }
+}
+
+/// The most parts: more than the largest state has.
+pub(crate) const PARTS: u64 = 4_096;
+
+/// Which part a request asks for, by its number.
+pub(crate) fn part_asked(number: u64) -> Option<u64> {
+    diagnostics::BACKUP.checked_sub(number).filter(|part| *part < PARTS)
+}

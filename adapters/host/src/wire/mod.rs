@@ -1,0 +1,14 @@
+//! What travels on connections, and its form in bytes.
+
+pub mod address_book;
+pub mod degraded;
+pub mod diagnostics;
+pub mod frame;
+pub(crate) mod generation;
+pub mod inbox;
+pub mod introduction;
+pub mod protocol;
+pub(crate) mod report;
+pub mod short;
+pub(crate) mod state_limits;
+pub(crate) mod transfer;

@@ -1,0 +1,98 @@
+//! What a node tells a client about its group: the identity, the members and where they are.
+//!
+//! The client asks under [`trouble::IDENTITY`](crate::wire::diagnostics::IDENTITY). The answer is [`ReplyBody::Busy`], so a client of any
+//! service can decode it. Its text is a [`Report`] in hexadecimal digits.
+
+use super::address_book::Entry;
+use super::introduction::Run;
+use super::protocol::ReplyBody;
+use crate::legacy::context::SharedBook;
+use crate::text::{hex, unhex};
+use quorate::codec::digest;
+use quorate::id::{Incarnation, Index, Members, NodeId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The hash of each member's public key, in a group that tolerates lying members. Empty in any other group.
+pub(crate) type KeyHashes = BTreeMap<NodeId, u64>;
+
+/// What a node says about its group.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct Report {
+    /// The identity of the group, if the node has learned it.
+    pub(crate) identity: Option<u64>,
+    /// The last entry in the node's log.
+    pub(crate) last: Index,
+    /// The node itself.
+    pub(crate) me: Listed,
+    /// The other members.
+    pub(crate) others: Vec<Listed>,
+}
+
+/// A member in a report.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct Listed {
+    pub(crate) node: NodeId,
+    /// What no node of another group has: its incarnation, or among liars the hash of its key.
+    pub(crate) mark: Option<u64>,
+    pub(crate) address: String,
+}
+
+impl Report {
+    /// The report of a node. `None` if its host keeps no identity.
+    pub(crate) fn of(shared: &SharedBook, keys: &KeyHashes, last: Index) -> Option<Self> {
+        let own = shared.record().me().clone();
+        let identity = match keys.is_empty() {
+            true if own.run == Run::default() => return None,
+            // A founder that still asks the others has only a proposal.
+            true => own.identity.filter(|_| own.is_founded),
+            // No member can be trusted to draw a number, so the keys are the identity.
+            false => {
+                Some(digest(&keys.values().flat_map(|it| it.to_le_bytes()).collect::<Vec<_>>()))
+            }
+        };
+        let listed = |node, incarnation: Option<Incarnation>, address: &str| Listed {
+            node,
+            mark: keys.get(&node).copied().or(incarnation.map(Incarnation::number)),
+            address: shared.moved_to(node).unwrap_or_else(|| address.to_owned()),
+        };
+        let book = shared.read();
+        let address = book.entry(book.slot()).map_or("", |entry| &entry.address);
+        let me = listed(own.node.node, Some(own.node.incarnation), address);
+        let other = |(_, it): (_, &Entry)| listed(it.node, it.incarnation, &it.address);
+        Some(Self { identity, last, me, others: book.others().map(other).collect() })
+    }
+
+    /// The answer that carries this report.
+    pub(crate) fn answer<R, A>(&self) -> ReplyBody<R, A> {
+        // Encoding into memory cannot fail.
+        ReplyBody::Busy(hex(&postcard::to_stdvec(self).unwrap_or_default()))
+    }
+
+    /// The report in an answer. `None` if the node does not know the question.
+    pub(crate) fn in_answer<R, A>(answer: &ReplyBody<R, A>) -> Option<Self> {
+        let ReplyBody::Busy(text) = answer else { return None };
+        let mut report: Self = postcard::from_bytes(&unhex(text)?).ok()?;
+        report.others.truncate(Members::MOST);
+        Some(report)
+    }
+}
+
+/// Replaces the addresses of members that have moved, in an answer that sends a client to them.
+pub(crate) fn readdress<R, A>(
+    answer: &mut ReplyBody<R, A>,
+    moved_to: impl Fn(NodeId) -> Option<String>,
+) {
+    let replace = |node, address: &mut String| {
+        if let Some(present) = moved_to(node) {
+            *address = present;
+        }
+    };
+    match answer {
+        ReplyBody::NotLeader { leader: Some((node, address)) } => replace(*node, address),
+        ReplyBody::Members(members) => {
+            members.iter_mut().for_each(|it| replace(NodeId::new(it.node), &mut it.address));
+        }
+        _ => {}
+    }
+}

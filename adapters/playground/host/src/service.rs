@@ -1,0 +1,21 @@
+//! What a state machine answers.
+
+#[path = "../../../host/src/service/app.rs"]
+pub mod app;
+#[path = "../../../host/src/service/codec.rs"]
+pub mod codec;
+
+use quorate::StateMachine;
+
+pub trait Service: StateMachine {
+    type Query;
+    type Answer;
+    const KIND: &'static str = "unnamed";
+    fn answer(&self, query: &Self::Query) -> Self::Answer;
+    fn duplicate(&self) -> Option<Self>
+    where
+        Self: Sized,
+    {
+        None
+    }
+}

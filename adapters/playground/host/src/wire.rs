@@ -1,0 +1,4 @@
+//! The frames.
+
+#[path = "../../../host/src/wire/frame.rs"]
+pub mod frame;
