@@ -131,6 +131,58 @@ fn an_older_copy_among_many_groups_is_refused_however_often_it_starts() {
 }
 
 #[test]
+fn an_older_copy_that_many_groups_accept_gives_no_lease_twice() {
+    let mut group = Group::start(3, "std");
+    begin_many(&mut group);
+    for node in 1..=3 {
+        let status = format!("status --json --nodes {}", group.address(node));
+        await_some("group 1 on each node", || (quorate(&status).code == Some(0)).then_some(()));
+    }
+    group.kill(3);
+    let (data, saved) = (group.data(2), group.data(2).with_extension("saved"));
+    copy(&data, &saved);
+    group.ask_without(3, "lease acquire door --holder ann --for 1h").done();
+    (1..=2).for_each(|node| group.kill(node));
+    fs::remove_dir_all(&data).unwrap();
+    fs::rename(saved, &data).unwrap();
+    // The copy claims enough records, as if node 1 had crashed before it wrote down the last ones.
+    group.spawn(2);
+    await_line(&group, 2, "is a copy");
+    group.kill(2);
+    let starts = fs::read(data.join("copied")).unwrap()[..8].to_vec();
+    fs::write(data.join("copied"), [starts, 1_000_u64.to_le_bytes().to_vec()].concat()).unwrap();
+    let starts = |group: &Group| group.log(1).matches(" listens on ").count();
+    let before = starts(&group);
+    group.spawn(1);
+    await_some("the start of node 1", || (starts(&group) > before).then_some(()));
+    // Each start says once for whom it waits.
+    for start in 1.. {
+        group.spawn(2);
+        await_some("the line", || {
+            (group.log(2).matches("; waits for ").count() >= start).then_some(())
+        });
+        if group.log(2).contains("; waits for 3") {
+            break;
+        }
+        assert!(start < 10, "node 1 does not accept the copy:\n{}", group.log(2));
+        group.kill(2);
+    }
+
+    // Now only the copy and the node that was absent run. Neither has the lease.
+    group.kill(1);
+    group.spawn(3);
+    let nodes = group.addresses_without(1);
+    let ran =
+        quorate(&format!("lease acquire door --holder bob --for 1h --timeout 3s --nodes {nodes}"));
+    assert_ne!(ran.code, Some(0), "{ran:?}");
+    await_line(&group, 2, "waits for node 1; if the node has not run since the copy was made");
+    group.spawn(1);
+    await_line(&group, 2, "now has all that the other nodes had");
+    group.kill(1);
+    assert!(group.ask_without(1, "lease get door").done().contains("ann"));
+}
+
+#[test]
 fn a_copy_among_many_groups_waits_for_all_nodes() {
     let mut group = Group::start(3, "std");
     begin_many(&mut group);

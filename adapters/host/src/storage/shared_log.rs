@@ -12,13 +12,14 @@
 //! A group that was removed has a last record that says so. It supersedes all others of the group.
 
 use super::store::{self, DiskFailed, Done, OpenError};
-use crate::disk::Disk;
 use crate::disk::log::{Log, Options, Record};
+use crate::disk::{Disk, origin};
 use quorate::id::GroupId;
 use quorate::raft::{Receipt, Snapshot};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::path::PathBuf;
 
 /// The length of a segment. It is short, so that a node that starts for the first time fills little with zeros.
 const SEGMENT: u64 = 16 << 20;
@@ -50,6 +51,9 @@ pub enum Task {
     Remove(GroupId),
     /// What the node remembers of other nodes: see [`Known`](crate::group::cluster::known::Known).
     Known(Vec<u8>),
+    /// Once the tasks before are durable, this data folder is no copy any more.
+    #[doc(hidden)]
+    AcceptCopy(PathBuf),
 }
 
 /// Everything that a group needs to be recovered.
@@ -205,6 +209,10 @@ impl<D: Disk> SharedLog<D> {
                 Task::Known(bytes) => {
                     self.append(Head::Known, &[&bytes])?;
                     self.known.1 = bytes;
+                }
+                Task::AcceptCopy(data) => {
+                    self.log.sync().map_err(failed)?;
+                    origin::accept(&data);
                 }
             }
         }

@@ -1,7 +1,6 @@
 //! When a node that starts may take part in its groups: see [`known`](super::known).
 
 use super::known::Known;
-use crate::disk::origin;
 use quorate::id::NodeId;
 use quorate::time::{Instant, Span};
 use std::collections::BTreeSet;
@@ -52,8 +51,8 @@ impl Admission {
         let until = *self.until.get_or_insert(now.after(PATIENCE));
         self.is_over |= self.missing.is_empty() || !self.is_first && now >= until;
         if let Some(data) = self.copy.take_if(|_| self.is_over) {
+            // The others now remember the records that follow. The folder stays a copy until its groups have reached their floors.
             super::copy::forget(&data);
-            origin::accept(&data);
         }
         self.is_over
     }

@@ -1,7 +1,7 @@
 //! How much log a node says that it has while its data folder is a [copy](crate::disk::origin).
 //!
-//! The other nodes notice an older copy because it has fewer records than they remember. But each start adds records. So until the
-//! copy is accepted, the node gives the number that it had before its first start. The file `copied` keeps that number.
+//! The other nodes notice an older copy because it has fewer records than they remember. But each start adds records. So until all
+//! have accepted the copy, the node gives the number that it had before its first start. The file `copied` keeps that number.
 
 use super::known::Life;
 use crate::disk::{Disk as _, RealDisk};
@@ -37,10 +37,10 @@ pub(super) fn last_when_found(data: &Path, life: Life) -> Result<u64, OpenError>
     written.map(|()| last).map_err(|error| OpenError::Folder(error.into()))
 }
 
-/// Removes the file of a folder that is no copy any more.
+/// Removes the file. If it came back after a power failure, the node would give less than the others remember, and be refused.
 pub(super) fn forget(data: &Path) {
     // Most folders have none.
-    let _ = fs::remove_file(data.join(FILE));
+    let _ = fs::remove_file(data.join(FILE)).and_then(|()| fs::File::open(data)?.sync_all());
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@
 use super::Io;
 use super::clients::{Clients, Reading, refusal, reply};
 use super::directory::DIRECTORY;
+use super::floors::Floors;
 use super::known::Life;
 use super::objections::Objection;
 use super::opening::Settings;
@@ -114,6 +115,8 @@ pub struct Driver<S: Service> {
     /// Set once the node was asked to stop: until when it waits for others to lead.
     pub(super) leaving: Option<Instant>,
     pub(super) raising: Raising,
+    /// Set while the data folder is a copy.
+    pub(super) floors: Option<Floors>,
     pub(super) now: Now,
 }
 
@@ -143,6 +146,7 @@ impl<S: Service> Driver<S> {
             silent: BTreeSet::new(),
             leaving: None,
             raising,
+            floors: None,
             now: Now::mono(0),
         }
     }
@@ -163,7 +167,8 @@ impl<S: Service> Driver<S> {
             return Some(Instant::ORIGIN);
         }
         let change_at = (!self.changing.is_empty()).then_some(self.change_at);
-        let others = [self.leaving, change_at, self.raising.deadline()];
+        let floors = self.floors.as_ref().map(Floors::deadline);
+        let others = [self.leaving, change_at, self.raising.deadline(), floors];
         self.node.deadline().into_iter().chain(others.into_iter().flatten()).min()
     }
 
@@ -187,6 +192,7 @@ impl<S: Service> Driver<S> {
             self.step(Input::Tick, io);
         }
         self.follow_directory(io);
+        self.follow_floors(io);
         self.change_members(io);
         self.follow_rules(io);
         self.flush(io);
@@ -212,6 +218,7 @@ impl<S: Service> Driver<S> {
                         }
                         Item::Group(NODES, message) => {
                             self.hear_rules((life.slot, from), &message.chunk);
+                            self.hear_ends(from, &message.chunk);
                         }
                         Item::Group(group, message) => {
                             self.wait(group, Piece::Message(from, incarnation, message), io);
@@ -362,7 +369,9 @@ impl<S: Service> Driver<S> {
         io: &mut impl Io,
     ) {
         let header = *header;
-        self.step(Input::Message { from, incarnation, group, header, entries, chunk }, io);
+        if !self.is_too_early(group, &header.message) {
+            self.step(Input::Message { from, incarnation, group, header, entries, chunk }, io);
+        }
     }
 
     /// Steps the node, and performs the outputs. If it refuses a request, replies to its client.

@@ -9,7 +9,7 @@
 //!   had. Less than that is an older copy.
 //! - A node with an empty folder takes part in no group until *every* other node has accepted it. Only then is it
 //!   certain that none of them remembers an earlier incarnation. So the first start needs all nodes, once. So does
-//!   a start with a folder that is noticed to be a copy.
+//!   a start with a folder that is noticed to be a copy. Such a node also asks the others where their logs end.
 //!
 //! After a later start, a node waits for the answers of all others, but only for a moment: some of them may be down.
 

@@ -23,6 +23,8 @@ mod clients;
 mod copy;
 pub mod directory;
 pub mod driver;
+mod ends;
+mod floors;
 mod identity;
 pub mod known;
 mod lifecycle;

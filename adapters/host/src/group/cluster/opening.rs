@@ -2,6 +2,7 @@
 
 use super::directory::{DIRECTORY, Directory};
 use super::driver::Driver;
+use super::floors::Floors;
 use super::known::{Known, Life};
 use super::rules::Raising;
 use super::state::{CommandOf, State};
@@ -191,6 +192,8 @@ pub fn open<S: Service>(
         );
         Line::new(Level::Warn, line).by(NodeId::new(config.node.id)).log();
         opened.known.copy = Some(data.clone());
+        let others = opened.driver.frames.keys().copied();
+        opened.driver.floors = Some(Floors::new(data.clone(), opened.life.run.number, others));
     } else {
         copy::forget(data);
     }

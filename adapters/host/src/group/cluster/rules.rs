@@ -5,13 +5,11 @@ use super::Io;
 use super::directory::{DIRECTORY, Directory};
 use super::driver::Driver;
 use super::state::{OneOf, State};
-use super::wire::{Item, NODES, encode_item};
+use super::wire::encode_beside;
 use crate::group::agreement::{Agreement, Group, Message};
-use crate::group::raft::driver::BESIDE;
 use crate::observer::rules_line;
 use crate::service::Service;
 use crate::service::rules::{self, Policy};
-use crate::wire::protocol::MemberMessage;
 use quorate::StateMachine as _;
 use quorate::id::{GroupId, Members, NodeId, Slot};
 use quorate::node::Input;
@@ -57,11 +55,8 @@ impl<S: Service> Driver<S> {
         answer.into_iter().for_each(|it| self.send_rules(|to| to == from, it));
     }
 
-    /// Sends a message under a group number that no group has. Version 0.1.0 ignores it, and no idle group wakes.
     fn send_rules(&mut self, is_receiver: impl Fn(NodeId) -> bool, message: Message) {
-        let message =
-            MemberMessage { header: BESIDE, entries: Vec::new(), chunk: message.to_bytes() };
-        let item = encode_item(&Item::Group(NODES, message));
+        let item = encode_beside(message.to_bytes());
         let receivers = self.frames.iter_mut().filter(|(node, _)| is_receiver(**node));
         receivers.for_each(|(_, frames)| frames.push(&item));
     }

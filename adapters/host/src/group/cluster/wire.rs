@@ -6,6 +6,7 @@
 
 use super::directory::{self, DIRECTORY};
 use super::state::{CommandOf, OneOf, RequestOf, request_of};
+use crate::group::raft::driver::BESIDE;
 use crate::service::Service;
 use crate::wire::frame::{self, Error, Kind};
 use crate::wire::protocol::{MemberMessage, Outgoing, Request};
@@ -93,6 +94,12 @@ pub(super) fn encode_message<'a, C: Serialize + 'a>(
 /// Encodes another item.
 pub(super) fn encode_item(item: &Item<()>) -> Vec<u8> {
     postcard::to_stdvec(item).unwrap_or_default()
+}
+
+/// Encodes bytes that are for the node itself, as a message to a group that does not exist. A program that does not know them ignores
+/// them, and no idle group wakes.
+pub(super) fn encode_beside(chunk: Vec<u8>) -> Vec<u8> {
+    encode_item(&Item::Group(NODES, MemberMessage { header: BESIDE, entries: Vec::new(), chunk }))
 }
 
 /// Reads a batch, using a buffer that is reused.

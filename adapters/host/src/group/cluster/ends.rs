@@ -1,0 +1,76 @@
+//! How a node asks another one for the term and the end of the log of each group, from which it takes its [floors](super::floors).
+//!
+//! Questions and answers may be lost. A program that does not know them ignores them.
+
+use super::directory::DIRECTORY;
+use super::driver::Driver;
+use super::floors::Floor;
+use super::wire::encode_beside;
+use crate::service::Service;
+use quorate::id::{GroupId, NodeId};
+use serde::{Deserialize, Serialize};
+
+/// What the bytes of these messages begin with.
+const MARK: &[u8] = b"ends of logs";
+/// The most groups in an answer, beside the directory. Each takes at most 40 bytes.
+const PAGE: usize = 256;
+
+/// Asks for the groups from `first` on.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(super) struct Question {
+    /// The random number of the start, so that no answer to an earlier start counts.
+    pub(super) run: u64,
+    pub(super) first: GroupId,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Answer {
+    pub(super) to: Question,
+    /// The directory is in each answer, because it may have removed a group since the one before.
+    pub(super) groups: Vec<(GroupId, Floor)>,
+    /// The first group for which there was no room.
+    pub(super) next: Option<GroupId>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+enum Message {
+    Question(Question),
+    Answer(Answer),
+}
+
+impl<S: Service> Driver<S> {
+    pub(super) fn ask_for_ends(&mut self, node: NodeId, question: Question) {
+        self.send_ends(node, &Message::Question(question));
+    }
+
+    /// Handles these bytes of another node, if they are a question or an answer.
+    pub(super) fn hear_ends(&mut self, from: NodeId, bytes: &[u8]) {
+        match bytes.strip_prefix(MARK).and_then(|it| postcard::from_bytes(it).ok()) {
+            Some(Message::Question(question)) => {
+                self.send_ends(from, &Message::Answer(self.ends(question)));
+            }
+            Some(Message::Answer(answer)) => {
+                if let Some(next) = self.floors.as_mut().and_then(|it| it.hear(from, answer)) {
+                    self.ask_for_ends(from, next);
+                }
+            }
+            None => {}
+        }
+    }
+
+    /// Entries that are not durable yet count too: a leader may commit them with an acknowledgement that it has already got.
+    fn ends(&self, to: Question) -> Answer {
+        let mut rest = self.groups.range(to.first..).map(|(group, _)| *group);
+        let listed = rest.by_ref().take(PAGE).chain([DIRECTORY]);
+        let end = |group| Some((group, Floor::of(self.node.group(group)?.raft())));
+        Answer { to, groups: listed.filter_map(end).collect(), next: rest.next() }
+    }
+
+    fn send_ends(&mut self, to: NodeId, message: &Message) {
+        // Cannot fail, because every field can be encoded.
+        let bytes = postcard::to_extend(message, MARK.to_vec()).unwrap_or_default();
+        if let Some(frames) = self.frames.get_mut(&to) {
+            frames.push(&encode_beside(bytes));
+        }
+    }
+}
