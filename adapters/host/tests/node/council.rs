@@ -1424,3 +1424,33 @@ fn requests_that_arrive_together_share_a_position_and_a_forged_reply_counts_for_
     assert_eq!(ended_by(early), [0, 2]);
     assert_eq!(ended_by(late), [1]);
 }
+
+// Two programs with one key have sent a read with the same number, one long after the other. The machine sees no difference between them.
+#[test]
+fn a_request_gets_no_stamp_from_the_time_of_an_earlier_one_with_its_number() {
+    for (prefix, is_fetched) in [("early", false), ("late", false), ("early", true), ("late", true)]
+    {
+        let mut world = World::new();
+        let mut read = |prefix: &str| {
+            world.sequence = 0;
+            world.request(&Asked::Read(Query::List { prefix: prefix.to_owned() }))
+        };
+        let (early, Packet::Request(proposed)) = (read("early"), read(prefix)) else { panic!() };
+        world.deliver(Slot::new(1), 1, &early);
+        world.now += 400_000;
+        let payload = Request::write_all(&[*proposed]).unwrap();
+        let vote = liar(&world, 0).message(vote_for(&payload, 1, Phase::Prepare));
+        world.deliver(
+            Slot::new(0),
+            1,
+            &Packet::Message(*vote, (!is_fetched).then(|| payload.clone())),
+        );
+        if is_fetched {
+            world.deliver(Slot::new(0), 1, &Packet::Payload(payload_digest(&payload), payload));
+        }
+        let has_voted = world.flights.iter().any(|(_, _, packet)| {
+            matches!(&**packet, Packet::Message(it, _) if matches!(it.what, Message::Vote(_)))
+        });
+        assert_eq!(has_voted, prefix == "early", "{prefix}, fetched: {is_fetched}");
+    }
+}

@@ -6,6 +6,7 @@ mod book;
 mod clocks;
 mod council;
 mod figures;
+mod first_start;
 mod long_states;
 mod recording;
 mod rules;
