@@ -7,7 +7,6 @@ use clap::CommandFactory as _;
 use clap_complete::Shell;
 use quorate::id::{GroupId, NodeId};
 use quorate_host::config::{is_of_council, settings};
-use quorate_host::group::{cluster, council, hybrid};
 use quorate_host::signing::{Keys, KeysError};
 use quorate_host::storage::store::address_of;
 use quorate_host::tls::Identity;

@@ -9,7 +9,6 @@ use crate::verdict::{Failure, Verdict};
 use quorate::id::{GroupId, Incarnation};
 use quorate_host::client::join::{Joining, NotJoined};
 use quorate_host::config::{Config, settings};
-use quorate_host::group::hybrid;
 use quorate_host::start::lasting::Lasting as _;
 use quorate_host::storage::backup::begun_alone;
 use quorate_host::storage::store::OpenError;

@@ -22,7 +22,7 @@ use quorate::time::Span;
 use quorate_host::clock::uptime;
 use quorate_host::config::council::Config;
 use quorate_host::group::council::{Answered, Asked};
-use quorate_host::group::hybrid::{self, Certified};
+use quorate_host::group::hybrid::Certified;
 use quorate_host::service::lease::{Answer, Lease, Query};
 use quorate_std::ask::Asker;
 use quorate_std::client::Client;

@@ -20,6 +20,7 @@ mod merge;
 mod names;
 mod output;
 mod recover;
+mod running;
 mod serve;
 mod sim;
 mod status;

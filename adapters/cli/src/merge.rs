@@ -8,7 +8,6 @@ use quorate::data::Response;
 use quorate::id::GroupId;
 use quorate::lease::Table;
 use quorate_host::config::{Config, settings};
-use quorate_host::group::hybrid;
 use quorate_host::logging::tell;
 use quorate_host::service::data::Beside;
 use quorate_host::service::either::Extended;

@@ -11,7 +11,6 @@ use quorate::time::{Now, Wall};
 use quorate_host::clock::Clock;
 use quorate_host::config::{Config, settings};
 use quorate_host::disk::folder::{self, StateLimits};
-use quorate_host::group::{cluster, hybrid};
 use quorate_host::service::data::Beside;
 use quorate_host::service::{Service as _, lease};
 use quorate_host::start::StartError;

@@ -5,20 +5,18 @@ use crate::council::hybrid_liar;
 use crate::join;
 use crate::log;
 use crate::recover::{in_folder, naming_folder};
+use crate::running::{self, End};
 use crate::supervised::Ended;
-use crate::threads::task;
 use crate::verdict::Failure;
-use quorate::StateMachine;
 use quorate::lease::Custody;
 use quorate_host::clock::Pulse;
 use quorate_host::config::Config;
 use quorate_host::config::settings::{self, Settings};
-use quorate_host::council::runtime;
 use quorate_host::disk::folder::StateLimits;
-use quorate_host::group::hybrid::{self, PacketRewriter};
+use quorate_host::group::hybrid::{self};
 use quorate_host::group::{Stopped, cluster};
-use quorate_host::logging::Logger;
 use quorate_host::observer::recording::file::recorder;
+use quorate_host::server::Builder;
 use quorate_host::service::data::Beside;
 use quorate_host::service::lease;
 use quorate_host::service::rules::Policy;
@@ -27,11 +25,9 @@ use quorate_std::ask::Asker;
 use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
-use tokio::runtime::Builder;
 use tokio::select;
 use tokio::sync::watch;
 
@@ -55,13 +51,14 @@ pub(crate) fn run(
     }
     let groups = quorate_host::config::cluster::Config::load(file);
     if let Some(mut config) = groups.map_err(|error| Failure::Usage(error.to_string()))? {
-        if record.is_some() || http.is_some() || !join.is_empty() || runtime != Runtime::Std {
-            let line = "a node with [groups] has none of --record, --http, --join and --runtime tokio; leave them out";
+        if record.is_some() || http.is_some() || !join.is_empty() {
+            let line =
+                "a node with [groups] has none of --record, --http and --join; leave them out";
             return Err(Failure::Usage(line.to_owned()).into());
         }
         config.rules = rules;
         config.accept_copy = accept_copy;
-        return on_groups(&config);
+        return on_groups(&config, runtime);
     }
     let asker = Asker::new(settings.identity.clone());
     let pulse = Pulse::default();
@@ -83,10 +80,10 @@ pub(crate) fn run(
     }
     crate::recover::before_start(&config)?;
     let (unused, identity) = (settings.unused.clone(), settings.identity.clone());
-    let ended = match runtime {
-        Runtime::Std => on_std(&config, settings, record),
-        Runtime::Tokio => on_tokio(&config, settings, record),
-    };
+    let state = Beside::new(lease::table_within(settings.state));
+    let builder =
+        Builder::raft(config.clone(), settings, state).mergeable().record(record.map(recorder));
+    let ended = running::run(builder, runtime, |address, _| print_address(&config, address));
     let stopped = ended.map_err(|error| {
         // The node was perhaps meant to be of another kind.
         let line =
@@ -109,15 +106,6 @@ fn not_started(error: &StartError, line: String) -> Ended {
     Ended::by(error, if error.is_usage() { Failure::Usage(line) } else { Failure::Refused(line) })
 }
 
-/// Why a node has ended without an error.
-#[derive(Clone, Copy)]
-enum End {
-    /// The process got a signal.
-    Signal,
-    /// The node has left its group.
-    Left,
-}
-
 fn print_address(config: &Config, address: SocketAddr) {
     let (id, group) = (config.node.id, config.group.id);
     log::info(format!("node {id} of group {group} listens on {address}"));
@@ -136,25 +124,24 @@ fn on_hybrid(
         return Err(Failure::Usage(line.to_owned()).into());
     }
     let id = config.node.node.id;
-    let refused = |error: &quorate_host::start::council::StartError| match error {
-        quorate_host::start::council::StartError::Hybrid(error) => Failure::Refused(in_folder(
+    let refused = |error: &StartError| match error {
+        StartError::Hybrid(error) => Failure::Refused(in_folder(
             error,
             config.council.data.parent().unwrap_or(&config.council.data),
         )),
         error => Failure::Refused(error.to_string()),
     };
     loop {
-        let logger = quorate_host::logging::logger(format!("node {id}"));
         let leases = lease::custody(config.holders.iter().copied());
-        let leases = leases.map_err(|error| Failure::Usage(error.to_string()))?;
-        let state = (settings.clone(), Beside::new(leases));
+        let state: State = Beside::new(leases.map_err(|error| Failure::Usage(error.to_string()))?);
         let liar = lie_after.map(|after| hybrid_liar::start(config, after)).transpose()?;
-        let ended = match runtime {
-            Runtime::Std => hybrid_on_std(config, state, liar, logger),
-            Runtime::Tokio => hybrid_on_tokio(config, state, liar, logger),
-        };
+        let builder = Builder::hybrid(config.clone(), settings.clone(), state)
+            .mergeable()
+            .lying_in_hybrid(liar);
+        let ended =
+            running::run(builder, runtime, |address, _| print_address(&config.node, address));
         match ended.map_err(|error| Ended::by(&error, refused(&error)))? {
-            Ok(()) => {
+            Ok(_) => {
                 let group = config.node.group.id;
                 log::info(format!("node {id} of group {group} has ended"));
                 return Ok(());
@@ -169,128 +156,33 @@ fn on_hybrid(
 
 /// What a node of such a group replicates.
 pub(crate) type State = Beside<Custody>;
-type HybridEnded = Result<Result<(), Stopped>, quorate_host::start::council::StartError>;
-
-fn hybrid_on_std(
-    config: &quorate_host::config::hybrid::Config,
-    (settings, state): (Settings, State),
-    liar: Option<PacketRewriter<<State as StateMachine>::Command>>,
-    log: Logger,
-) -> HybridEnded {
-    let threads = quorate_host::start::council::StartError::Threads;
-    // This runtime only waits for a signal.
-    let signals = Builder::new_multi_thread().worker_threads(1).enable_io().build();
-    let signals = signals.map_err(threads)?;
-    let signal = signals.block_on(async { stop_signal() }).map_err(threads)?;
-    let node = quorate_std::hybrid::Node::start_mergeable(config, settings, state, liar, log)?;
-    let stop = node.stopper();
-    signals.spawn(task(async move {
-        signal.await;
-        stop.stop();
-    }));
-    print_address(&config.node, node.address());
-    Ok(node.wait())
-}
-
-fn hybrid_on_tokio(
-    config: &quorate_host::config::hybrid::Config,
-    (settings, state): (Settings, State),
-    liar: Option<PacketRewriter<<State as StateMachine>::Command>>,
-    log: Logger,
-) -> HybridEnded {
-    let threads = quorate_host::start::council::StartError::Threads;
-    let runtime = Builder::new_multi_thread().enable_all().build().map_err(threads)?;
-    runtime.block_on(async {
-        let signal = stop_signal().map_err(threads)?;
-        let node = quorate_tokio::hybrid::Node::start_mergeable(config, settings, state, liar, log)
-            .await?;
-        print_address(&config.node, node.address());
-        select! {
-            () = signal => Ok(node.shutdown().await),
-            ended = node.ended() => Ok(ended),
-        }
-    })
-}
-
-fn on_std(
-    config: &Config,
-    settings: Settings,
-    record: Option<&Path>,
-) -> Result<Result<End, Stopped>, StartError> {
-    // This runtime only waits for a signal.
-    let signals = Builder::new_multi_thread().worker_threads(1).enable_io().build();
-    let signals = signals.map_err(StartError::Threads)?;
-    let signal = signals.block_on(async { stop_signal() }).map_err(StartError::Threads)?;
-    let state = Beside::new(lease::table_within(settings.state));
-    let node = quorate_std::node::Node::start_mergeable(config, settings, state, record)?;
-    let (stop, got_signal) = (node.stopper(), Arc::new(AtomicBool::new(false)));
-    let signalled = Arc::clone(&got_signal);
-    signals.spawn(task(async move {
-        signal.await;
-        signalled.store(true, Ordering::SeqCst);
-        stop.stop();
-    }));
-    print_address(config, node.address());
-    let end = |()| if got_signal.load(Ordering::SeqCst) { End::Signal } else { End::Left };
-    Ok(node.wait().map(end))
-}
 
 /// Runs a node with many groups. One that takes the place of a node that lost its data starts twice.
-fn on_groups(config: &quorate_host::config::cluster::Config) -> Result<(), Ended> {
+fn on_groups(
+    config: &quorate_host::config::cluster::Config,
+    runtime: Runtime,
+) -> Result<(), Ended> {
+    let id = config.node.id;
     loop {
-        match run_groups(config)? {
+        let builder = Builder::cluster(config.clone(), || Beside::new(lease::table()));
+        let ended = running::run(builder, runtime, |address, _| {
+            log::info(format!("node {id} listens on {address}"))
+        });
+        match ended
+            .map_err(|error| not_started(&error, naming_folder(&error, &config.node.data)))?
+        {
             Err(Stopped(why)) if why == cluster::HAS_MOVED => log::info(why),
-            ended => break ended.map_err(Ended::logged)?,
+            ended => break ended.map(drop).map_err(Ended::logged)?,
         }
     }
-    log::info(format!("node {} has ended", config.node.id));
+    log::info(format!("node {id} has ended"));
     Ok(())
-}
-
-fn run_groups(
-    config: &quorate_host::config::cluster::Config,
-) -> Result<Result<(), Stopped>, Ended> {
-    let refused = |error: StartError| not_started(&error, naming_folder(&error, &config.node.data));
-    // This runtime only waits for a signal.
-    let signals = Builder::new_multi_thread().worker_threads(1).enable_io().build();
-    let signals = signals.map_err(|error| refused(StartError::Threads(error)))?;
-    let signal = signals.block_on(async { stop_signal() });
-    let signal = signal.map_err(|error| refused(StartError::Threads(error)))?;
-    let node = quorate_std::groups::Node::start(config, || Beside::new(lease::table()));
-    let node = node.map_err(refused)?;
-    let stop = node.stopper();
-    signals.spawn(task(async move {
-        signal.await;
-        stop.stop();
-    }));
-    log::info(format!("node {} listens on {}", config.node.id, node.address()));
-    Ok(node.wait())
-}
-
-fn on_tokio(
-    config: &Config,
-    settings: Settings,
-    record: Option<&Path>,
-) -> Result<Result<End, Stopped>, StartError> {
-    let runtime = Builder::new_multi_thread().enable_all().build().map_err(StartError::Threads)?;
-    runtime.block_on(async {
-        let signal = stop_signal().map_err(StartError::Threads)?;
-        let recorder = record.map(recorder);
-        let state = Beside::new(lease::table_within(settings.state));
-        let node = quorate_tokio::Node::start_mergeable(config, settings, state, recorder).await?;
-        print_address(config, node.address());
-        select! {
-            () = signal => {}
-            ended = node.ended() => return Ok(ended.map(|()| End::Left)),
-        }
-        Ok(node.shutdown().await.map(|()| End::Signal))
-    })
 }
 
 /// The future is ready once the process has got SIGTERM or SIGINT and has answered its HTTP requests. That may have been before this
 /// call, while a node ended that starts anew in the same process.
 #[cfg(unix)]
-pub(crate) fn stop_signal() -> io::Result<impl Future<Output = ()>> {
+pub(crate) fn stop_signal() -> io::Result<impl Future<Output = ()> + Send> {
     static STOPPED: Mutex<Option<watch::Receiver<bool>>> = Mutex::new(None);
     let mut known = STOPPED.lock().unwrap_or_else(PoisonError::into_inner);
     let mut stopped = match &*known {
@@ -306,7 +198,7 @@ pub(crate) fn stop_signal() -> io::Result<impl Future<Output = ()>> {
 #[cfg(unix)]
 fn watch_signals() -> io::Result<watch::Receiver<bool>> {
     use tokio::signal::unix::{SignalKind, signal};
-    let runtime = Builder::new_current_thread().enable_io().build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     let entered = runtime.enter();
     let (mut end, mut interrupt) =
         (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);

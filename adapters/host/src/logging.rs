@@ -87,11 +87,13 @@ pub type Logger = Box<dyn FnMut(&str) + Send>;
 /// A logger that passes the lines of a member to the log of the program. `name` stands before each.
 #[must_use]
 pub fn logger(name: String) -> Logger {
-    Box::new(move |line| {
-        // All other lines are about something that an operator should look at.
-        let is_normal =
-            line.starts_with("view ") || line.ends_with("the primary has led for its full turn");
-        let level = if is_normal { Level::Info } else { Level::Warn };
-        Line::new(level, format!("{name}: {line}")).log();
-    })
+    Box::new(move |line| council_line(&name, line).log())
+}
+
+/// A line of a council's member, with its level.
+pub(crate) fn council_line(name: &str, line: &str) -> Line {
+    // All other lines are about something that an operator should look at.
+    let is_normal =
+        line.starts_with("view ") || line.ends_with("the primary has led for its full turn");
+    Line::new(if is_normal { Level::Info } else { Level::Warn }, format!("{name}: {line}"))
 }

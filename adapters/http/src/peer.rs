@@ -3,7 +3,7 @@
 use crate::room::{FRESH, Requests};
 use axum::http::StatusCode;
 use futures_util::FutureExt as _;
-use quorate_host::stream::break_when_cut;
+use quorate_host::wire::socket::break_when_cut;
 use std::future::{pending, poll_fn};
 use std::io::{self, IoSlice};
 use std::pin::{Pin, pin};

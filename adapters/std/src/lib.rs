@@ -1,34 +1,27 @@
-//! The host on std threads: it adds sockets, timers and threads to `quorate_host`.
+//! Runs a [`Server`](quorate_host::server::Server) on threads, and has clients that block.
 //!
-//! A node has one thread for its deadlines (`node`), one that writes to the disk, one that serves all clients (`clients`), two
-//! for each other member, of which one connects (`link`) and one receives (`accept`), and one that accepts connections. A thread
-//! that has an event steps the replica itself if no other thread does (`turns`), and writes short messages to their sockets
-//! (`outlet`). So a state machine is called from several threads, one at a time. When the node ends, the threads end too; only a
-//! link that is just connecting ends a little later. `client` and `ask` are for programs that send requests to a group.
+//! A [`Node`] has one thread that waits for all its sockets and for its deadline, and a few that run its jobs. The number of threads
+//! depends neither on the clients nor on the groups. A thread that has finished a job steps the server itself if no other does. So a
+//! state machine is called from several threads, one at a time. [`Client`] and [`ask`] are for programs that send requests to a
+//! group, and [`council`] for those with a key.
 //!
-//! A node with many groups ([`groups`]) has two threads for each client.
-//!
-//! For a state machine of your own, implement [`App`] and start the node with [`Replicated`]. For an event
-//! loop of your own, see `cargo run -p quorate-std --example event_loop`.
+//! For a state machine of your own, implement [`App`] and start the node with [`Replicated`]. For a runtime of your own, see
+//! `cargo run -p quorate-host --example own_runtime`.
 
-mod accept;
-pub mod ask;
 pub mod client;
-mod clients;
-pub mod council;
-pub mod groups;
-mod link;
-mod listening;
-mod mismatch;
+mod event_loop;
+#[cfg(not(quorate_without_legacy))]
+mod legacy;
 pub mod node;
-mod outlet;
-mod stream;
-mod turns;
+mod sockets;
+mod workers;
 
-pub use council::hybrid;
-
-pub use client::Client;
-pub use mismatch::tls_mismatch;
+pub use client::mismatch::tls_mismatch;
+pub use client::{Client, ask, council};
+#[cfg(not(quorate_without_legacy))]
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use legacy::{groups, hybrid};
 pub use node::Node;
 pub use quorate;
 pub use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
@@ -38,6 +31,7 @@ pub use quorate_host;
 pub use quorate_host::client::session::Failure;
 pub use quorate_host::config::Config;
 pub use quorate_host::group::Stopped;
+pub use quorate_host::server::Builder;
 pub use quorate_host::service::Service;
 pub use quorate_host::service::app::{App, Replicated};
 pub use quorate_host::service::codec::Serde;

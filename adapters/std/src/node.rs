@@ -1,34 +1,18 @@
-//! A node: starts the threads and the event loop.
+//! A running node of any kind.
 
-use crate::accept::{self, Shared};
-use crate::clients::{Mailbox, Serving};
-use crate::link;
-use crate::listening;
-use crate::outlet::outlet;
-use crate::turns::{Next, Turns};
+use crate::event_loop::{EventLoop, panicked};
 use quorate::group::Mergeable;
-use quorate::replica::Replica;
-use quorate_host::client::links::Put;
 use quorate_host::clock::Clock;
 use quorate_host::config::Config;
 use quorate_host::config::settings::Settings;
-use quorate_host::group::degraded::DegradedCore;
-use quorate_host::group::raft::driver::{self, Core, Driver};
-use quorate_host::group::raft::record::Ends;
-use quorate_host::logging::tell;
+use quorate_host::group::council::Monitor;
 use quorate_host::observer::recording::file::recorder;
-use quorate_host::server::ServerContext;
+use quorate_host::server::{Builder, Input, Listener, Server};
 use quorate_host::service::Service;
-use quorate_host::storage::divergence::Aside;
-use quorate_host::storage::store::{self, OpenError};
-use quorate_host::tls::Identity;
-use quorate_host::work::{Event, FRAMES, Link, Wires, Work};
-use quorate_host::writing::{self, Take};
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::mpsc::{SyncSender, channel};
 use std::thread::{self, JoinHandle};
 
 pub use quorate_host::group::Stopped;
@@ -44,7 +28,7 @@ pub struct Node {
 
 /// Asks a node to stop.
 #[derive(Clone)]
-pub struct Stop(Arc<dyn Fn() + Send + Sync>);
+pub struct Stop(Arc<EventLoop>);
 
 impl fmt::Debug for Stop {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -53,18 +37,34 @@ impl fmt::Debug for Stop {
 }
 
 impl Stop {
-    pub(crate) fn new(stop: impl Fn() + Send + Sync + 'static) -> Self {
-        Self(Arc::new(stop))
-    }
-
     /// Asks the node to stop, as [`Node::stop`] does.
     pub fn stop(&self) {
-        (self.0)();
+        self.0.post(Input::stop());
     }
 }
 
 impl Node {
-    /// Starts a node from its data folder. If the folder is empty, the node begins there. If `config` was read from a file with
+    /// Starts a node of any kind.
+    ///
+    /// # Errors
+    /// [`StartError`]. Then no thread is running.
+    pub fn run<S: Service>(builder: Builder<S>) -> Result<Self, StartError> {
+        let clock = Clock::default();
+        Self::serve(builder.open(clock.now())?, clock)
+    }
+
+    fn serve(
+        (server, listeners): (Server, Vec<Listener>),
+        clock: Clock,
+    ) -> Result<Self, StartError> {
+        let (event_loop, poll, address) = EventLoop::new(server, listeners, clock)?;
+        let stop = Stop(Arc::clone(&event_loop));
+        let stepping =
+            thread::Builder::new().name("step".to_owned()).spawn(move || event_loop.run(poll));
+        Ok(Self { address, stop, stepping: stepping.map_err(StartError::Threads)? })
+    }
+
+    /// Starts a node of a group that tolerates crashes from its data folder. If the folder is empty, the node begins there. If `config` was read from a file with
     /// `[tls]`, the node has that certificate.
     ///
     /// # Errors
@@ -98,9 +98,7 @@ impl Node {
         state: S,
         file: Option<&Path>,
     ) -> Result<Self, StartError> {
-        let settings = settings.clone().complete(config).map_err(StartError::Settings)?;
-        let settings = settings.without_merging(config);
-        Self::start_core(config, &settings, state, file, |replica, _| Ok(replica))
+        Self::run(Builder::raft(config.clone(), settings.clone(), state).record(file.map(recorder)))
     }
 
     /// Starts a node as [`start_with`](Node::start_with) does. Without a quorum it answers clients that
@@ -114,82 +112,12 @@ impl Node {
         state: S,
         file: Option<&Path>,
     ) -> Result<Self, StartError> {
-        let settings = settings.complete(config).map_err(StartError::Settings)?;
-        let degraded = settings.degraded;
-        Self::start_core(config, &settings, state, file, |replica, wake| {
-            let opened = Aside::open(&config.node.data, wake).map_err(OpenError::Aside)?;
-            Ok(DegradedCore::new(replica, degraded, opened))
-        })
+        Self::run(
+            Builder::raft(config.clone(), settings, state).mergeable().record(file.map(recorder)),
+        )
     }
 
-    /// Starts a node whose machine `core` makes of the replica, and of a function that makes the event loop take a turn.
-    fn start_core<S: Service, M: Core<S> + 'static>(
-        config: &Config,
-        settings: &Settings,
-        state: S,
-        file: Option<&Path>,
-        core: impl FnOnce(Replica<S>, Box<dyn Fn() + Send>) -> Result<M, OpenError>,
-    ) -> Result<Self, StartError> {
-        let (clock, identity) = (Clock::default(), settings.identity.clone());
-        let mut recorder = file.map(recorder);
-        let opened = store::open_with(config, settings, state, clock.now(), recorder.as_mut());
-        let (replica, store) = opened.map_err(StartError::Open)?;
-        let listen = |error| StartError::Listen { address: config.node.listen.clone(), error };
-        let (listener, closer) = listening::listen(&config.node.listen).map_err(listen)?;
-        let address = listener.address().map_err(listen)?;
-
-        let events = Arc::new(Turns::new());
-        let (tasks, waiting) = channel();
-        let (book, syncs) = (store.book().clone(), store.syncs());
-        let server = ServerContext::of_node(config, &replica, book.clone());
-        let waking = events.clone();
-        let wake = Box::new(move || waking.nudge(Event::Driver(driver::Event::Tick)));
-        let core = core(replica, wake).map_err(StartError::Open)?;
-        let disk_events = events.clone();
-        let writing = spawn("disk", move || {
-            let take = |how| match how {
-                Take::Wait => waiting.recv().ok(),
-                Take::Look => waiting.try_recv().ok(),
-            };
-            writing::run(store, take, |done| {
-                disk_events.bring([Event::of_disk(done)]);
-            });
-        })?;
-        let connections = Arc::clone(&server.door);
-        let (linking, context, shown) = (events.clone(), server.clone(), identity.clone());
-        let wires = Wires {
-            tasks: Box::new(move |task| tasks.send(task).is_ok()),
-            link: Box::new(move |ends| link(ends, context.clone(), shown.clone(), linking.clone())),
-            house: server.clone(),
-        };
-        let clients = Serving::start::<S>(server.group, Arc::clone(&connections), events.clone());
-        let clients = clients.map_err(StartError::Threads)?;
-        let mailbox = clients.mailbox();
-        let shared =
-            Shared { server, identity, events: events.clone(), mailbox: Arc::clone(&mailbox) };
-        let accepting = spawn("accept", move || accept::run(shared, &listener))?;
-        let (stopping, turns) = (events.clone(), events.clone());
-        let stop = Stop::new(move || stopping.post(Event::Stop));
-        let driver = Driver::new(config, core, book).recorded_by(recorder).with_syncs(syncs);
-        let driver = driver.with_settings(settings).reading_short_form();
-        let mut work = Work::new(driver, wires);
-        let all = Arc::clone(&connections);
-        let stepping = spawn("step", move || {
-            let ended = turns.run(move |events| turn(&mut work, clock, events, &mailbox));
-            all.close();
-            drop(closer);
-            clients.end();
-            let _ = (accepting.join(), writing.join());
-            ended
-        });
-        let stepping = stepping.inspect_err(|_| {
-            let _ = events.close();
-            connections.close();
-        })?;
-        Ok(Self { address, stop, stepping })
-    }
-
-    /// The address on which the node listens.
+    /// The address on which the node listens. For a hybrid node it is the one for clients of normal commands.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
@@ -207,61 +135,18 @@ impl Node {
         self.stop.clone()
     }
 
+    /// A handle that asks a council's member for its status. No other kind of node answers it.
+    #[must_use]
+    pub fn monitor(&self) -> Monitor {
+        let asked = Arc::clone(&self.stop.0);
+        Monitor::new(move |take| asked.post(Input::status(take)))
+    }
+
     /// Waits until the node has stopped. Then its port and its data folder are free.
     ///
     /// # Errors
     /// [`Stopped`] if the node stopped because of an error, such as a failed disk.
     pub fn wait(self) -> Result<(), Stopped> {
-        self.stepping.join().unwrap_or_else(|_| Err(Stopped("the node has panicked".to_owned())))
-    }
-}
-
-pub(crate) fn spawn<T: Send + 'static>(
-    name: &str,
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<JoinHandle<T>, StartError> {
-    thread::Builder::new().name(name.to_owned()).spawn(boxed(work)).map_err(StartError::Threads)
-}
-
-/// The work of a thread as a trait object, so that the code that starts a thread is not compiled for each closure.
-pub(crate) fn boxed<T>(work: impl FnOnce() -> T + Send + 'static) -> Box<dyn FnOnce() -> T + Send> {
-    Box::new(work)
-}
-
-/// A function that puts values into a channel without waiting, and returns false if the channel is full.
-pub(crate) fn put<T: Send + 'static>(to: SyncSender<T>) -> Put<T> {
-    Box::new(move |value| to.try_send(value).is_ok())
-}
-
-/// Starts the thread that sends to another member.
-fn link<S: Service>(
-    ends: Ends,
-    server: ServerContext,
-    identity: Option<Identity>,
-    events: Arc<Turns<Event<S>>>,
-) -> Option<Link> {
-    let (frames, outgoing) = outlet::<Arc<[u8]>>(FRAMES, |frame| frame);
-    let (to, gone) = (ends.to, move |why| events.post(Event::Gone(why)));
-    match spawn("link", move || link::run(&server, identity.as_ref(), &ends, &outgoing, gone)) {
-        Ok(_) => Some(Box::new(move |frame| frames.send(frame))),
-        Err(error) => {
-            tell(format_args!("node {to}: {error}"));
-            None
-        }
-    }
-}
-
-/// Handles events, and the deadline if it has passed.
-fn turn<S: Service, M: Core<S>>(
-    work: &mut Work<S, M>,
-    clock: Clock,
-    events: &mut Vec<Event<S>>,
-    mailbox: &Mailbox,
-) -> Next {
-    let goes_on = work.turn(clock.now(), events.drain(..));
-    mailbox.ring();
-    match goes_on {
-        Ok(true) => Next::Continue(work.deadline().map(|at| clock.at(at))),
-        ended => Next::Break(ended.map(drop)),
+        self.stepping.join().unwrap_or_else(|_| Err(panicked()))
     }
 }

@@ -1,12 +1,14 @@
 //! Tests of a Byzantine group in one process, with real ports and disks: stopping, restarting, and floods of
 //! connections and packets.
 
+#![allow(deprecated, reason = "the types of earlier releases are tested here too")]
+
 use quorate::id::{ClientId, Digest, GroupId, Index, Members, Slot, View};
 use quorate::lease::{Command, Name, Response, Table};
 use quorate::pbft::{Message, Status};
 use quorate::time::Span;
+use quorate_host::client::links::SHARERS;
 use quorate_host::config::council::{self, Config};
-use quorate_host::council::runtime::SHARERS;
 use quorate_host::group::council::{Answered, Asked, Packet};
 use quorate_host::service::lease::{Answer, Query, table};
 use quorate_host::signing::{Hello, Keys, Reply, Request, Signer, Speaker};

@@ -1,5 +1,7 @@
 //! Tests of nodes with many groups, with real ports and real disks.
 
+#![allow(deprecated, reason = "the types of earlier releases are tested here too")]
+
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::{Command, Name, Response, Table, Token};
 use quorate::time::Span;

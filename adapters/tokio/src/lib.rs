@@ -32,30 +32,29 @@
 //! For a state machine of your own, implement [`App`] and start the node with [`Replicated`].
 //! `cargo run -p quorate-tokio --example kv` is a key-value store in that way.
 //!
-//! All queues are bounded, as in the host on threads. For backpressure the tasks that read sockets wait while
-//! the node is busy, and the node waits while its disk is busy. A client that does not read its replies is
-//! dropped, and so are frames for a member that does not read. Nodes on threads and nodes on tokio can form
-//! one group. A thread writes to the disk, so no task blocks on it.
+//! A node has one task that steps its [`Server`](quorate_host::server::Server), and one for each connection. Its jobs, such as writing
+//! to the disk, run on tokio's threads for blocking work. Nodes on threads and nodes on tokio can form one group.
 //!
-//! For a node whose group tolerates lying members, see [`hybrid`]; for a client of a Byzantine group, [`council`].
+//! [`Node::run`] starts every kind of node. [`CriticalHandle`] sends the critical commands of a group with Raft and PBFT, and
+//! [`council`] has the client of a group with PBFT alone.
 
-mod accept;
-mod ask;
-pub mod council;
-mod disk;
-mod handle;
-pub mod hybrid;
-mod lease;
-mod link;
+mod client;
+mod connection;
+mod event_loop;
+#[cfg(not(quorate_without_legacy))]
+mod legacy;
 mod node;
-mod secure;
-mod session;
-mod stream;
 mod task;
 
-pub use ask::{Asker, answer, status};
-pub use handle::{Handle, SESSIONS};
-pub use lease::{Lease, Watch};
+pub use client::ask::{Asker, answer, status};
+pub use client::council;
+pub use client::critical::CriticalHandle;
+pub use client::handle::{Handle, SESSIONS};
+pub use client::lease::{Lease, Watch};
+#[cfg(not(quorate_without_legacy))]
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use legacy::hybrid;
 pub use node::Node;
 pub use quorate;
 pub use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
@@ -67,6 +66,7 @@ pub use quorate_host::client::lease::{Cursor, NotHeld, Watched};
 pub use quorate_host::client::session::Failure;
 pub use quorate_host::config::Config;
 pub use quorate_host::group::Stopped;
+pub use quorate_host::server::Builder;
 pub use quorate_host::service::Service;
 pub use quorate_host::service::app::{App, Replicated};
 pub use quorate_host::service::codec::Serde;

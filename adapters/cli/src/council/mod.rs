@@ -10,25 +10,27 @@ pub(crate) mod members;
 mod status;
 pub(crate) mod unsigned;
 
-use crate::arguments::{CopyOption, RulesOption, address, duration, identity};
+use crate::arguments::{
+    CopyOption, RulesOption, Runtime, RuntimeOption, address, duration, identity,
+};
 use crate::http::ForMember;
 use crate::log;
 use crate::recover::in_folder;
+use crate::running;
 use crate::supervised::{Ended, Supervised};
 use crate::verdict::{Failure, Verdict, conclude};
 use clap::Subcommand;
 use quorate_host::config::council::Config;
 use quorate_host::config::settings::Settings;
 use quorate_host::disk::RealDisk;
-use quorate_host::logging::logger;
+use quorate_host::server::Builder;
 use quorate_host::signing::Keys;
+use quorate_host::start::StartError;
 use quorate_host::tls::Identity;
 use quorate_std::ask::Asker;
-use quorate_std::council::{Node, StartError};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
-use tokio::runtime::Builder;
 
 #[derive(Subcommand, Debug)]
 pub(crate) enum Council {
@@ -50,6 +52,8 @@ pub(crate) enum Council {
         copy: CopyOption,
         #[command(flatten)]
         supervised: Supervised,
+        #[command(flatten)]
+        runtime: RuntimeOption,
         /// For demonstrations: after this many correct votes send two contradictory ones, then nothing more.
         #[arg(long, value_name = "N", hide = true)]
         lie_after: Option<u32>,
@@ -104,11 +108,17 @@ pub(crate) enum Council {
 
 pub(crate) fn run(command: Council) -> ExitCode {
     conclude(match command {
-        Council::Serve { config, identity, http, rules, copy, supervised, lie_after } => {
+        Council::Serve { config, identity, http, rules, copy, supervised, lie_after, runtime } => {
             let mut settings = Settings::default();
             (settings.identity, settings.rules) = (identity, rules.policy());
             settings.accept_copy = copy.accept_copy;
-            return supervised.conclude(serve(&config, &settings, http.as_deref(), lie_after));
+            return supervised.conclude(serve(
+                &config,
+                &settings,
+                http.as_deref(),
+                runtime.runtime,
+                lie_after,
+            ));
         }
         Council::Status { config, key, identity, timeout, json } => {
             status::run(&config, &key, &Asker::new(identity), timeout, json)
@@ -136,42 +146,27 @@ fn serve(
     file: &Path,
     settings: &Settings,
     http: Option<&str>,
+    runtime: Runtime,
     lie_after: Option<u32>,
 ) -> Result<(), Ended> {
     let config = Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?;
     let liar = lie_after.map(|after| liar::start(&config, after)).transpose()?;
     let me = config.me;
     log::start(false);
-    let logger = logger(format!("member {me}"));
     let http = http.map(ForMember::listen).transpose()?;
-    let no_thread = |error| Failure::Refused(StartError::Threads(error).to_string());
-    // This runtime only waits for a signal.
-    let signals = Builder::new_multi_thread().worker_threads(1).build().map_err(no_thread)?;
-    let signal = crate::serve::stop_signal().map_err(no_thread)?;
-    let node = Node::start_with(&config, settings, leases::Leases::new(), liar, logger);
-    let node = node.map_err(|error| {
-        Ended::by(
-            &error,
-            match &error {
-                StartError::Open(error) => Failure::Usage(format!(
-                    "{}: {}",
-                    file.display(),
-                    in_folder(error, &config.data)
-                )),
-                error => Failure::Refused(error.to_string()),
-            },
-        )
-    })?;
-    log::info(format!("member {me} of group {} listens on {}", config.group, node.address()));
-    let identity = settings.identity.as_ref();
-    // Ends when this function returns.
-    let _http = http.map(|http| http.start(&format!("member {me}"), identity, node.monitor()));
-    let stop = node.stopper();
-    signals.spawn(crate::threads::task(async move {
-        signal.await;
-        stop.stop();
-    }));
-    node.wait().map_err(Ended::logged)?;
+    let builder = Builder::council(config.clone(), settings.clone(), leases::Leases::new())
+        .lying_in_council(liar);
+    let ended = running::run(builder, runtime, |address, monitor| {
+        log::info(format!("member {me} of group {} listens on {address}", config.group));
+        http.map(|http| http.start(&format!("member {me}"), settings.identity.as_ref(), monitor))
+    });
+    let refused = |error: &StartError| match error {
+        StartError::Council(error) => {
+            Failure::Usage(format!("{}: {}", file.display(), in_folder(error, &config.data)))
+        }
+        error => Failure::Refused(error.to_string()),
+    };
+    ended.map_err(|error| Ended::by(&error, refused(&error)))?.map_err(Ended::logged)?;
     log::info(format!("member {me} of group {} has ended", config.group));
     Ok(())
 }

@@ -9,7 +9,6 @@ use quorate::id::Slot;
 use quorate::quorum;
 use quorate_host::config::council::Config;
 use quorate_host::group::council::{MemberStatus, MemberSummary};
-use quorate_host::group::hybrid;
 use quorate_host::wire::frame;
 use quorate_std::ask::Asker;
 use quorate_std::council::status;

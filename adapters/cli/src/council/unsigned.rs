@@ -6,7 +6,6 @@ use crate::verdict::Failure;
 use quorate::id::GroupId;
 use quorate::lease::Table;
 use quorate::quorum;
-use quorate_host::group::hybrid;
 use quorate_host::wire::diagnostics;
 use quorate_std::ask::Asker;
 use quorate_std::client::Client;

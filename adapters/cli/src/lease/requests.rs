@@ -5,7 +5,6 @@ use crate::arguments::LeaseGroup;
 use crate::threads::boxed;
 use crate::verdict::Failure;
 use quorate::lease::{Command, Name, Response};
-use quorate_host::group::hybrid;
 use quorate_host::service::lease::{Answer, Query};
 use std::thread;
 use std::time::Duration;

@@ -13,7 +13,7 @@ use quorate_host::service::data::Beside;
 use quorate_host::service::either::Extended;
 use quorate_host::signing::Keys;
 use quorate_std::client::Client;
-use quorate_tokio::hybrid::CriticalHandle;
+use quorate_tokio::CriticalHandle;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 use std::fs;

@@ -54,6 +54,7 @@ pub mod council;
 pub mod hybrid;
 mod kind;
 pub(crate) mod member_keys;
+mod server;
 pub mod settings;
 mod source;
 mod tolerance;
@@ -62,6 +63,7 @@ pub(crate) mod values;
 
 pub use address::{address, check_address};
 pub use kind::is_of_council;
+pub use server::ServerConfig;
 pub(crate) use source::Source;
 pub(crate) use tolerance::Tolerance;
 

@@ -525,7 +525,8 @@ impl<D: Disk> Folder<D> {
 
 /// A file that is locked until this is dropped.
 #[derive(Debug)]
-pub(crate) struct Lock(pub(crate) File);
+#[doc(hidden)]
+pub struct Lock(pub(crate) File);
 
 impl Drop for Lock {
     /// Closing the file is not enough: a child process that another thread is starting has it open too.

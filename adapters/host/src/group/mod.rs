@@ -3,7 +3,7 @@
 pub(crate) mod agreement;
 pub mod cluster;
 pub mod council;
-pub mod degraded;
+pub(crate) mod degraded;
 pub mod hybrid;
 pub mod raft;
 pub(crate) mod stopped;

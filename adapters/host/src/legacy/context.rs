@@ -1,30 +1,32 @@
 //! What a node decides about connections, on any runtime: which peers it accepts, and what the answer of a
 //! member means to the node that connects.
 
-use super::connections::{ConnectionTable, Peer};
-use crate::clock::random;
+use super::connections::ConnectionTable;
+use super::old_hello::OldHello;
+use crate::clock::{Clock, random};
 use crate::config::Config;
-use crate::disk::origin;
+use crate::disk::{RealDisk, origin};
 use crate::group::raft::record::rivals::Rivals;
-use crate::group::raft::record::{Ends, GroupRecord, NoLink};
+use crate::group::raft::record::{Ends, GroupRecord, NoLink, Peer, Received};
+use crate::logging::{Line, tell};
 use crate::service::Service;
-use crate::storage::group_file::DataFolder;
-use crate::wire::address_book::{Book, address_of, socket_of};
-use crate::wire::introduction::{Answer, Description, FirstFrame, OldHello, Refusal, Run, stored};
+use crate::storage::group_file;
+use crate::storage::records::Record;
+use crate::wire::address_book::Book;
+use crate::wire::introduction::{Answer, FirstFrame};
 use crate::wire::protocol::{Hello, Welcome};
-use crate::wire::state_limits::founder_for;
 use quorate::id::{EntryId, GroupId, Index, NodeId, Term};
 use quorate::limits::Limits;
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use quorate::replica::Replica;
-use serde::{Serialize, Serializer};
-use std::collections::BTreeMap;
+use quorate::time::Instant;
+use std::fmt::Debug;
 use std::net::SocketAddr;
+use std::ops::{Deref, DerefMut};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
-
-use crate::storage::group_file::Surroundings;
 
 /// The most replies that wait for a client that does not read them. One more, and the client is disconnected.
 pub const REPLIES: usize = 4_096;
@@ -41,15 +43,60 @@ pub const PAUSE: Duration = Duration::from_millis(50);
 pub struct SharedBook {
     book: Arc<RwLock<Book>>,
     /// Locked after the book.
-    record: Arc<Mutex<GroupRecord>>,
-    /// The members that this node last reached at another address than the book has. Locked last.
-    moved: Arc<Mutex<BTreeMap<NodeId, SocketAddr>>>,
+    record: Arc<Mutex<Surrounded>>,
+    clock: Clock,
+}
+
+/// The record of the group, and where its file and its lines go.
+#[derive(Debug)]
+struct Surrounded {
+    record: GroupRecord,
+    host: Option<Box<dyn Surroundings>>,
+    /// The data folder, if it is a copy.
+    copy: Option<PathBuf>,
+}
+
+/// The locked record. What it wants written and logged is done before the lock is free again.
+pub(super) struct Locked<'a>(MutexGuard<'a, Surrounded>);
+
+impl Deref for Locked<'_> {
+    type Target = GroupRecord;
+
+    fn deref(&self) -> &GroupRecord {
+        &self.0.record
+    }
+}
+
+impl DerefMut for Locked<'_> {
+    fn deref_mut(&mut self) -> &mut GroupRecord {
+        &mut self.0.record
+    }
+}
+
+impl Drop for Locked<'_> {
+    fn drop(&mut self) {
+        let Surrounded { record, host, copy } = &mut *self.0;
+        for change in record.to_write.drain(..) {
+            match change {
+                Record::Group(bytes) | Record::Progress(bytes) => {
+                    host.iter().for_each(|it| it.write(&bytes))
+                }
+                Record::CopyAccepted => copy.iter().for_each(|it| origin::accept(it)),
+                _ => {}
+            }
+        }
+        for line in record.to_log.drain(..) {
+            host.as_ref().map_or_else(|| line.log(), |host| host.put(&line));
+        }
+    }
 }
 
 impl SharedBook {
-    fn new(book: Book, record: GroupRecord) -> Self {
-        let (book, record) = (Arc::new(RwLock::new(book)), Arc::new(Mutex::new(record)));
-        Self { book, record, moved: Arc::default() }
+    fn new(book: Book, record: GroupRecord, host: Option<Box<dyn Surroundings>>) -> Self {
+        let record = Arc::new(Mutex::new(Surrounded { record, host, copy: None }));
+        let it = Self { book: Arc::new(RwLock::new(book)), record, clock: Clock::default() };
+        drop(it.record());
+        it
     }
 
     /// The book.
@@ -57,55 +104,19 @@ impl SharedBook {
         self.book.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn replace(&self, book: &Book) {
+    pub(super) fn replace(&self, book: &Book) {
         self.book.write().unwrap_or_else(PoisonError::into_inner).clone_from(book);
-        self.moved().retain(|node, _| book.others().any(|(_, entry)| entry.node == *node));
+        self.record().keep_moves_of(book);
     }
 
-    /// The address at which this node reaches a member, if that is not the one in the book.
-    pub(crate) fn moved_to(&self, node: NodeId) -> Option<String> {
-        self.moved().get(&node).map(SocketAddr::to_string)
-    }
-
-    fn moved(&self) -> MutexGuard<'_, BTreeMap<NodeId, SocketAddr>> {
-        self.moved.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn now(&self) -> Instant {
+        self.clock.now().mono
     }
 
     /// What the node knows of its group. Do not lock the book while this is locked.
-    pub(crate) fn record(&self) -> MutexGuard<'_, GroupRecord> {
-        self.record.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn record(&self) -> Locked<'_> {
+        Locked(self.record.lock().unwrap_or_else(PoisonError::into_inner))
     }
-}
-
-/// The answer to the first frame of a connection.
-#[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
-pub enum FirstAnswer {
-    /// To a hello.
-    Welcome(Welcome),
-    /// To an introduction or an inquiry.
-    Answer(Answer),
-}
-
-impl Serialize for FirstAnswer {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        match self {
-            Self::Welcome(welcome) => welcome.serialize(to),
-            Self::Answer(answer) => answer.serialize(to),
-        }
-    }
-}
-
-/// What to do with a connection after its first frame.
-#[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
-pub struct Received {
-    /// The answer to send.
-    pub answer: FirstAnswer,
-    /// The peer. [`Peer::Stranger`] if the connection ends after the answer.
-    pub peer: Peer,
-    /// The identity and the address that a member gave.
-    pub introduced: Option<(MemberId, Address)>,
 }
 
 /// What a node needs to serve a connection.
@@ -125,7 +136,7 @@ impl ServerContext {
     #[must_use]
     pub fn new(group: GroupId, book: Book) -> Self {
         let record = GroupRecord::unused(book.me(), book.slot());
-        Self { group, book: SharedBook::new(book, record), door: Arc::default() }
+        Self { group, book: SharedBook::new(book, record, None), door: Arc::default() }
     }
 
     /// The context of a node that has no connections yet, for a host that uses
@@ -138,7 +149,9 @@ impl ServerContext {
         let context = Self::of_node_in(host, [random(), random()], config, replica, book);
         context.book.record().look_for(rivals);
         if origin::is_copy(&config.node.data) {
-            context.book.record().doubt_folder(config.node.data.clone());
+            let mut record = context.book.record();
+            record.doubt_folder(config.node.data.clone());
+            record.0.copy = Some(config.node.data.clone());
         }
         context
     }
@@ -191,86 +204,30 @@ impl ServerContext {
         (since, boot): (Index, u64),
         (term, last): (Term, EntryId),
     ) -> Self {
-        let [identity, number] = numbers;
-        let mut founders: Vec<_> = config.member_ids().into_iter().map(NodeId::new).collect();
-        founders.sort_unstable();
-        founders.extend(founder_for(limits));
-        let me = Description {
-            node: book.me(),
-            slot: book.slot(),
-            identity: Some(identity),
-            is_founded: last > EntryId::ZERO,
-            founders,
-            run: Run { starts: boot, number },
-            last: stored(term, last),
-        };
-        let mut record = GroupRecord::open(host, since, me);
-        record.follow(last, false);
+        let record = GroupRecord::of_member(
+            host.read(),
+            numbers,
+            (config, limits, &book),
+            (since, boot),
+            (term, last),
+        );
         let group = GroupId::new(config.group.id);
-        Self { group, book: SharedBook::new(book, record), door: Arc::default() }
+        Self { group, book: SharedBook::new(book, record, Some(host)), door: Arc::default() }
     }
 
     /// Decides about a connection by its first frame, and registers the peer in the connection table.
     #[must_use]
     pub fn receive_first(&self, number: u64, frame: &FirstFrame) -> Received {
         let book = self.book.read();
-        let mut record = self.book.record();
-        let (hello, description) = match frame.clone() {
-            FirstFrame::Inquiry | FirstFrame::Introduction(Hello::Client, _) => {
-                let is_node = *frame != FirstFrame::Inquiry;
-                let refusal = is_node.then(|| Refusal::OnlyAsked(record.standing(&book)));
-                let answer = FirstAnswer::Answer(Answer { by: record.described(), refusal });
-                return Received { answer, peer: Peer::Stranger, introduced: None };
-            }
-            FirstFrame::Introduction(hello, description) => (hello, Some(description)),
-            FirstFrame::Member { from, since, address, to, incarnation } => {
-                (Hello::Member { from, since, address, to, incarnation }, None)
-            }
-            FirstFrame::Client => (Hello::Client, None),
-        };
-        let identified = match hello {
-            Hello::Client => Ok((Peer::Client, None)),
-            Hello::Member { .. } if !self.door.accepts_members() => {
-                Err(Refusal::Hello(Welcome::NotAMember))
-            }
-            Hello::Member { address, .. } => {
-                let received = record.receive(&book, &hello, description.as_ref());
-                received.map(|(slot, from)| (Peer::Member(slot, from), Some((from, address))))
-            }
-        };
-        if let (Err(refusal), Some(description)) = (&identified, &description) {
-            record.log_refusal(&hello, description, refusal);
-        }
-        let identified = identified.and_then(|(peer, introduced)| {
-            let has_room = self.door.identify(number, peer);
-            if has_room { Ok((peer, introduced)) } else { Err(Refusal::Hello(Welcome::Full)) }
-        });
-        let refusal = identified.as_ref().err().cloned();
-        let answer = match (description, refusal) {
-            (Some(_), refusal) => FirstAnswer::Answer(Answer { by: record.me().clone(), refusal }),
-            (None, None) => FirstAnswer::Welcome(Welcome::Here { node: book.me().node }),
-            (None, Some(Refusal::Hello(welcome))) => FirstAnswer::Welcome(welcome),
-            (None, Some(_)) => FirstAnswer::Welcome(Welcome::NotAMember),
-        };
-        let (peer, introduced) = identified.unwrap_or((Peer::Stranger, None));
-        Received { answer, peer, introduced }
+        let enter = |peer| self.door.identify(number, peer);
+        self.book.record().receive_first(&book, frame, self.door.accepts_members(), enter)
     }
 
     /// The first frame that this node sends to another member: an introduction, or the old hello. `local` is
     /// this end of the connection.
     #[must_use]
     pub fn first_frame(&self, ends: &Ends, local: Option<SocketAddr>, old: OldHello) -> FirstFrame {
-        let mut hello = ends.hello.clone();
-        let mut record = self.book.record();
-        if let (Hello::Member { address, .. }, Some(local)) = (&mut hello, local) {
-            let reachable = reachable(socket_of(*address), local);
-            *address = address_of(reachable);
-            record.reached_others_from(*address);
-        }
-        if old.is_needed() {
-            return FirstFrame::from(hello);
-        }
-        FirstFrame::Introduction(hello, record.me().clone())
+        self.book.record().first_frame(ends, local, old.is_needed())
     }
 
     /// What a member's answer to that frame means.
@@ -278,7 +235,6 @@ impl ServerContext {
     /// # Errors
     /// [`NoLink`], if the member refused the connection.
     pub fn answered(&self, ends: &Ends, answer: &Answer) -> Result<(), NoLink> {
-        self.forget_move(ends);
         let book = self.book.read();
         self.book.record().hear(&book, ends, answer)
     }
@@ -289,25 +245,14 @@ impl ServerContext {
     /// # Errors
     /// As [`answered`](Self::answered).
     pub fn welcomed(&self, ends: &Ends, welcome: &Welcome) -> Result<(), NoLink> {
-        self.forget_move(ends);
         let book = self.book.read();
         self.book.record().hear_old(&book, ends, welcome)
-    }
-
-    /// A member has answered on a new connection. An inquiry is no such connection.
-    fn forget_move(&self, ends: &Ends) {
-        if !ends.is_inquiry() {
-            self.book.moved().remove(&ends.to);
-        }
     }
 
     /// Logs, once, that a member was reached at another address than this node's configuration file or the
     /// roster has. Clients are sent there, until the member answers on another connection.
     pub fn log_move(&self, ends: &Ends, address: SocketAddr) {
-        self.book.moved().insert(ends.to, address);
-        let line =
-            format!("node {} is reached at {address}, no longer at {}", ends.to, ends.address);
-        self.book.record().log(ends.to, line);
+        self.book.record().note_move(ends, address);
     }
 
     /// Where a member said that it can be reached, when it last connected to this node or else to the leader.
@@ -315,8 +260,7 @@ impl ServerContext {
     #[must_use]
     pub fn address_given_by(&self, node: NodeId) -> Option<SocketAddr> {
         let book = self.book.read();
-        let given = self.book.record().address(node);
-        given.or_else(|| book.roster_address(node)).map(socket_of)
+        self.book.record().address_given_by(&book, node)
     }
 
     /// Identifies the peer that sent this hello on a connection, and registers it in the connection table. If
@@ -353,30 +297,39 @@ impl ServerContext {
     }
 }
 
-/// The address that this node gives to a member. Many machines resolve their own name to a loopback address,
-/// which leads other machines to themselves. `local` is this end of a connection to the member.
-fn reachable(own: SocketAddr, local: SocketAddr) -> SocketAddr {
-    if own.ip().is_loopback() && !local.ip().to_canonical().is_loopback() {
-        return SocketAddr::new(local.ip().to_canonical(), own.port());
+/// What a node's record needs from its host: a file, and a place for the lines that it logs.
+pub trait Surroundings: Debug + Send {
+    /// The content of the file, if there is one.
+    fn read(&self) -> Option<Vec<u8>>;
+    /// Replaces the content of the file. If that fails, the next start of the node knows less, which does no
+    /// harm.
+    fn write(&self, bytes: &[u8]);
+    /// Logs one line.
+    fn log(&self, line: &str);
+    /// Logs one line with its level, term and reason.
+    fn put(&self, line: &Line) {
+        self.log(&line.text);
     }
-    own
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// The surroundings of a node that is a process: a file in its data folder, and standard error.
+#[derive(Debug)]
+pub(crate) struct DataFolder(pub(crate) PathBuf);
 
-    #[test]
-    fn a_loopback_address_is_not_given_to_another_machine() {
-        let address = |text: &str| text.parse::<SocketAddr>().unwrap();
-        let given = |own, local| reachable(address(own), address(local)).to_string();
-        assert_eq!(given("127.0.1.1:7001", "10.0.0.5:40000"), "10.0.0.5:7001");
-        assert_eq!(given("[::1]:7001", "[::ffff:10.0.0.5]:40000"), "10.0.0.5:7001");
-        assert_eq!(
-            given("127.0.0.1:7001", "127.0.0.1:40000"),
-            "127.0.0.1:7001",
-            "the same machine"
-        );
-        assert_eq!(given("192.0.2.1:7001", "10.0.0.5:40000"), "192.0.2.1:7001", "as configured");
+impl Surroundings for DataFolder {
+    fn read(&self) -> Option<Vec<u8>> {
+        group_file::read_in(&self.0)
+    }
+
+    fn write(&self, bytes: &[u8]) {
+        RealDisk::open(&self.0).iter().for_each(|disk| group_file::write(disk, bytes));
+    }
+
+    fn log(&self, line: &str) {
+        tell(format_args!("{line}"));
+    }
+
+    fn put(&self, line: &Line) {
+        line.log();
     }
 }

@@ -2,33 +2,36 @@
 //! the runtime.
 
 use super::context::ServerContext;
+use super::evidence::EvidenceFolder;
+use super::hybrid_member::Member;
 use super::runtime::{Checking, Clients};
 use super::work::{self, Wires, Work};
 use crate::client::links::{Links, Put, Reservation, SendQueue};
-use crate::clock::{Clock, Pulse};
+use crate::clock::Clock;
 use crate::config::hybrid::Config;
 use crate::group::Stopped;
 use crate::group::council::{self, Heard, line_of};
-use crate::group::hybrid::generation::{Generation, Generations, MEMBERS_CHANGED};
+use crate::group::hybrid::generation::Generation;
 use crate::group::hybrid::listing::Tables;
-use crate::group::hybrid::{Effect, GroupCore, GroupHolder, Member, Packet, PacketRewriter, Rules};
+use crate::group::hybrid::{
+    self, Effect, GroupCore, GroupHolder, Lifecycle, Packet, PacketRewriter, Rules,
+};
 use crate::group::raft::driver::{self, Driver};
 use crate::group::raft::record::Ends;
 use crate::logging::Logger;
 use crate::observer::Durations;
 use crate::service::Service;
-use crate::signing::words::{Names, REPLACE};
+use crate::signing::words::Names;
 use crate::signing::{Request, Speaker};
+use crate::start::hybrid::held_back;
 use crate::storage::council::Done;
-use crate::storage::evidence::EvidenceFolder;
-use crate::storage::held_back::HeldBack;
+use crate::storage::platform::Os;
 use crate::storage::store::{self, DiskFailed};
 use crate::wire::address_book::Book;
 use quorate::codec::Codec;
 use quorate::id::{ClientId, GroupId, Members, Slot};
 use quorate::pbft::Output;
 use quorate::time::{Instant, Now, Span};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
@@ -52,19 +55,6 @@ pub enum Event<S: Service<Command: Codec>> {
     Disk(Result<Done, DiskFailed>),
     /// A [`Search`](crate::group::hybrid::Search) has found that the members have changed.
     Found(Box<Generation>),
-}
-
-/// How long a node stays in a council that has ended, so that the other members get there too.
-const STAYS: Span = Span::millis(500);
-
-/// How a node follows a change of the members.
-enum Succession {
-    /// The members have not changed.
-    None,
-    /// The next members take part from then on.
-    At(Instant, Box<Generation>),
-    /// This node is no member any more. It serves those that lack something until it is stopped.
-    Removed,
 }
 
 /// The channels through which a member's effects leave the event loop.
@@ -101,10 +91,7 @@ pub struct EventLoop<S: Service<Command: Codec>, M = GroupCore<S>> {
     clients: Clients,
     evidence: EvidenceFolder,
     effects: Vec<Effect<S::Command>>,
-    /// The data folder of the council.
-    data: PathBuf,
-    succession: Succession,
-    held_back: HeldBack,
+    lifecycle: Lifecycle,
 }
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
@@ -125,12 +112,14 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
         let names = Names(config.node.member_ids());
         driver.observer_mut().set_council(names.clone());
         driver.observer_mut().note_unused(&config.unused);
-        let node = Work::new(driver, wires).identified_by_keys(config);
+        let node = Work::new(driver, wires).0.identified_by_keys(config);
         let evidence = EvidenceFolder::new(&config.council.data, council.verifier());
         let evidence = evidence.with_names(names.clone());
         Self {
-            member: Member::new(GroupId::new(config.node.group.id), council, node)
-                .with_tables(Tables::of(config)),
+            member: Member(
+                hybrid::Member::new(GroupId::new(config.node.group.id), council, node)
+                    .with_tables(Tables::of(config)),
+            ),
             group: config.council.group,
             links,
             checking,
@@ -143,23 +132,15 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
             clients: Clients::default(),
             evidence,
             effects: Vec::new(),
-            data: config.council.data.clone(),
-            succession: Succession::None,
-            held_back: HeldBack::new(&config.council.data),
+            // The record was read when the folder was opened.
+            lifecycle: Lifecycle::new(held_back(&Os, &config.council.data).unwrap_or(Span::ZERO)),
         }
     }
 
     /// Shows among the figures of the node how long writes take: [`Store::syncs`](crate::storage::store::Store::syncs).
     #[must_use]
     pub fn with_syncs(mut self, syncs: Arc<Durations>) -> Self {
-        self.member.show_syncs(syncs);
-        self
-    }
-
-    /// The event loop marks each turn in this [pulse](crate::config::settings::Settings::pulse), which `/livez` reads.
-    #[must_use]
-    pub fn with_pulse(mut self, pulse: Option<Pulse>) -> Self {
-        self.member.show_pulse(pulse);
+        self.member.0.node.driver.show_syncs(syncs);
         self
     }
 
@@ -176,11 +157,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
     /// When to call [`turn`](Self::turn) even if nothing happens.
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
-        let changes_at = match self.succession {
-            Succession::At(at, _) => Some(at),
-            Succession::None | Succession::Removed => None,
-        };
-        self.member.deadline().into_iter().chain(changes_at).min()
+        self.member.deadline().into_iter().chain(self.lifecycle.deadline()).min()
     }
 
     /// Handles all events that wait, and the passing of time. Returns `false` once the node was asked to stop and may.
@@ -197,54 +174,21 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
             is_idle = false;
             node_events.extend(self.take(clock, event));
         }
-        if self.member.council().has_lost_disk() {
-            return Err(Stopped::for_good(format!(
-                "this node has taken part before, but its log is empty: its data were lost, and it must not go on as it is; {REPLACE}"
-            )));
-        }
-        if let Some(failed) = self.member.council().failure_to_join() {
-            return Err(failed.into());
-        }
+        Lifecycle::check(&self.member.0)?;
         let goes_on = self.member.turn(clock.now(), node_events.into_iter(), &mut self.effects)?;
         // A thread that ended without a report has panicked. Its last reports are still handled first.
         if self.disk_is_gone && is_idle {
             let why = "the thread that writes the council's log has ended";
             return Err(DiskFailed(why.to_owned()).into());
         }
-        let held_back = self.member.group().replica().held_back(clock.now());
-        self.held_back.keep(held_back).map_err(|error| Stopped(error.to_string()))?;
         if goes_on {
+            self.lifecycle
+                .follow(clock.now(), &mut self.member.0)?
+                .into_iter()
+                .for_each(&mut self.logger);
             self.perform(clock.now());
-            self.follow_members(clock.now().mono)?;
         }
         Ok(goes_on)
-    }
-
-    /// Ends the node if the members have changed and it must start again.
-    fn follow_members(&mut self, now: Instant) -> Result<(), Stopped> {
-        if matches!(self.succession, Succession::None)
-            && let Some(generation) = self.member.next_generation()
-        {
-            self.member.tell(&generation);
-            let me = self.member.council().council().pbft().config().me;
-            if generation.members().contains(me) {
-                self.succession = Succession::At(now.after(STAYS), Box::new(generation));
-            } else {
-                self.succession = Succession::Removed;
-                (self.logger)(
-                    "this node is no member any more; stop it once `quorate status` shows that the others take part in \
-                     the newest epoch",
-                );
-            }
-        }
-        match &self.succession {
-            Succession::At(at, generation) if now >= *at => {
-                let saved = Generations::open(&self.data).and_then(|it| it.save(generation));
-                saved.map_err(|error| Stopped(error.to_string()))?;
-                Err(Stopped(MEMBERS_CHANGED.to_owned()))
-            }
-            _ => Ok(()),
-        }
     }
 
     /// Handles an event. Returns what it contains for the node.
@@ -273,7 +217,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
                 self.clients.opened(connection, client, replies);
             }
             Event::Closed(connection) => self.clients.closed(connection),
-            Event::Found(generation) => self.succession = Succession::At(now.mono, generation),
+            Event::Found(generation) => self.lifecycle.found(now.mono, generation),
             Event::Note(line) => self.log(&line),
             Event::Disk(Ok(done)) => self.member.done(now, done, effects),
             Event::Disk(Err(failed)) => {
@@ -324,7 +268,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
                 // The event says why.
                 Effect::Told(Output::Left { .. }) => {}
                 Effect::Told(output) => line_of(output).iter().for_each(|it| self.log(it)),
-                Effect::Event(event) => self.member.observe(now, event),
+                Effect::Event(event) => self.member.0.observe(now, event),
             }
         }
     }

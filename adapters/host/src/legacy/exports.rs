@@ -1,7 +1,11 @@
 //! What earlier releases had in modules that still exist. Each of those modules has one line that exports its part.
 
 pub(crate) mod evidence {
-    pub use crate::storage::evidence::EvidenceFolder;
+    pub use crate::legacy::evidence::EvidenceFolder;
+}
+
+pub(crate) mod introduction {
+    pub use crate::legacy::old_hello::OldHello;
 }
 
 pub(crate) mod observer {
@@ -9,10 +13,9 @@ pub(crate) mod observer {
 }
 
 pub(crate) mod server {
-    pub use crate::group::raft::record::{Ends, NoLink, linked};
+    pub use crate::group::raft::record::{Ends, FirstAnswer, NoLink, Received, linked};
     pub use crate::legacy::context::*;
-    pub use crate::storage::group_file::Surroundings;
-    pub use crate::stream::{SILENCE, break_when_cut};
+    pub use crate::wire::socket::{SILENCE, break_when_cut};
 }
 
 pub(crate) mod signing {

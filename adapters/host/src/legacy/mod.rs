@@ -7,21 +7,41 @@
 #![allow(deprecated)]
 
 #[cfg(feature = "node")]
+#[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
+pub(crate) mod aside;
+#[cfg(feature = "node")]
+#[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
 pub mod connections;
 #[cfg(feature = "node")]
+#[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
 pub(crate) mod context;
 #[cfg(feature = "node")]
+#[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
 pub(crate) mod event_loop;
+#[cfg(feature = "node")]
+#[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
+pub(crate) mod evidence;
 #[cfg(feature = "node")]
 pub(crate) mod exports;
 #[cfg(feature = "node")]
+#[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
+pub(crate) mod hybrid_member;
+#[cfg(feature = "node")]
+#[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
 pub(crate) mod link_log;
+#[cfg(feature = "node")]
+#[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
+pub(crate) mod old_hello;
 pub(crate) mod paths;
 #[cfg(feature = "node")]
+#[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
 pub(crate) mod pool;
 #[cfg(feature = "node")]
+#[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
 pub mod runtime;
 #[cfg(feature = "node")]
+#[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
 pub mod work;
 #[cfg(feature = "node")]
+#[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
 pub mod writing;

@@ -1,30 +1,10 @@
-//! A thread pool that checks signatures in batches and is fair to all senders.
-//!
-//! Each sender has a queue of limited length. A thread takes several queues at a time, in turn, and one job
-//! from each of them after the other, up to [`BATCH`] jobs: checking them together costs less. A large job
-//! ends the batch. No other thread works on these queues until the batch is done. Then they go to the end of
-//! the line. So the jobs of one sender are done in the order in which they were sent. A sender that floods
-//! fills only its own queue, and has one turn in each round like every other.
-//!
-//! If one signature of a batch is wrong, each one must be checked alone. A lying sender could cause that
-//! every time. So a sender that has spoiled a batch is served alone from then on, one job in each turn. The
-//! pool remembers the last
-//! [`SPOILERS`] of them. So such a sender can spoil one batch for each connection that it opens.
+//! A thread pool that checks signatures in batches, for a member that runs without a server.
 
-use std::collections::{BTreeMap, VecDeque};
+use crate::signing::queues::{self};
 use std::fmt;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
-
-/// The most jobs in a batch.
-const BATCH: usize = 64;
-
-/// The most jobs that a caller does itself: one signature of each other member in a group of four.
-const FEW: usize = 3;
-
-/// How many senders the pool remembers for having spoiled a batch.
-const SPOILERS: usize = 64;
 
 /// A pool of threads with a queue for each sender.
 pub struct Pool<K, T> {
@@ -45,12 +25,7 @@ struct Queues<K, T> {
 type Work<K, T> = Box<dyn Fn(Vec<(K, T)>) -> Vec<K> + Send + Sync>;
 
 struct State<K, T> {
-    /// The queue of each sender that is in line or being served.
-    waiting: BTreeMap<K, VecDeque<T>>,
-    /// The senders in the order of their turns.
-    line: VecDeque<K>,
-    /// The senders that are served alone, the oldest first.
-    spoilers: VecDeque<K>,
+    jobs: queues::Queues<K, T>,
     is_closed: bool,
 }
 
@@ -79,7 +54,10 @@ impl<K: Ord + Clone + Send + 'static, T: Send + 'static> Pool<K, T> {
         work: impl Fn(Vec<(K, T)>) -> Vec<K> + Send + Sync + 'static,
     ) -> io::Result<Self> {
         let threads = threads.max(1);
-        let (state, changed) = (Mutex::new(State::default()), Condvar::new());
+        let (state, changed) = (
+            Mutex::new(State { jobs: queues::Queues::default(), is_closed: false }),
+            Condvar::new(),
+        );
         let (is_small, work) = (Box::new(is_small), Box::new(work));
         let queues = Arc::new(Queues { threads, state, changed, is_small, work });
         let mut pool = Self { queues, threads: Vec::new(), depth };
@@ -114,8 +92,8 @@ impl<K: Ord + Clone + Send + 'static, T: Send + 'static> Pool<K, T> {
     pub fn offer_or_do(&self, jobs: impl IntoIterator<Item = (K, T)>) {
         let mut state = self.queues.lock();
         jobs.into_iter().for_each(|(sender, job)| drop(self.add(&mut state, sender, job)));
-        if state.are_few(&self.queues.is_small) {
-            let senders = state.next(1);
+        if state.jobs.are_few(&self.queues.is_small) {
+            let senders = state.jobs.next(1);
             drop(self.queues.serve(state, senders));
         } else {
             drop(state);
@@ -124,16 +102,7 @@ impl<K: Ord + Clone + Send + 'static, T: Send + 'static> Pool<K, T> {
     }
 
     fn add(&self, state: &mut State<K, T>, sender: K, job: T) -> Result<(), T> {
-        match state.waiting.get_mut(&sender) {
-            Some(queue) if queue.len() >= self.depth => return Err(job),
-            Some(queue) => queue.push_back(job),
-            None if self.depth == 0 => return Err(job),
-            None => {
-                state.waiting.insert(sender.clone(), [job].into());
-                state.line.push_back(sender);
-            }
-        }
-        Ok(())
+        state.jobs.add(sender, job, self.depth)
     }
 }
 
@@ -147,8 +116,8 @@ impl<K: Ord + Clone, T> Queues<K, T> {
         let mut state = self.lock();
         while !state.is_closed {
             // Small jobs cost least in one batch. Beside a large one the threads share the line, so that it delays few senders.
-            let threads = if state.are_small(&self.is_small) { 1 } else { self.threads };
-            let senders = state.next(threads);
+            let threads = if state.jobs.are_small(&self.is_small) { 1 } else { self.threads };
+            let senders = state.jobs.next(threads);
             state = if senders.is_empty() {
                 self.changed.wait(state).unwrap_or_else(PoisonError::into_inner)
             } else {
@@ -163,93 +132,18 @@ impl<K: Ord + Clone, T> Queues<K, T> {
         mut state: MutexGuard<'a, State<K, T>>,
         mut senders: Vec<K>,
     ) -> MutexGuard<'a, State<K, T>> {
-        let jobs = state.jobs_of(&mut senders, &self.is_small);
-        if !state.line.is_empty() {
+        let jobs = state.jobs.jobs_of(&mut senders, &self.is_small);
+        if state.jobs.has_line() {
             self.changed.notify_one();
         }
         drop(state);
         let spoilers = (self.work)(jobs);
         let mut state = self.lock();
-        spoilers.into_iter().for_each(|it| state.serve_alone(it));
-        for sender in senders {
-            if state.waiting.get(&sender).is_some_and(|queue| !queue.is_empty()) {
-                state.line.push_back(sender);
-                self.changed.notify_one();
-            } else {
-                state.waiting.remove(&sender);
-            }
+        state.jobs.finish(senders, spoilers);
+        if state.jobs.has_line() {
+            self.changed.notify_all();
         }
         state
-    }
-}
-
-impl<K, T> Default for State<K, T> {
-    fn default() -> Self {
-        let (line, spoilers) = (VecDeque::new(), VecDeque::new());
-        Self { waiting: BTreeMap::new(), line, spoilers, is_closed: false }
-    }
-}
-
-impl<K: Ord + Clone, T> State<K, T> {
-    /// Whether all jobs are small that the next batch could contain.
-    fn are_small(&self, is_small: &impl Fn(&T) -> bool) -> bool {
-        let mut queues = self.line.iter().take(BATCH).filter_map(|it| self.waiting.get(it));
-        queues.all(|queue| queue.iter().take(BATCH).all(is_small))
-    }
-
-    /// Whether the line has at least one job and at most [`FEW`], all of them small and of senders that share batches.
-    fn are_few(&self, is_small: &impl Fn(&T) -> bool) -> bool {
-        let jobs = self.line.iter().filter_map(|it| self.waiting.get(it)).flatten();
-        (1..=FEW).contains(&jobs.take(FEW.saturating_add(1)).count())
-            && self.are_small(is_small)
-            && !self.line.iter().any(|it| self.spoilers.contains(it))
-    }
-
-    /// The senders to serve next: this thread's part of the line, or one sender that is served alone.
-    fn next(&mut self, threads: usize) -> Vec<K> {
-        let share = self.line.len().div_ceil(threads).min(BATCH);
-        let is_alone = |it: &K| self.spoilers.contains(it);
-        let together = self.line.iter().take(share).take_while(|it| !is_alone(it)).count();
-        let count = together.max(1).min(self.line.len());
-        self.line.drain(..count).collect()
-    }
-
-    /// One job of each of these senders in turn, until there are no more, the batch is full, or a job is
-    /// large. Senders that got no turn go back to the front of the line. Otherwise those behind a sender of
-    /// large jobs would never be served.
-    fn jobs_of(&mut self, senders: &mut Vec<K>, is_small: &impl Fn(&T) -> bool) -> Vec<(K, T)> {
-        let is_alone = senders.first().is_some_and(|it| self.spoilers.contains(it));
-        let most = if is_alone { 1 } else { BATCH };
-        let mut jobs = Vec::new();
-        loop {
-            let before = jobs.len();
-            for (nth, sender) in senders.iter().enumerate() {
-                let queue = self.waiting.get_mut(sender);
-                let Some(job) = queue.and_then(VecDeque::pop_front) else { continue };
-                let goes_on = is_small(&job);
-                jobs.push((sender.clone(), job));
-                if jobs.len() >= most || !goes_on {
-                    if before == 0 {
-                        let left = senders.split_off(nth.saturating_add(1));
-                        left.into_iter().rev().for_each(|it| self.line.push_front(it));
-                    }
-                    return jobs;
-                }
-            }
-            if jobs.len() == before {
-                return jobs;
-            }
-        }
-    }
-
-    fn serve_alone(&mut self, spoiler: K) {
-        if self.spoilers.contains(&spoiler) {
-            return;
-        }
-        if self.spoilers.len() >= SPOILERS {
-            self.spoilers.pop_front();
-        }
-        self.spoilers.push_back(spoiler);
     }
 }
 
@@ -268,6 +162,7 @@ impl<K, T> Drop for Pool<K, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::signing::queues::FEW;
     use std::sync::mpsc::{Receiver, Sender, channel, sync_channel};
 
     type Held = (Pool<u8, u32>, Sender<()>, Receiver<(u8, u32)>);
@@ -359,52 +254,6 @@ mod tests {
         drop(go);
     }
 
-    /// A state in which these jobs wait, with all their senders in line.
-    fn waiting(queues: &[(u8, &[u32])]) -> State<u8, u32> {
-        let waiting = queues.iter().map(|(sender, jobs)| (*sender, jobs.iter().copied().collect()));
-        let line = queues.iter().map(|it| it.0).collect();
-        State { waiting: waiting.collect(), line, ..State::default() }
-    }
-
-    #[test]
-    fn a_batch_takes_one_job_of_each_sender_in_turn_up_to_a_large_one() {
-        let mut state = waiting(&[(1, &[1, 2, 3]), (2, &[1]), (3, &[1, 99, 3]), (4, &[1])]);
-        let mut senders = state.next(1);
-        assert_eq!(senders, [1, 2, 3, 4]);
-        let jobs = state.jobs_of(&mut senders, &|job| *job != 99);
-        assert_eq!(jobs, [(1, 1), (2, 1), (3, 1), (4, 1), (1, 2), (3, 99)]);
-        assert_eq!((state.waiting[&1].len(), state.waiting[&3].len()), (1, 1));
-        let mut state = waiting(&[(1, &[7; 100]), (2, &[7; 100]), (3, &[7])]);
-        assert_eq!(state.next(2), [1, 2], "another thread has its share");
-        assert_eq!(state.jobs_of(&mut vec![1, 2], &|_| true).len(), BATCH);
-    }
-
-    // The senders behind a large job were taken together with it and got no turn. They must not go to the end
-    // of the line.
-    #[test]
-    fn senders_behind_a_large_job_are_served_next() {
-        let mut state = waiting(&[(1, &[99, 99]), (2, &[1]), (3, &[99]), (4, &[1])]);
-        let mut senders = state.next(1);
-        assert_eq!(state.jobs_of(&mut senders, &|job| *job != 99), [(1, 99)]);
-        assert_eq!((senders, &state.line), (vec![1], &VecDeque::from([2, 3, 4])));
-        let mut senders = state.next(1);
-        assert_eq!(state.jobs_of(&mut senders, &|job| *job != 99), [(2, 1), (3, 99)]);
-        assert_eq!((senders, &state.line), (vec![2, 3], &VecDeque::from([4])));
-    }
-
-    #[test]
-    fn a_sender_that_has_spoiled_a_batch_is_served_alone() {
-        let mut state = waiting(&[(1, &[1, 2]), (2, &[1]), (3, &[1, 2]), (4, &[1])]);
-        state.serve_alone(3);
-        assert_eq!(state.next(1), [1, 2]);
-        assert_eq!(state.next(1), [3]);
-        assert_eq!(state.jobs_of(&mut vec![3], &|_| true), [(3, 1)]);
-        assert_eq!(state.next(1), [4]);
-        assert_eq!(state.next(1), [0; 0]);
-        (0..=u8::MAX).for_each(|sender| state.serve_alone(sender));
-        assert_eq!(state.spoilers.len(), SPOILERS);
-    }
-
     #[test]
     fn a_queue_that_became_empty_is_served_again() {
         let (pool, go, results) = held(2, 1);
@@ -415,7 +264,7 @@ mod tests {
             go.send(()).unwrap();
             assert_eq!(results.recv(), Ok((1, job)));
         }
-        assert!(pool.queues.lock().line.is_empty());
+        assert!(!pool.queues.lock().jobs.has_line());
     }
 
     #[test]

@@ -2,7 +2,6 @@
 //! the clocks differ.
 
 use super::{Durations, Observer};
-use crate::legacy::connections::ConnectionTable;
 use crate::service::Service;
 use crate::wire::address_book::Book;
 use quorate::id::{NodeId, Slot};
@@ -14,11 +13,6 @@ impl Observer {
     /// Shows how long the writes of the disk thread take.
     pub(crate) fn show_syncs(&mut self, syncs: Arc<Durations>) {
         self.syncs = Some(syncs);
-    }
-
-    /// Shows the connections of the node.
-    pub(crate) fn show_connections(&mut self, connections: Arc<ConnectionTable>) {
-        self.connections = Some(connections);
     }
 
     /// Takes how long a client's command has waited until it was applied.
@@ -36,7 +30,6 @@ impl Observer {
         let counters = self.events.figures().map(|(name, value)| (name.to_owned(), value));
         let mut figures: Vec<_> = counters.chain(self.commits.figures("commit")).collect();
         figures.extend(self.syncs.iter().flat_map(|syncs| syncs.figures("sync")));
-        figures.extend(self.connections.iter().flat_map(|connections| connections.figures()));
         for (node, lag, silent) in self.followers(now, replica, book) {
             figures.push((format!("lag_node_{node}"), lag));
             figures.push((format!("silent_ms_node_{node}"), silent.as_millis()));

@@ -10,6 +10,7 @@ mod figures;
 pub mod health;
 mod leader;
 pub mod recording;
+pub(crate) mod refusals;
 mod silence;
 
 pub use durations::Durations;
@@ -20,7 +21,6 @@ pub(crate) use events::rules_line;
 #[doc(hidden)]
 pub use crate::legacy::exports::observer::*;
 
-use crate::legacy::connections::ConnectionTable;
 use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::signing::words::{Names, REPLACE};
@@ -58,7 +58,6 @@ pub(crate) struct Observer {
     commits: Durations,
     /// How long the writes of the disk thread take, if the host shows it.
     syncs: Option<Arc<Durations>>,
-    connections: Option<Arc<ConnectionTable>>,
     /// When a message from each member last arrived, by slot.
     heard: Vec<Instant>,
     /// The other members.
@@ -87,7 +86,6 @@ impl Observer {
             silence: Silence::default(),
             commits: Durations::default(),
             syncs: None,
-            connections: None,
             heard: vec![Instant::ORIGIN; Members::MOST],
             members: members_of(book),
             hands_over: false,

@@ -1,5 +1,304 @@
-//! The server.
+//! The one machine that runs every kind of node.
+//!
+//! A [`Server`] takes frames, the results of jobs and the time. It owns all handshakes, timeouts, limits and retries, and no socket,
+//! file, thread or clock. A *runtime* moves bytes between sockets and [`Stream`](crate::stream::Stream)s, runs [`Job`]s, and keeps time:
+//!
+//! 1. [`Builder::open`] recovers the node. The runtime listens on its [`Listener`]s.
+//! 2. The runtime waits for a socket, for the result of a job, or for [`Server::deadline`].
+//! 3. It passes all [`Input`]s to [`Server::step`], and does what the [`Output`]s say, until one says that the node has stopped.
+//!
+//! `quorate-std`, `quorate-tokio` and the simulator are such runtimes. `examples/own_runtime.rs` is a complete one.
+
+mod builder;
+mod connections;
+mod dialer;
+mod disks;
+mod handshake;
+pub(crate) mod io;
+mod kind;
+mod verification;
+
+pub use builder::{Builder, Contact};
+pub use io::{ConnectionId, Dial, Input, Job, Listener, Order, Output};
 
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]
 pub use crate::legacy::exports::server::*;
+
+use crate::clock::Pulse;
+use crate::group::Stopped;
+use crate::logging::{Level, Line};
+use connections::Connections;
+use dialer::Links;
+use disks::Disks;
+use io::{Bytes, Happened, Lane, Report, Told};
+use kind::{Event, Node};
+use quorate::time::{Instant, Now, Span};
+use std::{fmt, mem};
+
+/// The longest time between two looks at the connections.
+const LOOK: Span = Span::secs(1);
+/// How many bytes of inputs may wait while a promise is written. Beyond that, a connection that sends something is closed.
+const DEFERRED: usize = 64 << 20;
+/// How many bytes the shortest of them counts as.
+const LEAST: usize = 1 << 10;
+
+/// A node of any kind, without its sockets, threads and clock.
+///
+/// ```
+/// use quorate_host::clock::Clock;
+/// use quorate_host::config::{Config, settings::Settings};
+/// use quorate_host::server::{Builder, Input, Output};
+/// use quorate_host::service::lease::table;
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let folder = tempfile::tempdir()?;
+/// let file = "[node]\nid = 1\nlisten = '127.0.0.1:7001'\ndata = 'data'\n[[member]]\nid = 1\naddress = '127.0.0.1:7001'";
+/// let (config, clock) = (Config::parse("node.toml", file, folder.path())?, Clock::default());
+/// let (mut server, listeners) = Builder::raft(config, Settings::default(), table()).open(clock.now())?;
+/// assert_eq!(listeners[0].address(), "127.0.0.1:7001");
+///
+/// // A runtime without sockets, which only stops the node.
+/// let (mut inputs, mut outputs) = (vec![Input::stop()], Vec::new());
+/// loop {
+///     server.step(clock.now(), inputs.drain(..), &mut outputs);
+///     for output in outputs.drain(..) {
+///         match output {
+///             Output::Run(job) => inputs.push(job.run()),
+///             Output::Stopped(how) => return Ok(how?),
+///             _ => {}
+///         }
+///     }
+/// }
+/// # }
+/// ```
+pub struct Server {
+    node: Box<dyn Node>,
+    io: Io,
+    phase: Phase,
+    /// Set while a promise is on its way to the disk: the inputs that wait, and their weight. The outputs wait too. So a node says
+    /// nothing that a restart could make it forget.
+    deferred: Option<(Vec<Happened>, usize)>,
+    pulse: Option<(Pulse, Instant)>,
+    contact: Contact,
+}
+
+enum Phase {
+    Runs,
+    /// It waits until its writes are durable, and its clients have their replies.
+    Ends(Result<(), Stopped>),
+    Over,
+}
+
+/// What all kinds of node have in common.
+struct Io {
+    now: Now,
+    outputs: Vec<Output>,
+    /// When the next timeout of a connection may be due.
+    look_at: Instant,
+    connections: Connections,
+    links: Links,
+    disks: Disks,
+}
+
+impl Io {
+    /// Makes the server look at its connections at this time, and returns it.
+    fn after(&mut self, span: Span) -> Instant {
+        let at = self.now.mono.after(span);
+        self.look_at = self.look_at.min(at);
+        at
+    }
+
+    /// Whether this time has come. If not, the server looks again then.
+    fn is_due(&mut self, at: Instant) -> bool {
+        let is_due = at <= self.now.mono;
+        self.look_at = if is_due { self.look_at } else { self.look_at.min(at) };
+        is_due
+    }
+
+    fn tell(&mut self, connection: ConnectionId, what: Told) {
+        self.outputs.push(Output::Order(connection, Order(what)));
+    }
+
+    /// Sends the answer to a first frame, or a reply. The stream drops it if the connection has ended.
+    fn reply(&mut self, connection: ConnectionId, frame: Vec<u8>) {
+        self.tell(connection, Told::Send(Bytes::Own(frame), Lane::Reply));
+    }
+
+    fn run(&mut self, work: impl FnOnce() -> Happened + Send + 'static) {
+        self.outputs.push(Output::Run(Job::new(work)));
+    }
+
+    /// Logs a line that an operator should look at.
+    fn warn(&mut self, line: String) {
+        self.outputs.push(Output::Log(Line::new(Level::Warn, line)));
+    }
+}
+
+impl fmt::Debug for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Server").finish_non_exhaustive()
+    }
+}
+
+impl Server {
+    /// Takes all inputs that wait, and the passing of time. Appends to `out` what the runtime must do.
+    pub fn step(
+        &mut self,
+        now: Now,
+        inputs: impl IntoIterator<Item = Input>,
+        out: &mut Vec<Output>,
+    ) {
+        self.io.now = now;
+        inputs.into_iter().for_each(|input| self.take(input.0));
+        self.settle(out);
+    }
+
+    /// When to call [`step`](Self::step) even if nothing happens.
+    #[must_use]
+    pub fn deadline(&self) -> Option<Instant> {
+        let own = self.io.look_at;
+        match self.phase {
+            _ if self.deferred.is_some() => None,
+            Phase::Runs => Some(self.node.deadline().map_or(own, |at| at.min(own))),
+            Phase::Ends(_) => Some(own),
+            Phase::Over => None,
+        }
+    }
+
+    /// What clients in this process need to reach the node's group.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn contact(&self) -> &Contact {
+        &self.contact
+    }
+
+    /// The node's Raft member of its only group, or of the directory, for simulators and tests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn raft(&self) -> Option<&quorate::raft::Raft> {
+        self.node.raft()
+    }
+
+    fn take(&mut self, happened: Happened) {
+        let event = match happened {
+            Happened::Written(written) => return self.take_written(written),
+            Happened::Panicked => {
+                return self.abandon(Stopped("the node has panicked".to_owned()), true);
+            }
+            Happened::Nothing => return,
+            _ if self.deferred.is_some() => return self.defer(happened),
+            Happened::Stream(id, report) if id.port().is_some() => {
+                self.io.hear_accepted(id, report)
+            }
+            Happened::Stream(id, report) => {
+                return self.io.hear_dialed(&mut *self.node, id, report);
+            }
+            Happened::Resolved(id, found) => return self.io.resolved(&mut *self.node, id, found),
+            Happened::NotAccepted(error) => return self.io.not_accepted(&error),
+            Happened::Durable(durable) => Some(Event::Durable(durable)),
+            Happened::Verified(batch) => Some(Event::Verified(batch)),
+            Happened::Status(take) => Some(Event::Status(take)),
+            Happened::Stop => Some(Event::Stop),
+        };
+        if let (Some(event), Phase::Runs) = (event, &self.phase) {
+            self.node.take(&mut self.io, event);
+        }
+    }
+
+    fn take_written(&mut self, written: disks::Written) {
+        match self.io.written(written) {
+            Ok(durable) => durable.into_iter().for_each(|it| self.take(Happened::Durable(it))),
+            Err(failed) => self.abandon(failed.into(), false),
+        }
+        if !self.io.disks.has_promise() {
+            self.deferred.take().into_iter().flat_map(|it| it.0).for_each(|it| self.take(it));
+        }
+    }
+
+    fn defer(&mut self, happened: Happened) {
+        let Some((waiting, weight)) = &mut self.deferred else { return };
+        match &happened {
+            Happened::Stream(id, report) if *weight > DEFERRED => {
+                self.io.outputs.extend(
+                    matches!(report, Report::Accepted(_) | Report::Frames(_))
+                        .then_some(Output::Order(*id, Order(Told::Abort))),
+                );
+                if !matches!(report, Report::Gone) || !self.io.knows(*id) {
+                    return;
+                }
+            }
+            Happened::Stream(_, Report::Frames(frames)) => *weight += frames.0.len().max(LEAST),
+            _ => *weight += LEAST,
+        }
+        waiting.push(happened);
+    }
+
+    fn settle(&mut self, out: &mut Vec<Output>) {
+        if self.deferred.is_none() {
+            if self.io.look_at <= self.io.now.mono {
+                self.look();
+            }
+            if matches!(self.phase, Phase::Runs) {
+                match self.node.settle(&mut self.io) {
+                    Ok(true) => {}
+                    how => self.end(how.map(drop)),
+                }
+            }
+        }
+        self.io.disks.write_records(self.io.now.mono, out);
+        if self.io.disks.has_promise() {
+            self.deferred.get_or_insert_default();
+            // These say nothing.
+            let is_abort = |it: &mut Output| matches!(it, Output::Order(_, Order(Told::Abort)));
+            return out.extend(self.io.outputs.extract_if(.., is_abort));
+        }
+        self.io.disks.write_logs(self.io.now.mono, out);
+        out.append(&mut self.io.outputs);
+        if matches!(self.phase, Phase::Ends(_))
+            && self.io.is_quiet()
+            && let Phase::Ends(how) = mem::replace(&mut self.phase, Phase::Over)
+        {
+            self.io.disks = Disks::default();
+            out.push(Output::Stopped(how));
+        }
+    }
+
+    /// Handles the timeouts of the connections, and shows that the node is alive.
+    #[cold]
+    fn look(&mut self) {
+        self.io.look_at = self.io.now.mono.after(LOOK);
+        self.io.look_at_connections();
+        self.io.look_at_links(&mut *self.node);
+        if let Some((pulse, at)) = &mut self.pulse
+            && self.io.is_due(*at)
+        {
+            *at = self.io.after(LOOK);
+            let pulse = pulse.clone();
+            self.io.run(move || {
+                pulse.beat();
+                Happened::Nothing
+            });
+        }
+    }
+
+    fn end(&mut self, how: Result<(), Stopped>) {
+        self.phase = Phase::Ends(how);
+        self.node.close(&mut self.io);
+        self.io.close_links();
+        self.io.close_connections();
+    }
+
+    /// Ends the node without another word: what it was about to say may rest on a record that was not written.
+    fn abandon(&mut self, why: Stopped, has_lost_job: bool) {
+        if matches!(self.phase, Phase::Over) {
+            return;
+        }
+        self.io.outputs.retain(|it| !matches!(it, Output::Order(_, Order(Told::Send(..)))));
+        self.io.disks.give_up(has_lost_job);
+        self.phase = Phase::Ends(Err(why));
+        self.io.close_links();
+        self.io.close_connections();
+        self.deferred.take().into_iter().flat_map(|it| it.0).for_each(|it| self.take(it));
+    }
+}

@@ -67,6 +67,7 @@ mod hash;
 mod hello;
 mod keys;
 mod known;
+pub(crate) mod queues;
 mod roll;
 mod share;
 mod signer;

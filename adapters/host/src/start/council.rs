@@ -2,15 +2,13 @@
 
 use crate::config::council::{Config, ConfigError};
 use crate::config::settings::Settings;
-use crate::disk::folder::Lock;
+use crate::disk::Disk;
 use crate::disk::log::{self, Log, Options};
-use crate::disk::origin::{self};
 use crate::disk::snapshot::Snapshots;
-use crate::disk::transient::repeat;
-use crate::disk::{self, Disk, RealDisk};
 use crate::group::council::Beginning;
 use crate::group::council::member::{Executed, Member, Recovered, Seen, detector};
 use crate::group::council::wire::recall;
+use crate::group::hybrid;
 use crate::observer::Durations;
 use crate::service::{Service, rules};
 use crate::signing::{
@@ -18,7 +16,9 @@ use crate::signing::{
     payload_digest, state_digest,
 };
 use crate::storage::council::{Entry, OpenError, Proof, Store};
-use crate::storage::evidence::EvidenceFolder;
+use crate::storage::evidence;
+use crate::storage::platform::{Os, Platform, read_file};
+use crate::storage::records::{Outbox, SEEN};
 use quorate::council::{self, Council};
 use quorate::hlc;
 use quorate::id::{Index, Slot};
@@ -26,7 +26,6 @@ use quorate::pbft::{Checkpoint, Write};
 use quorate::quorum;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::fs::{File, TryLockError};
 use std::io;
 use std::sync::Arc;
 
@@ -50,36 +49,53 @@ pub fn open_with<S: Service>(
     settings: &Settings,
     state: S,
 ) -> Result<(Member<S>, Store), OpenError> {
-    open_after(config, Beginning::default(), settings.accept_copy, state)
+    let records = Outbox::Folder(config.data.clone());
+    open_after(&Os, config, Beginning::default(), (settings.accept_copy, records), state)
 }
 
-/// Like [`open`], for a council that continues another one.
-pub(crate) fn open_after<S: Service>(
+/// Like [`open`], on any platform, for a council that may continue another one.
+pub(crate) fn open_after<S: Service, P: Platform>(
+    platform: &P,
     config: &Config,
     beginning: Beginning,
-    accept_copy: bool,
+    (accept_copy, records): (bool, Outbox),
     state: S,
-) -> Result<(Member<S>, Store), OpenError> {
-    let lock = lock(config)?;
+) -> Result<(Member<S>, Store<P::Disk>), OpenError> {
+    let data = &config.data;
+    let lock = platform
+        .lock(data)
+        .map_err(|why| OpenError::Folder(format!("{}: {why}", data.display())))?;
     // Members that may lie cannot vouch for a copy.
-    if origin::check(&config.data, accept_copy) {
-        return Err(OpenError::Copied(config.data.clone()));
+    if platform.check_copy(data, accept_copy) {
+        return Err(OpenError::Copied(data.clone()));
     }
-    let keys = Keys::open(&config.data.join("key")).map_err(OpenError::Keys)?;
+    let keys = platform.keys(&data.join("key")).map_err(OpenError::Keys)?;
     let folder = match beginning.generation {
-        0 => config.data.clone(),
-        generation => config.data.join(generation.to_string()),
+        0 => data.clone(),
+        generation => data.join(generation.to_string()),
     };
-    let disk = |name: &str| {
-        let folder = RealDisk::open(folder.join(name));
-        folder.map_err(|error: disk::Error| OpenError::Folder(error.to_string()))
-    };
+    let disk =
+        |name| platform.open(&folder.join(name)).map_err(|it| OpenError::Folder(it.to_string()));
     let disks = (disk("log")?, disk("states")?);
-    let (member, store) = recover(config, beginning, keys, disks, SEGMENT, state)?;
-    let convicted = EvidenceFolder::new(&config.data, member.verifier()).accused();
-    let seen = Seen::open(config.data.join("seen"), config.machine(0).members);
-    let member = member.with_probe(config.data.clone());
-    Ok((member.with_convicted(convicted).with_seen(seen), Store { _lock: Some(lock), ..store }))
+    let options =
+        Options { segment_bytes: platform.segment_bytes(SEGMENT), salt: platform.random() };
+    let (member, store) = recover(config, beginning, keys, disks, options, state)?;
+    let convicted = evidence::accused(platform, data, &member.verifier());
+    let member = member.with_convicted(convicted).with_seen(seen(platform, config));
+    Ok((member.with_records(records), Store { _lock: lock, ..store }))
+}
+
+/// The messages that the member has kept of the others. It goes on without those that cannot be read.
+fn seen(platform: &impl Platform, config: &Config) -> Seen {
+    /// The most bytes that are read of a file. Every message is shorter.
+    const MOST: u64 = 1_024;
+    let folder = config.data.join(SEEN);
+    let disk = platform.has(&folder).unwrap_or(false).then(|| platform.open(&folder));
+    let Some(Ok(disk)) = disk else { return Seen::new() };
+    let read = |slot: Slot| {
+        Some((slot, postcard::from_bytes(&read_file(&disk, &slot.to_string(), MOST).ok()?).ok()?))
+    };
+    config.machine(0).members.iter().filter_map(read).collect()
 }
 
 /// Like [`open`], with the disks and the key given by the caller: a simulator, for example.
@@ -105,7 +121,8 @@ pub fn open_with_segments<S: Service, D: Disk>(
     segment_bytes: u64,
     state: S,
 ) -> Result<(Member<S>, Store<D>), OpenError> {
-    recover(config, Beginning::default(), keys, disks, segment_bytes, state)
+    let options = Options { segment_bytes, salt: config.salt() };
+    recover(config, Beginning::default(), keys, disks, options, state)
 }
 
 fn recover<S: Service, D: Disk>(
@@ -113,14 +130,13 @@ fn recover<S: Service, D: Disk>(
     beginning: Beginning,
     keys: Keys,
     (log, states): (D, D),
-    segment_bytes: u64,
+    options: Options,
     state: S,
 ) -> Result<(Member<S>, Store<D>), OpenError> {
     let roll = config.roll().map_err(OpenError::Roll)?;
     let scope = config.scope(&roll);
     let states = Snapshots::open(states).map_err(OpenError::State)?;
     let mut entries: Result<Vec<Entry>, postcard::Error> = Ok(Vec::new());
-    let options = Options { segment_bytes, salt: config.salt() };
     let (log, _) = Log::open(log, options, |record| {
         let (log::Record::Base(bytes) | log::Record::Batch(bytes)) = record;
         if let Ok(known) = &mut entries {
@@ -269,20 +285,6 @@ fn read_states<D: Disk>(states: &Snapshots<D>) -> Result<Vec<(Checkpoint, Vec<u8
     states.list().map_err(OpenError::State)?.into_iter().map(read).collect()
 }
 
-fn lock(config: &Config) -> Result<Lock, OpenError> {
-    let in_words =
-        |what: &dyn fmt::Display| OpenError::Folder(format!("{}: {what}", config.data.display()));
-    // The folder's name must be durable before the key, and before any vote.
-    RealDisk::open(&config.data).map_err(|error| in_words(&error))?;
-    let lock =
-        repeat(|| File::create(config.data.join("lock"))).map_err(|error| in_words(&error))?;
-    match lock.try_lock() {
-        Ok(()) => Ok(Lock(lock)),
-        Err(TryLockError::WouldBlock) => Err(in_words(&"another process uses this folder")),
-        Err(TryLockError::Error(error)) => Err(in_words(&error)),
-    }
-}
-
 /// Puts the signatures that were stored with a write back into the vault, if they are valid.
 fn keep(
     vault: &mut Vault,
@@ -345,3 +347,17 @@ impl fmt::Display for StartError {
 }
 
 impl std::error::Error for StartError {}
+impl From<super::StartError> for StartError {
+    fn from(error: super::StartError) -> Self {
+        use super::StartError as Any;
+        match error {
+            Any::Council(error) => Self::Open(error),
+            Any::Hybrid(error) => Self::Hybrid(error),
+            Any::Open(error) => Self::Hybrid(hybrid::StartError::Node(error)),
+            Any::Settings(error) => Self::Hybrid(hybrid::StartError::Settings(error)),
+            Any::Listen { address, error } => Self::Listen(address, error),
+            Any::Threads(error) => Self::Threads(error),
+            Any::Unsupported(what) => Self::Open(OpenError::Config(ConfigError(what.to_owned()))),
+        }
+    }
+}

@@ -21,6 +21,12 @@ pub enum StartError {
     Threads(std::io::Error),
     /// The certificate that the configuration file names cannot be used.
     Settings(crate::config::Error),
+    /// The member of a council could not be recovered.
+    Council(crate::storage::council::OpenError),
+    /// The member of a hybrid group could not be recovered.
+    Hybrid(crate::group::hybrid::StartError),
+    /// This kind of node cannot do what was asked for. The text says what to leave out.
+    Unsupported(&'static str),
 }
 
 impl StartError {
@@ -35,6 +41,7 @@ impl StartError {
                     | folder::Error::NotOurs { .. }
                     | folder::Error::OtherLimits { .. }
             )) | Self::Settings(_)
+                | Self::Unsupported(_)
         )
     }
 }
@@ -44,6 +51,9 @@ impl fmt::Display for StartError {
         match self {
             Self::Open(error) => error.fmt(f),
             Self::Settings(error) => error.fmt(f),
+            Self::Council(error) => error.fmt(f),
+            Self::Hybrid(error) => error.fmt(f),
+            Self::Unsupported(what) => f.write_str(what),
             Self::Listen { address, error } => {
                 write!(f, "cannot listen on {address}: {error}; choose another address or port")
             }

@@ -29,7 +29,9 @@ impl Lasting for StartError {
     fn lasts(&self) -> bool {
         match self {
             Self::Open(error) => error.lasts(),
-            Self::Settings(_) => true,
+            Self::Council(error) => error.lasts(),
+            Self::Hybrid(error) => error.lasts(),
+            Self::Settings(_) | Self::Unsupported(_) => true,
             Self::Listen { .. } | Self::Threads(_) => false,
         }
     }

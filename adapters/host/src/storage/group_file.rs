@@ -1,59 +1,21 @@
 //! The file `group`: the identity of a group, and what a node remembers of the other members.
 
+use super::platform::read_file;
 use crate::disk::transient::repeat;
-use crate::disk::{self, Disk as _, RealDisk};
-use crate::logging::{Line, tell};
+use crate::disk::{self, Disk, RealDisk};
 use crate::wire::introduction::Run;
 use quorate::id::{EntryId, Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// The name of the file in the data folder, and of the one that replaces it.
 pub(crate) const FILE: &str = "group";
 
 const TEMPORARY: &str = "group.tmp";
-
-/// What a node's record needs from its host: a file, and a place for the lines that it logs.
-pub trait Surroundings: Debug + Send {
-    /// The content of the file, if there is one.
-    fn read(&self) -> Option<Vec<u8>>;
-    /// Replaces the content of the file. If that fails, the next start of the node knows less, which does no
-    /// harm.
-    fn write(&self, bytes: &[u8]);
-    /// Logs one line.
-    fn log(&self, line: &str);
-    /// Logs one line with its level, term and reason.
-    fn put(&self, line: &Line) {
-        self.log(&line.text);
-    }
-}
-
-/// The surroundings of a node that is a process: a file in its data folder, and standard error.
-#[derive(Debug)]
-pub(crate) struct DataFolder(pub(crate) PathBuf);
-
-impl Surroundings for DataFolder {
-    fn read(&self) -> Option<Vec<u8>> {
-        // It may say that this data folder is outdated, so try again if too many files are open.
-        repeat(|| std::fs::read(self.0.join(FILE))).ok()
-    }
-
-    fn write(&self, bytes: &[u8]) {
-        let temporary = self.0.join(TEMPORARY);
-        let written = std::fs::write(&temporary, bytes);
-        let _ = written.and_then(|()| std::fs::rename(&temporary, self.0.join(FILE)));
-    }
-
-    fn log(&self, line: &str) {
-        tell(format_args!("{line}"));
-    }
-
-    fn put(&self, line: &Line) {
-        line.log();
-    }
-}
+/// The most bytes that are read of the file. A whole one is shorter.
+const LONGEST: u64 = 1 << 20;
 
 /// What the file holds.
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
@@ -88,17 +50,17 @@ pub(crate) fn begin(data: &Path, identity: u64, founders: Vec<NodeId>) -> Result
 
 /// The identity of the group in the file of a data folder, if the node has learned it.
 pub(crate) fn identity_in(data: &Path) -> Option<u64> {
-    DataFolder(data.to_path_buf()).read().and_then(decode)?.identity
+    read_in(data).and_then(decode)?.identity
 }
 
 /// Whether the file of a data folder says that its node must not start again.
 pub(crate) fn is_outdated(data: &Path) -> bool {
-    DataFolder(data.to_path_buf()).read().and_then(decode).is_some_and(|it| it.outdated.is_some())
+    read_in(data).and_then(decode).is_some_and(|it| it.outdated.is_some())
 }
 
 /// The identity in that file, if this node is the only founder of the group and has met no other member.
 pub(crate) fn identity_if_alone(data: &Path, me: NodeId) -> Option<u64> {
-    let kept = DataFolder(data.to_path_buf()).read().and_then(decode)?;
+    let kept = read_in(data).and_then(decode)?;
     let is_alone =
         kept.peers.is_empty() && crate::wire::state_limits::nodes(&kept.founders).eq([me]);
     kept.identity.filter(|_| is_alone)
@@ -118,4 +80,19 @@ pub(crate) fn decode(bytes: Vec<u8>) -> Option<Kept> {
     let (kept, sum) = bytes.split_last_chunk()?;
     let is_whole = crc32c::crc32c(kept) == u32::from_le_bytes(*sum);
     is_whole.then(|| postcard::from_bytes(kept).ok())?
+}
+/// The content of the file, if there is one.
+pub(crate) fn read(disk: &impl Disk) -> Option<Vec<u8>> {
+    read_file(disk, FILE, LONGEST).ok()
+}
+
+/// The same, without opening the folder. The file may say that the folder is outdated, so this tries again if too many files are open.
+pub(crate) fn read_in(data: &Path) -> Option<Vec<u8>> {
+    repeat(|| std::fs::read(data.join(FILE))).ok()
+}
+
+/// Replaces the content, without a sync. If that fails, the next start of the node knows less, which does no harm.
+pub(crate) fn write(disk: &impl Disk, bytes: &[u8]) {
+    let written = disk.create(TEMPORARY, 0).and_then(|file| disk.write_at(&file, 0, bytes));
+    let _ = written.and_then(|()| disk.rename(TEMPORARY, FILE));
 }

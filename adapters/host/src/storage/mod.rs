@@ -3,11 +3,12 @@
 pub mod backup;
 pub mod council;
 pub mod divergence;
-pub mod evidence;
+pub(crate) mod evidence;
 pub mod files;
 pub(crate) mod group_file;
-pub(crate) mod held_back;
-pub(crate) mod new_mark;
+pub mod open_files;
+pub mod platform;
+pub(crate) mod records;
 pub mod shared_log;
 pub(crate) mod small_value;
 pub mod store;

@@ -1,24 +1,36 @@
 //! A small value in a subfolder of the council's data folder. A crash leaves the old value or the new one.
 
-use crate::disk::RealDisk;
+use super::platform::Platform;
 use crate::disk::snapshot::{Error, Key, Snapshots};
 use std::path::Path;
 
 /// The subfolder with the record of the clients' holders.
 pub(crate) const HOLDERS: &str = "holders";
+/// The subfolder that says how far the group's time is held back.
+pub(crate) const HELD_BACK: &str = "held-back";
+/// The subfolder with the newest generation of the members.
+pub(crate) const MEMBERS: &str = "members";
 
 /// The value, if one was written.
-pub(crate) fn read(folder: &Path) -> Result<Option<Vec<u8>>, Error> {
-    if !folder.exists() {
+pub(crate) fn read(platform: &impl Platform, folder: &Path) -> Result<Option<Vec<u8>>, Error> {
+    if !platform.has(folder)? {
         return Ok(None);
     }
-    Ok(Snapshots::open(RealDisk::open(folder)?)?.newest()?.map(|it| it.1))
+    Ok(Snapshots::open(platform.open(folder)?)?.newest()?.map(|it| it.1))
 }
 
-/// Replaces the value. It is durable when this returns.
-pub(crate) fn write(folder: &Path, bytes: &[u8]) -> Result<(), Error> {
-    let records = Snapshots::open(RealDisk::open(folder)?)?;
-    let index = records.newest()?.map_or(1, |it| it.0.index.saturating_add(1));
+/// Writes the value with this number, or with the next one. The value with the highest number counts. It is durable when this returns.
+pub(crate) fn write(
+    platform: &impl Platform,
+    folder: &Path,
+    number: Option<u64>,
+    bytes: &[u8],
+) -> Result<(), Error> {
+    let records = Snapshots::open(platform.open(folder)?)?;
+    let index = match number {
+        Some(number) => number,
+        None => records.newest()?.map_or(1, |it| it.0.index.saturating_add(1)),
+    };
     let key = Key { index, term: 0, digest: 0 };
     records.save(key, bytes)?;
     records.remove_older(key)

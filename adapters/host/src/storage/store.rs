@@ -12,13 +12,14 @@
 
 use super::backup::positions;
 use super::files;
+use super::platform::{Os, Platform};
 use crate::clock::random;
 use crate::config::settings::Settings;
 use crate::config::{Config, LAN_MS, Member, NodeConfig, Source, unused};
 use crate::disk::folder::{self, Folder, Identity, Membership, StateLimits};
 use crate::disk::log::{self, Log, Options};
 use crate::disk::snapshot::{self, Snapshots};
-use crate::disk::{self, Disk, RealDisk, origin};
+use crate::disk::{Disk, RealDisk, origin};
 use crate::logging::{Level, Line};
 use crate::observer::recording::{Head, Recorder};
 use crate::observer::{Durations, readable};
@@ -244,7 +245,7 @@ pub fn open_recorded<S: Service>(
             Line::new(Level::Warn, line).by(NodeId::new(config.node.id)).log();
         }
     }
-    open_to_run(config, (disks_of(config, None)?, false), state, now, recorder)
+    open_to_run(config, (disks_of(&Os, config, None)?, false), state, now, recorder)
 }
 
 /// Like [`open_recorded`], with the limits of the group's state that the settings have. `state` must have the same.
@@ -258,7 +259,7 @@ pub fn open_with<S: Service>(
     now: Now,
     recorder: Option<&mut Recorder>,
 ) -> Result<(Replica<S>, Store), OpenError> {
-    let disks = disks_of(config, Some(settings.state))?;
+    let disks = disks_of(&Os, config, Some(settings.state))?;
     open_to_run(config, (disks, settings.accept_copy), state, now, recorder)
 }
 
@@ -272,32 +273,34 @@ fn open_to_run<S: Service>(
 ) -> Result<(Replica<S>, Store), OpenError> {
     let (replica, store) = open_on(config, disks, state, now, recorder)?;
     positions::check(&replica, now, &config.node.data)?;
-    // A copy opens. `ServerContext::of_node` keeps its node from voting.
+    // A copy opens. The record of the group keeps its node from voting.
     origin::check(&config.node.data, accept_copy);
     Ok((replica, store))
 }
 
 /// The disks of a node's data folder. Without `limits`, those count with which the node has begun.
-pub(crate) fn disks_of(
+pub(crate) fn disks_of<P: Platform>(
+    platform: &P,
     config: &Config,
     limits: Option<StateLimits>,
-) -> Result<Disks<RealDisk>, OpenError> {
-    let identity = Identity { group: config.group.id, node: config.node.id };
-    let mut folder = Folder::open(&config.node.data, identity).map_err(OpenError::Folder)?;
+) -> Result<Disks<P::Disk>, OpenError> {
+    let (data, identity) =
+        (&config.node.data, Identity { group: config.group.id, node: config.node.id });
+    let mut folder = platform.data_folder(data, identity).map_err(OpenError::Folder)?;
     membership_of(config, &mut folder)?;
     if let Some(limits) = limits {
         folder.expect_limits(limits).map_err(OpenError::Folder)?;
     }
-    let disk = |folder: &Folder, name| {
-        folder.disk(name).map_err(|error: disk::Error| OpenError::Folder(error.into()))
-    };
+    let disk =
+        |name| platform.open(&data.join(name)).map_err(|error| OpenError::Folder(error.into()));
     // In this order: a folder with snapshots is not a new one.
-    let log = disk(&folder, "log")?;
+    let log = disk("log")?;
     folder.expect_log(&log).map_err(OpenError::Folder)?;
-    let snapshots = disk(&folder, "snapshots")?;
-    let options = Options { salt: random(), ..Options::default() };
-    let limits = folder.limits().and(Limits::default());
-    Ok(Disks { folder, log, snapshots, options, limits, seed: random() })
+    let snapshots = disk("snapshots")?;
+    let segment_bytes = platform.segment_bytes(Options::default().segment_bytes);
+    let options = Options { segment_bytes, salt: platform.random() };
+    let limits = folder.limits().and(platform.limits(Limits::default()));
+    Ok(Disks { folder, log, snapshots, options, limits, seed: platform.random() })
 }
 
 /// Like [`open`], on disks of the caller: simulated ones, for example.
@@ -355,21 +358,22 @@ fn recover<S: Service, D: Disk>(
 }
 
 /// What the data folder of such a node holds.
-pub(crate) struct AmongLiars<S: Service> {
+pub(crate) struct AmongLiars<S: Service, D: Disk> {
     pub(crate) replica: Replica<S>,
-    pub(crate) store: Store,
+    pub(crate) store: Store<D>,
     /// The newest snapshot, if the log does not begin at it.
     pub(crate) newest: Option<Vec<u8>>,
 }
 
 /// Like [`open`], for a group whose members may lie. Such a node has snapshots that are not certified yet. It recovers
 /// from the one at which its log begins.
-pub(crate) fn open_among_liars<S: Service>(
+pub(crate) fn open_among_liars<S: Service, P: Platform>(
+    platform: &P,
     config: &Config,
     state: S,
     now: Now,
-) -> Result<AmongLiars<S>, OpenError> {
-    let disks = disks_of(config, None)?;
+) -> Result<AmongLiars<S, P::Disk>, OpenError> {
+    let disks = disks_of(platform, config, None)?;
     let (limits, seed) = (disks.limits, disks.seed);
     let (mut store, mut contents) = Store::read::<LogWrite<S::Command>>(config, disks)?;
     store.has_uncertified = true;

@@ -304,7 +304,12 @@ pub fn value_of<T: DeserializeOwned>(
     expected: Kind,
     group: GroupId,
 ) -> Result<T, Error> {
-    match postcard::take_from_bytes(body_of(frame, expected, group)?) {
+    decode(body_of(frame, expected, group)?)
+}
+
+/// Decodes the body of a frame.
+pub(crate) fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
+    match postcard::take_from_bytes(body) {
         Ok((value, [])) => Ok(value),
         _ => Err(Error::Malformed),
     }
@@ -324,6 +329,11 @@ pub fn read<T: DeserializeOwned>(
     value_of(buffer, expected, group)
 }
 
+/// The group that a header names.
+pub(crate) const fn group_in(head: &[u8; HEAD]) -> GroupId {
+    GroupId::new((u128::from_le_bytes(*head) >> 64) as u64)
+}
+
 /// Reads a frame of the expected kind into a buffer, and returns its group: the expected one, or any if there is none.
 pub(crate) fn read_whole(
     stream: &mut impl Read,
@@ -333,14 +343,39 @@ pub(crate) fn read_whole(
 ) -> Result<GroupId, Error> {
     let mut head = [0; HEAD];
     stream.read_exact(&mut head)?;
-    let named = head.last_chunk().map_or(GroupId::ZERO, |it| GroupId::new(u64::from_le_bytes(*it)));
-    let group = group.unwrap_or(named);
+    let group = group.unwrap_or(group_in(&head));
     let rest = read_head(&head, expected, group)?.saturating_sub(HEAD);
     // The buffer grows as bytes arrive, and not by the length that the header claims.
     buffer.clear();
     buffer.extend_from_slice(&head);
     stream.take(u64::try_from(rest).unwrap_or(u64::MAX)).read_to_end(buffer)?;
     Ok(group)
+}
+
+/// Whole frames, one after the other, whose headers and checksums are checked.
+#[cfg(feature = "node")]
+pub(crate) struct Frames(pub(crate) Vec<u8>);
+
+#[cfg(feature = "node")]
+impl fmt::Debug for Frames {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} bytes", self.0.len())
+    }
+}
+
+#[cfg(feature = "node")]
+impl Frames {
+    /// The group and the body of each frame.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (GroupId, &[u8])> {
+        let mut rest = &self.0[..];
+        std::iter::from_fn(move || {
+            let (head, after) = rest.split_first_chunk::<HEAD>()?;
+            let (body, after) =
+                after.split_at_checked(u128::from_le_bytes(*head) as u32 as usize)?;
+            rest = after.get(SUM..)?;
+            Some((group_in(head), body))
+        })
+    }
 }
 
 #[cfg(test)]

@@ -10,5 +10,6 @@ pub mod introduction;
 pub mod protocol;
 pub(crate) mod report;
 pub mod short;
+pub mod socket;
 pub(crate) mod state_limits;
 pub(crate) mod transfer;

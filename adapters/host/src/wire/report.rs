@@ -3,13 +3,9 @@
 //! The client asks under [`trouble::IDENTITY`](crate::wire::diagnostics::IDENTITY). The answer is [`ReplyBody::Busy`], so a client of any
 //! service can decode it. Its text is a [`Report`] in hexadecimal digits.
 
-use super::address_book::Entry;
-use super::introduction::Run;
 use super::protocol::ReplyBody;
-use crate::legacy::context::SharedBook;
 use crate::text::{hex, unhex};
-use quorate::codec::digest;
-use quorate::id::{Incarnation, Index, Members, NodeId};
+use quorate::id::{Index, Members, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -39,30 +35,6 @@ pub(crate) struct Listed {
 }
 
 impl Report {
-    /// The report of a node. `None` if its host keeps no identity.
-    pub(crate) fn of(shared: &SharedBook, keys: &KeyHashes, last: Index) -> Option<Self> {
-        let own = shared.record().me().clone();
-        let identity = match keys.is_empty() {
-            true if own.run == Run::default() => return None,
-            // A founder that still asks the others has only a proposal.
-            true => own.identity.filter(|_| own.is_founded),
-            // No member can be trusted to draw a number, so the keys are the identity.
-            false => {
-                Some(digest(&keys.values().flat_map(|it| it.to_le_bytes()).collect::<Vec<_>>()))
-            }
-        };
-        let listed = |node, incarnation: Option<Incarnation>, address: &str| Listed {
-            node,
-            mark: keys.get(&node).copied().or(incarnation.map(Incarnation::number)),
-            address: shared.moved_to(node).unwrap_or_else(|| address.to_owned()),
-        };
-        let book = shared.read();
-        let address = book.entry(book.slot()).map_or("", |entry| &entry.address);
-        let me = listed(own.node.node, Some(own.node.incarnation), address);
-        let other = |(_, it): (_, &Entry)| listed(it.node, it.incarnation, &it.address);
-        Some(Self { identity, last, me, others: book.others().map(other).collect() })
-    }
-
     /// The answer that carries this report.
     pub(crate) fn answer<R, A>(&self) -> ReplyBody<R, A> {
         // Encoding into memory cannot fail.

@@ -1,13 +1,13 @@
 //! The first start of a restored group, which writes its first snapshot anew.
 
-use quorate_host::service::app::{App, Replicated};
-use quorate_host::storage::backup::{Backup, begin_now, restore};
-use quorate_host::config::Config;
-use quorate_host::service::data::Beside;
-use quorate_host::storage::store;
 use quorate::Position;
 use quorate::id::Index;
 use quorate::time::{Instant, Now, Wall};
+use quorate_host::config::Config;
+use quorate_host::service::app::{App, Replicated};
+use quorate_host::service::data::Beside;
+use quorate_host::storage::backup::{Backup, begin_now, restore};
+use quorate_host::storage::store;
 use serde::{Deserialize, Serialize, Serializer};
 use std::cell::RefCell;
 use std::path::Path;

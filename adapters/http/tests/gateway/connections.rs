@@ -78,7 +78,7 @@ async fn no_crowd_keeps_a_probe_out() {
 async fn a_reader_may_pause_for_longer_than_a_member_may_be_silent() {
     let server = Server::start().await;
     let stream = server.send("GET /large").await;
-    sleep(quorate_host::server::SILENCE + Duration::from_secs(3)).await;
+    sleep(quorate_host::wire::socket::SILENCE + Duration::from_secs(3)).await;
     assert!(rest_of(stream).await.len() > LARGE);
 }
 

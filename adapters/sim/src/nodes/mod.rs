@@ -18,6 +18,8 @@
 //! same number takes over a member's former address; configuration files name different founders. At most one
 //! node of a group has a damaged data folder at a time.
 
+#![allow(deprecated)]
+
 mod caller;
 mod faults;
 pub mod marks;

@@ -1,6 +1,8 @@
 //! Tests of real nodes on threads, with real sockets and disks. One program, because most of its code is compiled for each. Tests
 //! that count the threads or the open files of their process are programs of their own.
 
+#![allow(deprecated, reason = "the types of earlier releases are tested here too")]
+
 mod alone;
 mod catching_up;
 mod client;

@@ -1,5 +1,7 @@
 //! Tests of groups of real nodes on loopback, with real disks, as a service uses them.
 
+#![allow(deprecated, reason = "the types of earlier releases are tested here too")]
+
 mod asking;
 mod council;
 mod ending;

@@ -1,11 +1,12 @@
 //! Each key of a file has its effect, or is named as having none.
 
+#![allow(deprecated, reason = "the types of earlier releases are tested here too")]
+
 use super::nodes::{BYZANTINE, Nodes};
 use crate::group::on_each_runtime;
 use crate::program::await_some;
 use quorate_host::config;
 use quorate_host::config::settings::{self, Settings};
-use quorate_host::group::hybrid;
 use quorate_host::service::lease::table;
 use std::fs;
 

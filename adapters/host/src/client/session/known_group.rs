@@ -9,9 +9,8 @@
 //! A node that does not know the question cannot be checked, and is used.
 
 use super::Trouble;
-use crate::legacy::context::{ServerContext, SharedBook};
 use crate::wire::protocol::ReplyBody;
-use crate::wire::report::{KeyHashes, Listed, Report};
+use crate::wire::report::{Listed, Report};
 use quorate::id::{Index, NodeId};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -43,7 +42,7 @@ enum Source {
     Any,
     Address(String),
     /// A node in this process, which may have ended.
-    Node(SharedBook),
+    Node,
 }
 
 /// Why a client may use a node.
@@ -60,12 +59,18 @@ pub enum Admitted {
 }
 
 impl KnownGroup {
-    /// The group of a node in this process.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn of_node(node: &ServerContext) -> Self {
-        let source = Source::Node(node.book.clone());
-        Self(Arc::new(Mutex::new(Known { source, ..Known::default() })))
+    /// The group of a node in this process. Until that node has [told](Self::learn_from_own) its identity, nodes that have one are not
+    /// used.
+    pub(crate) fn of_own_node() -> Self {
+        Self(Arc::new(Mutex::new(Known { source: Source::Node, ..Known::default() })))
+    }
+
+    /// Takes the first identity from the node in this process.
+    pub(crate) fn learn_from_own(&self, report: Report) {
+        let mut known = self.known();
+        if known.first.is_none() {
+            known.learn(report);
+        }
     }
 
     /// Takes the first identity only from the node at this address. Until that node has said one, nodes that have one are not used.
@@ -106,11 +111,10 @@ impl KnownGroup {
         answer: &ReplyBody<R, A>,
     ) -> Result<Admitted, Trouble> {
         let mut known = self.known();
-        known.look_at_own_node();
         let is_source = match &known.source {
             Source::Any => true,
             Source::Address(own) => own == address,
-            Source::Node(_) => false,
+            Source::Node => false,
         };
         let Some(mut report) = Report::in_answer(answer) else {
             if let ReplyBody::Status(status) = answer {
@@ -179,15 +183,6 @@ impl Known {
         others.push(me);
         (self.first, self.identity) = (self.first.or(identity), identity);
         (self.members, self.log_end) = (others, self.log_end.max(Some(last)));
-    }
-
-    fn look_at_own_node(&mut self) {
-        if let (None, Source::Node(book)) = (self.first, &self.source)
-            && let Some(report) = Report::of(book, &KeyHashes::new(), Index::ZERO)
-            && report.identity.is_some()
-        {
-            self.learn(report);
-        }
     }
 
     const fn ask_again(&mut self) {

@@ -1,10 +1,10 @@
 //! When a node that starts may take part in its groups: see [`known`](super::known).
 
 use super::known::Known;
+use crate::storage::records::{Outbox, Record};
 use quorate::id::NodeId;
 use quorate::time::{Instant, Span};
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 
 /// How long a node that has taken part before waits for the answers of the others.
 const PATIENCE: Span = Span::millis(500);
@@ -15,8 +15,9 @@ pub struct Admission {
     /// The nodes that have not answered yet.
     missing: BTreeSet<NodeId>,
     is_first: bool,
-    /// The data folder, if it is a copy. Then this start counts as the first.
-    copy: Option<PathBuf>,
+    /// Whether the data folder is a copy. Then this start counts as the first.
+    is_copy: bool,
+    pub(crate) records: Outbox,
     until: Option<Instant>,
     is_over: bool,
 }
@@ -26,8 +27,9 @@ impl Admission {
     #[must_use]
     pub fn new(known: &Known, others: impl Iterator<Item = NodeId>) -> Self {
         let missing = others.collect();
-        let (is_first, copy) = (!known.takes_part || known.copy.is_some(), known.copy.clone());
-        Self { missing, is_first, copy, until: None, is_over: false }
+        let (is_copy, records) = (known.copy.is_some(), known.copy.clone().map(Outbox::Folder));
+        let (is_first, records) = (!known.takes_part || is_copy, records.unwrap_or_default());
+        Self { missing, is_first, is_copy, records, until: None, is_over: false }
     }
 
     /// Another node has accepted this one.
@@ -43,16 +45,16 @@ impl Admission {
     /// When to ask again.
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
-        self.until.filter(|_| !self.is_over)
+        (!self.is_over).then(|| self.until.unwrap_or(Instant::ORIGIN))
     }
 
     /// Whether the node takes part now.
     pub fn is_over(&mut self, now: Instant) -> bool {
         let until = *self.until.get_or_insert(now.after(PATIENCE));
         self.is_over |= self.missing.is_empty() || !self.is_first && now >= until;
-        if let Some(data) = self.copy.take_if(|_| self.is_over) {
+        if self.is_over && std::mem::take(&mut self.is_copy) {
             // The others now remember the records that follow. The folder stays a copy until its groups have reached their floors.
-            super::copy::forget(&data);
+            let _ = self.records.put(Record::CopyRemembered);
         }
         self.is_over
     }

@@ -1,7 +1,7 @@
 //! The clients that wait for one group, and their replies. Every request gets exactly one.
 
 use super::Io;
-use super::opening::Settings;
+use super::settings::Settings;
 use super::state::{AnswerOf, Inner, QueryOf, RequestOf, ResponseOf, State};
 use crate::service::Service;
 use crate::wire::frame::{self, Kind};

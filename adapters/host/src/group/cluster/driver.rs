@@ -17,8 +17,8 @@ use super::directory::DIRECTORY;
 use super::floors::Floors;
 use super::known::Life;
 use super::objections::Objection;
-use super::opening::Settings;
 use super::rules::Raising;
+use super::settings::Settings;
 use super::state::{CommandOf, RequestOf, State};
 use super::successor::holds_back;
 use super::wire::{Batch, Frames, Item, NODES, encode_item, encode_message};
@@ -97,7 +97,7 @@ pub struct Driver<S: Service> {
     /// How many messages and requests wait in all groups together.
     pub(super) waiting: usize,
     outbox: Vec<Output>,
-    pub(super) frames: BTreeMap<NodeId, Frames>,
+    pub(crate) frames: BTreeMap<NodeId, Frames>,
     /// An encoded message.
     item: Vec<u8>,
     /// The last durable record of a group in the log. Records about other nodes do not count: each would make the others
@@ -116,12 +116,12 @@ pub struct Driver<S: Service> {
     pub(super) leaving: Option<Instant>,
     pub(super) raising: Raising,
     /// Set while the data folder is a copy.
-    pub(super) floors: Option<Floors>,
+    pub(crate) floors: Option<Floors>,
     pub(super) now: Now,
 }
 
 impl<S: Service> Driver<S> {
-    pub(super) fn new(
+    pub(crate) fn new(
         node: Node<State<S>>,
         settings: Settings<S>,
         last: u64,

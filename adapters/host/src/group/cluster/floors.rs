@@ -78,7 +78,7 @@ enum Stage {
 
 /// What a node keeps while its data folder is a copy.
 #[derive(Debug)]
-pub(super) struct Floors {
+pub(crate) struct Floors {
     data: PathBuf,
     stage: Stage,
     /// The nodes that have not listed all their groups, each with the question that it must answer next.
@@ -92,7 +92,7 @@ pub(super) struct Floors {
 
 impl Floors {
     /// For the start with this random number.
-    pub(super) fn new(data: PathBuf, run: u64, others: impl Iterator<Item = NodeId>) -> Self {
+    pub(crate) fn new(data: PathBuf, run: u64, others: impl Iterator<Item = NodeId>) -> Self {
         Self {
             data,
             stage: Stage::Answers,

@@ -181,10 +181,10 @@ pub struct Known {
     pub nodes: BTreeMap<NodeId, Life>,
     /// The data folder, if it was a [copy](crate::disk::origin) at this start.
     #[serde(skip)]
-    pub(super) copy: Option<PathBuf>,
+    pub(crate) copy: Option<PathBuf>,
     /// The incarnation of this node.
     #[serde(skip)]
-    pub(super) own: Option<Incarnation>,
+    pub(crate) own: Option<Incarnation>,
 }
 
 impl Known {

@@ -6,32 +6,21 @@
 //!
 //! Which groups exist is the state of a group itself, the [`directory`]. So groups can be created and removed through
 //! any node, and nodes that were down learn of it. [`known`] tells how nodes notice that one of them has lost its data.
-//!
-//! # Writing a host
-//!
-//! 1. [`opening::open`] the data folder. It returns the driver, the log and what the node [remembers](known::Known).
-//! 2. On a thread for the disk, pass the tasks to [`SharedLog::perform`](crate::storage::shared_log::SharedLog::perform) and then call
-//!    [`stale`](crate::storage::shared_log::SharedLog::stale). Report both to the driver.
-//! 3. Connect to each other node, and send a [`known::Hello`]. Record what [`Known::meet`](known::Known::meet) returns
-//!    before the first message goes either way.
-//! 4. Pass events to [`Driver::turn`](driver::Driver::turn). Until [`admission::Admission`] says that the node takes part,
-//!    call it with no messages of other nodes, and not because of a deadline.
 
 pub mod admission;
 mod answering;
 mod clients;
-mod copy;
 pub mod directory;
 pub mod driver;
 mod ends;
-mod floors;
+pub(crate) mod floors;
 mod identity;
 pub mod known;
 mod lifecycle;
 mod objections;
-pub mod opening;
 mod report;
-mod rules;
+pub(crate) mod rules;
+pub(crate) mod settings;
 pub mod state;
 mod successor;
 mod transfer;

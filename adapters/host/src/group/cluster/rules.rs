@@ -23,7 +23,7 @@ const AT_ONCE: usize = 64;
 const PAUSE: Span = Span::millis(20);
 
 /// What a node keeps for that.
-pub(super) struct Raising {
+pub(crate) struct Raising {
     pub(super) agreement: Agreement,
     /// The groups that this node may lead and whose number may be lower than that of the directory.
     behind: BTreeSet<GroupId>,
@@ -31,7 +31,7 @@ pub(super) struct Raising {
 }
 
 impl Raising {
-    pub(super) fn new(me: Slot, policy: Policy) -> Self {
+    pub(crate) fn new(me: Slot, policy: Policy) -> Self {
         let agreement = Agreement::new(me, policy);
         Self { agreement, behind: BTreeSet::new(), next_at: Instant::ORIGIN }
     }

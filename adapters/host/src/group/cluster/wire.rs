@@ -42,7 +42,7 @@ pub type Batch<S> = Vec<Item<CommandOf<S>>>;
 
 /// The frames that are being made for one node.
 #[derive(Debug, Default)]
-pub(super) struct Frames {
+pub(crate) struct Frames {
     frame: Vec<u8>,
     full: Vec<Vec<u8>>,
 }
@@ -111,7 +111,12 @@ pub fn read_batch<S: Service>(
     buffer: &mut Vec<u8>,
 ) -> Result<Batch<S>, Error> {
     frame::read_whole(stream, buffer, Kind::Member, Some(NODES))?;
-    let (mut rest, mut batch) = (frame::body_of(buffer, Kind::Member, NODES)?, Vec::new());
+    batch_of::<S>(frame::body_of(buffer, Kind::Member, NODES)?)
+}
+
+/// The batch in the body of a frame.
+pub(crate) fn batch_of<S: Service>(mut rest: &[u8]) -> Result<Batch<S>, Error> {
+    let mut batch = Vec::new();
     while !rest.is_empty() {
         let (item, after) = postcard::take_from_bytes(rest).map_err(|_| Error::Malformed)?;
         batch.push(item);
@@ -129,15 +134,18 @@ pub fn read_request<S: Service>(
     buffer: &mut Vec<u8>,
 ) -> Result<(GroupId, RequestOf<S>), Error> {
     let group = frame::read_whole(stream, buffer, Kind::Request, None)?;
-    let request = if group == DIRECTORY {
-        let request: Request<directory::Command, directory::Query> =
-            frame::value_of(buffer, Kind::Request, group)?;
+    Ok((group, request_in::<S>(group, frame::body_of(buffer, Kind::Request, group)?)?))
+}
+
+/// The request in the body of a frame for this group.
+pub(crate) fn request_in<S: Service>(group: GroupId, body: &[u8]) -> Result<RequestOf<S>, Error> {
+    Ok(if group == DIRECTORY {
+        let request: Request<directory::Command, directory::Query> = frame::decode(body)?;
         request_of(request, OneOf::Directory, OneOf::Directory)
     } else {
-        let request: Request<S::Command, S::Query> = frame::value_of(buffer, Kind::Request, group)?;
+        let request: Request<S::Command, S::Query> = frame::decode(body)?;
         request_of(request, OneOf::Service, OneOf::Service)
-    };
-    Ok((group, request))
+    })
 }
 
 /// The first frame of a connection.
@@ -156,8 +164,13 @@ pub enum First {
 /// [`Error`]; close the stream.
 pub fn read_first(stream: &mut impl Read, buffer: &mut Vec<u8>) -> Result<First, Error> {
     let group = frame::read_whole(stream, buffer, Kind::Hello, None)?;
+    first_in(group, frame::body_of(buffer, Kind::Hello, group)?)
+}
+
+/// The same, from the body of a frame for this group.
+pub(crate) fn first_in(group: GroupId, body: &[u8]) -> Result<First, Error> {
     if group == NODES {
-        return frame::value_of(buffer, Kind::Hello, group).map(First::Node);
+        return frame::decode(body).map(First::Node);
     }
-    frame::value_of(buffer, Kind::Hello, group).map(|first| First::Other(group, first))
+    frame::decode(body).map(|first| First::Other(group, first))
 }

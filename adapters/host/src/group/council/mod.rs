@@ -23,13 +23,10 @@ mod status;
 pub(crate) mod wire;
 
 pub(crate) use beginning::{Beginning, state_in};
-pub use member::{Effect, Member};
+pub use member::{Effect, Member, PacketRewriter};
 pub use monitor::{Monitor, TakeStatus};
 pub use permit::Permit;
 
-/// The former name of [`Member`].
-#[deprecated(note = "renamed to `Member`")]
-pub type Seat<S> = Member<S>;
 pub use status::{MemberStatus, MemberSummary, StatusQuestion};
 pub use wire::{Heard, Packet, Payload, Understood, check};
 

@@ -1,9 +1,134 @@
 //! A node without a quorum: [`Degraded`](quorate::group::Degraded) beside the replica, with its disk and its clients.
 //!
-//! A client says in the [number](request) of its request that it accepts an answer without a quorum. The reply says how old the
+//! A client says in the [number](crate::wire::degraded) of its request that it accepts an answer without a quorum. The reply says how old the
 //! state is. Changes that a node has taken without a quorum are in the subfolder `aside` of its data folder, until the log of
 //! the group contains them.
 
-mod core;
+mod alone;
 
-pub use core::DegradedCore;
+pub(crate) use alone::Alone;
+
+use super::raft::driver::{Core, Errand};
+use crate::service::Service;
+use crate::storage::divergence::Divergence;
+use crate::wire::diagnostics;
+use crate::wire::protocol::Request;
+use quorate::id::{EntryId, Index, Slot};
+use quorate::replica::{self, Replica};
+use quorate::time::{Instant, Now, Span};
+use quorate::{Outbox, Refused};
+
+type RequestOf<S> = Request<<S as quorate::StateMachine>::Command, <S as Service>::Query>;
+
+/// [`Alone`] without its bounds, so that one kind of member serves states that merge and others. The methods are those of [`Core`].
+pub(crate) trait Merging<S: Service>: Send {
+    fn disk(&mut self) -> &mut Divergence;
+    fn deadline(&self) -> Option<Instant>;
+    fn after(&self) -> Span;
+    fn farewell(&self, replica: &Replica<S>) -> Option<String>;
+    fn known_commit(&self) -> EntryId;
+    /// What the node does without a quorum, if it has none.
+    fn trouble(&self) -> Option<String>;
+    fn figures(&self) -> [(&'static str, u64); 3];
+    fn take(
+        &mut self,
+        replica: &Replica<S>,
+        now: Now,
+        connection: u64,
+        request: RequestOf<S>,
+    ) -> Option<RequestOf<S>>;
+    fn hear(&mut self, replica: &Replica<S>, now: Now, from: Slot, bytes: &[u8]);
+    fn errands(&mut self, replica: &Replica<S>, now: Now) -> Vec<Errand<S>>;
+}
+
+/// The machine that a driver steps: a replica or a group, and beside it the part that goes on without a quorum, if the state merges.
+pub(crate) struct Degradable<S: Service, M> {
+    pub(crate) inner: M,
+    pub(crate) alone: Option<Box<dyn Merging<S>>>,
+}
+
+impl<S: Service, M> Degradable<S, M> {
+    /// The records of the changes that were taken without a quorum.
+    pub(crate) fn disk(&mut self) -> Option<&mut Divergence> {
+        self.alone.as_mut().map(|it| it.disk())
+    }
+}
+
+impl<S: Service, M: Core<S>> Core<S> for Degradable<S, M> {
+    fn replica(&self) -> &Replica<S> {
+        self.inner.replica()
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        self.inner
+            .deadline()
+            .into_iter()
+            .chain(self.alone.as_ref().and_then(|it| it.deadline()))
+            .min()
+    }
+
+    fn room_for_requests(&self) -> Option<usize> {
+        self.inner.room_for_requests()
+    }
+
+    fn answer(&self, request: u64) -> Option<String> {
+        match &self.alone {
+            Some(alone) if request == diagnostics::DEGRADED => alone.trouble(),
+            _ => self.inner.answer(request),
+        }
+    }
+
+    fn figures(&self) -> Vec<(&'static str, u64)> {
+        let mut figures = self.inner.figures();
+        figures.extend(self.alone.iter().flat_map(|it| it.figures()));
+        figures
+    }
+
+    fn named_figures(&self) -> Vec<(String, u64)> {
+        self.inner.named_figures()
+    }
+
+    fn council_progress(&self) -> Option<(Index, usize)> {
+        self.inner.council_progress()
+    }
+
+    fn degraded_after(&self) -> Option<Span> {
+        self.alone.as_ref().map(|it| it.after())
+    }
+
+    fn farewell(&self) -> Option<String> {
+        self.alone.as_ref()?.farewell(self.inner.replica())
+    }
+
+    fn known_commit(&self) -> EntryId {
+        self.alone.as_ref().map_or(EntryId::ZERO, |it| it.known_commit())
+    }
+
+    fn recall_commit(&mut self, entry: EntryId) {
+        self.inner.recall_commit(entry);
+    }
+
+    fn take(&mut self, now: Now, connection: u64, request: RequestOf<S>) -> Option<RequestOf<S>> {
+        match &mut self.alone {
+            Some(alone) => alone.take(self.inner.replica(), now, connection, request),
+            None => Some(request),
+        }
+    }
+
+    fn hear(&mut self, now: Now, from: Slot, bytes: &[u8]) {
+        self.alone.iter_mut().for_each(|it| it.hear(self.inner.replica(), now, from, bytes));
+    }
+
+    fn errands(&mut self, now: Now) -> Vec<Errand<S>> {
+        self.alone.as_mut().map(|it| it.errands(self.inner.replica(), now)).unwrap_or_default()
+    }
+
+    fn step<X: Outbox<replica::Output>>(
+        &mut self,
+        now: Now,
+        input: replica::Input<'_, S::Command>,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        self.inner.step(now, input, out)
+    }
+}

@@ -2,15 +2,13 @@
 
 use super::generation::{Answers, Generation};
 use crate::group::agreement::Standing;
-use crate::group::degraded::DegradedCore;
+use crate::group::degraded::Degradable;
 use crate::group::raft::driver::Core;
 use crate::service::Service;
 use crate::signing::LogHash;
 use crate::wire::diagnostics;
 use quorate::codec::Codec;
-use quorate::group::{
-    Charter, Checkpoint, Decree, Fetch, Group, Input, Mergeable, Mode, Output, Segment,
-};
+use quorate::group::{Charter, Checkpoint, Decree, Fetch, Group, Input, Mode, Output, Segment};
 use quorate::id::{EntryId, Index, Members, Slot, View};
 use quorate::replica::{self, Entry, Replica};
 use quorate::time::{Instant, Now, Span};
@@ -266,13 +264,13 @@ impl<S: Service<Command: Codec>> GroupHolder<S> for GroupCore<S> {
     }
 }
 
-impl<S: Service<Command: Codec> + Mergeable> GroupHolder<S> for DegradedCore<S, GroupCore<S>> {
+impl<S: Service<Command: Codec>> GroupHolder<S> for Degradable<S, GroupCore<S>> {
     fn inner(&self) -> &GroupCore<S> {
-        self.inner_core()
+        &self.inner
     }
 
     fn inner_mut(&mut self) -> &mut GroupCore<S> {
-        self.inner_core_mut()
+        &mut self.inner
     }
 }
 

@@ -8,14 +8,12 @@
 //! So a node that joins, or that was away, can get it from any other node ([`Search`]).
 
 use super::{Rules, StartError};
-use crate::clock::random;
 use crate::config::council::Config as CouncilConfig;
 use crate::config::hybrid::{Config, as_client};
-use crate::disk::snapshot::{Key, Snapshots};
-use crate::disk::{Disk, RealDisk};
 use crate::group::council::{self, Beginning};
 use crate::service::Service;
 use crate::signing::{PublicKey, Roll, SignedStable, Verifier, state_digest};
+use crate::storage::records::Record;
 use crate::text::{hex, unhex};
 use crate::wire::diagnostics;
 use crate::wire::generation::group_of;
@@ -25,7 +23,6 @@ use quorate::limits::Limits;
 use quorate::quorum;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::path::Path;
 
 /// Why a node has stopped that must be started again: the members of its group have changed.
 pub const MEMBERS_CHANGED: &str = "the members of the group have changed; start the node again";
@@ -54,7 +51,7 @@ struct End {
 
 impl Generation {
     /// The first generation: all members in the file.
-    fn first(config: &Config) -> Self {
+    pub(crate) fn first(config: &Config) -> Self {
         let members = config.council.members.iter().map(|it| Slot::new(it.slot)).collect();
         Self { number: 0, members, end: None }
     }
@@ -69,6 +66,12 @@ impl Generation {
     #[must_use]
     pub const fn members(&self) -> Members {
         self.members
+    }
+
+    /// What writes this generation down.
+    pub(crate) fn record(&self) -> Record {
+        // Encoding into memory cannot fail.
+        Record::Generation(self.number, postcard::to_stdvec(self).unwrap_or_default())
     }
 
     /// The generation that follows the one of this council, if that has ended.
@@ -234,9 +237,8 @@ pub struct Search {
 }
 
 impl Search {
-    /// A search among all nodes in the file. `known` is the generation that this node takes part in, if it does.
-    #[must_use]
-    pub fn new(config: &Config, known: Option<u32>) -> Self {
+    /// As [`new`](Self::new). It asks the node at this random place first.
+    pub(crate) fn beginning_at(config: &Config, known: Option<u32>, place: u64) -> Self {
         let ids = config.node.member_ids();
         let slot_of = |id: u64| {
             let place = ids.iter().position(|it| *it == id)?;
@@ -244,7 +246,7 @@ impl Search {
         };
         let others = config.node.members.iter().filter(|it| it.id != config.node.node.id);
         let nodes: Vec<_> = others.map(|it| (it.address.clone(), slot_of(it.id))).collect();
-        let at = usize::try_from(random()).unwrap_or_default();
+        let at = usize::try_from(place).unwrap_or_default();
         let at = at.checked_rem(nodes.len()).unwrap_or(0);
         let (said, bytes) = (BTreeMap::new(), Vec::new());
         Self { nodes, said, hurries: 0, known, at, parts: 0, length: 0, bytes }
@@ -320,45 +322,5 @@ impl Search {
         self.parts = self.parts.saturating_add(1);
         self.bytes.extend_from_slice(&part);
         part.len() == expected
-    }
-}
-
-/// The folder with the newest generation that the node knows.
-pub(crate) struct Generations<D: Disk = RealDisk>(Snapshots<D>);
-
-impl Generations {
-    /// Opens the folder in the data folder of the council.
-    pub(crate) fn open(data: &Path) -> Result<Self, StartError> {
-        let disk = RealDisk::open(data.join("members"));
-        let disk = disk.map_err(|error| StartError::Generation(error.into()))?;
-        Snapshots::open(disk).map(Self).map_err(StartError::Generation)
-    }
-}
-
-impl<D: Disk> Generations<D> {
-    /// The newest generation. The first one is written down when the group begins, so that nodes which are added to the
-    /// file later do not count as founders.
-    pub(crate) fn newest_or_first(&self, config: &Config) -> Result<Generation, StartError> {
-        match self.newest()? {
-            Some(generation) => Ok(generation),
-            None => {
-                let first = Generation::first(config);
-                self.save(&first)?;
-                Ok(first)
-            }
-        }
-    }
-
-    pub(crate) fn newest(&self) -> Result<Option<Generation>, StartError> {
-        let newest = self.0.newest().map_err(StartError::Generation)?;
-        let read = |(_, bytes): (Key, Vec<u8>)| postcard::from_bytes(&bytes);
-        newest.map(read).transpose().map_err(|_| StartError::Record)
-    }
-
-    pub(crate) fn save(&self, generation: &Generation) -> Result<(), StartError> {
-        let key = Key { index: generation.number.into(), term: 0, digest: 0 };
-        let bytes = postcard::to_stdvec(generation).map_err(|_| StartError::Record)?;
-        self.0.save(key, &bytes).map_err(StartError::Generation)?;
-        self.0.remove_older(key).map_err(StartError::Generation)
     }
 }

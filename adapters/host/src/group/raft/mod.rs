@@ -3,3 +3,6 @@
 pub mod driver;
 #[doc(hidden)]
 pub mod record;
+
+pub(crate) mod member;
+pub(crate) mod outputs;

@@ -47,6 +47,8 @@ pub mod council {
     pub use crate::legacy::runtime;
     pub use crate::start::council::{open, open_on, open_with, open_with_segments};
     pub use crate::storage::council::{Done, OpenError, Store, Task};
+
+    pub type Seat<S> = Member<S>;
 }
 
 #[deprecated(note = "moved to `service::data`")]
@@ -54,11 +56,11 @@ pub mod data {
     pub use crate::service::data::*;
 }
 
-#[deprecated(note = "moved to `group::degraded`")]
+#[deprecated(note = "use `server::Builder::mergeable`")]
 pub mod degraded {
     pub use crate::client::degraded as client;
-    pub use crate::group::degraded::*;
-    pub use crate::storage::divergence::{Aside, OpenError, Opened};
+    pub use crate::legacy::aside::{Aside, DegradedCore, Opened};
+    pub use crate::storage::divergence::OpenError;
     pub use crate::storage::unmerged::{Changes, Unmerged};
     pub use crate::wire::degraded as request;
 }
@@ -99,6 +101,7 @@ pub mod frame {
 pub mod groups {
     pub use crate::config::cluster::{self as config, Place};
     pub use crate::group::cluster::*;
+    pub use crate::start::cluster as opening;
     pub use crate::storage::shared_log;
 }
 
@@ -119,6 +122,7 @@ pub mod hybrid {
     pub use crate::config::hybrid::Config;
     pub use crate::group::hybrid::*;
     pub use crate::legacy::event_loop::{Channels, Event, EventLoop};
+    pub use crate::legacy::hybrid_member::Member;
     pub use crate::start::hybrid::{Opened, enter, has_entered, open, open_with};
 }
 

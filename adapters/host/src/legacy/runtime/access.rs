@@ -27,9 +27,6 @@ const REPORTED: Duration = Duration::from_secs(60);
 /// How often a peer that disagrees about TLS is reported.
 const MISMATCHED: Duration = Duration::from_secs(5);
 
-/// The most client IDs that send their requests on one connection.
-pub const SHARERS: usize = 64;
-
 /// The quota for the replies that wait for one client ID on one connection.
 #[must_use]
 pub fn quota_for_replies() -> Quota {

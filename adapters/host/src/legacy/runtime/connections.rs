@@ -1,7 +1,7 @@
 //! Which of the connections that other members and clients have opened stay open.
 
-use crate::legacy::connections::files_for_connections;
 use crate::signing::Speaker;
+use crate::storage::open_files::files_for_connections;
 use std::collections::BTreeMap;
 use std::fmt;
 

@@ -19,17 +19,20 @@ mod access;
 mod checking;
 mod clients;
 mod connections;
+mod link_health;
 
+pub use crate::client::links::SHARERS;
 pub use crate::client::links::{
-    LinkHealth, Links, PATIENCE, PAUSE, Quota, Reservation, SendQueue, Waiting, join,
+    Links, PATIENCE, PAUSE, Quota, Reservation, SendQueue, Waiting, join,
 };
 pub use crate::group::council::{LOST_DISK, Monitor, Permit, TakeStatus, line_of};
 pub use crate::logging::{Logger, logger};
 pub use crate::start::council::StartError;
-pub use access::{Access, SHARERS, quota_for_replies};
+pub use access::{Access, quota_for_replies};
 pub use checking::{Checking, Valid, checking};
 pub use clients::Clients;
 pub use connections::{Connections, End};
+pub use link_health::LinkHealth;
 
 use super::writing::Take;
 use crate::storage::council::{Done, Store, Task};

@@ -6,7 +6,7 @@
 
 mod probe;
 
-pub(crate) use probe::DiskProbe;
+pub(crate) use probe::{DiskProbe, Probed, probe};
 
 use quorate::time::Span;
 

@@ -1,5 +1,7 @@
 use super::*;
 use crate::signing::{Keys, Roll, Signed, Signer};
+use crate::storage::evidence::{accused, write};
+use crate::storage::platform::Os;
 use quorate::hlc::Stamp;
 use quorate::id::{Digest, GroupId, Index, Members, View};
 use quorate::pbft::{Config, Message, Phase, Value, Vote};
@@ -122,13 +124,13 @@ fn a_forged_cut_or_foreign_file_proves_nothing_and_says_why() {
 #[test]
 fn one_file_is_kept_for_each_lie_and_few_for_each_member() {
     let data = tempfile::tempdir().unwrap();
-    let folder = EvidenceFolder::new(data.path(), verifier());
-    assert_eq!(folder.accused(), Members::NONE);
-    let written = |index| folder.write(&evidence(index)).unwrap();
+    let accused = || accused(&Os, data.path(), &verifier());
+    assert_eq!(accused(), Members::NONE);
+    let written = |index| write(&Os, data.path(), &evidence(index)).unwrap();
     assert_eq!(written(1).unwrap(), "member2-prepare-view3-position1.json");
     assert_eq!(written(1), None, "it is there already");
     assert_eq!((2..100).filter_map(written).count(), 7);
-    assert_eq!(folder.accused(), Members::only(Slot::new(2)));
+    assert_eq!(accused(), Members::only(Slot::new(2)));
 }
 
 #[test]

@@ -2,35 +2,37 @@
 
 use crate::config::hybrid::Config;
 use crate::disk::folder::IDENTITY;
-use crate::disk::{self, Disk as _, RealDisk};
+use crate::disk::{self, Disk as _};
 use crate::group::hybrid::StartError;
-use crate::storage::new_mark::NewMark;
+use crate::storage::platform::Platform;
+use crate::storage::records::NEW;
 use crate::storage::store::OpenError;
-use std::path::Path;
 
-/// The mark of a data folder that the others have not accepted yet. Call this before the node's folder is opened, which creates it.
-pub(crate) fn check(config: &Config) -> Result<Option<NewMark>, StartError> {
+/// Whether the others have not accepted this data folder yet. Call this before the node's folder is opened, which creates it.
+pub(super) fn is_new(platform: &impl Platform, config: &Config) -> Result<bool, StartError> {
+    let failed = |error: disk::Error| StartError::Node(OpenError::Folder(error.into()));
     let (node, council) = (&config.node.node.data, &config.council.data);
-    let mark = NewMark::find(council).map_err(failed)?;
-    let identity = node.join(IDENTITY);
-    let has_node = identity.try_exists();
-    let has_node = has_node
-        .map_err(|it| failed(disk::Error::new("find", identity.display().to_string(), it)))?;
-    if mark.is_some() || has_node {
-        return Ok(mark);
+    let disk = platform.open(council).map_err(failed)?;
+    let names = disk.list().map_err(failed)?;
+    if names.iter().any(|it| it == NEW) {
+        return Ok(true);
     }
-    if has_log(council).map_err(failed)? {
+    if platform.has(node).map_err(failed)?
+        && platform
+            .open(node)
+            .and_then(|it| it.list())
+            .map_err(failed)?
+            .iter()
+            .any(|it| it == IDENTITY)
+    {
+        return Ok(false);
+    }
+    // The first log of the council, or one in the folder of a later generation. The node's log is created before them.
+    let folders = names.iter().map(|it| council.join(it)).chain([council.clone()]);
+    if folders.into_iter().any(|it| platform.has(&it.join("log")).unwrap_or(false)) {
         return Err(StartError::LostLog(node.clone()));
     }
-    NewMark::create(council).map(Some).map_err(failed)
-}
-
-/// Whether the council has a log: the first one, or one in the folder of a later generation. The node's log is created before them.
-fn has_log(council: &Path) -> Result<bool, disk::Error> {
-    let names = RealDisk::open(council)?.list()?;
-    Ok(names.iter().any(|it| it == "log" || council.join(it).join("log").is_dir()))
-}
-
-pub(crate) fn failed(error: disk::Error) -> StartError {
-    StartError::Node(OpenError::Folder(error.into()))
+    let marked =
+        disk.create(NEW, 0).and_then(|it| disk.sync(&it)).and_then(|()| disk.sync_folder());
+    marked.map(|()| true).map_err(failed)
 }

@@ -5,19 +5,25 @@
 
 use crate::config::hybrid::Config;
 use crate::group::hybrid::StartError;
+use crate::storage::platform::Platform;
 use crate::storage::small_value;
 use quorate::group::Clients;
 use quorate::id::{ClientId, EntryId};
 use quorate::lease::Name;
 
 /// Checks the file against the record, and adds the clients that are new. `start` is the entry after which the node's log begins.
-pub(crate) fn check(config: &Config, listed: &Clients, start: EntryId) -> Result<(), StartError> {
+pub(super) fn check(
+    platform: &impl Platform,
+    config: &Config,
+    listed: &Clients,
+    start: EntryId,
+) -> Result<(), StartError> {
     if listed.complete_since().is_some_and(|epoch| start.term.epoch() >= epoch) {
         return Ok(());
     }
     let folder = config.council.data.join(small_value::HOLDERS);
     let mut known: Vec<(ClientId, Option<Name>)> =
-        match small_value::read(&folder).map_err(StartError::Holders)? {
+        match small_value::read(platform, &folder).map_err(StartError::Holders)? {
             Some(bytes) => postcard::from_bytes(&bytes).map_err(|_| StartError::Record)?,
             None => Vec::new(),
         };
@@ -39,5 +45,5 @@ pub(crate) fn check(config: &Config, listed: &Clients, start: EntryId) -> Result
         return Ok(());
     }
     let bytes = postcard::to_stdvec(&known).map_err(|_| StartError::Record)?;
-    small_value::write(&folder, &bytes).map_err(StartError::Holders)
+    small_value::write(platform, &folder, None, &bytes).map_err(StartError::Holders)
 }

@@ -1,18 +1,23 @@
 //! Recovers a member of a hybrid group from its data folder: the node's replica, and the member of the council.
 
 mod history;
-pub(crate) mod holders;
+mod holders;
 
+use crate::clock::random;
 use crate::config::hybrid::Config;
 use crate::config::settings::Settings;
+use crate::disk::{Disk, RealDisk};
 use crate::group::council;
-use crate::group::hybrid::StartError;
 use crate::group::hybrid::core::GroupCore;
-use crate::group::hybrid::generation::{Generation, Generations, council_of};
+use crate::group::hybrid::generation::{Generation, council_of};
 use crate::group::hybrid::rules::Rules;
+use crate::group::hybrid::{Search, StartError};
 use crate::service::Service;
 use crate::signing::words::Names;
-use crate::storage::held_back::HeldBack;
+use crate::storage::council::OpenError;
+use crate::storage::platform::{Os, Platform};
+use crate::storage::records::Outbox;
+use crate::storage::small_value::{self, HELD_BACK, MEMBERS};
 use crate::storage::store::{self, AmongLiars, Store};
 use crate::wire::address_book::{Book, Entry, Page};
 use quorate::codec::Codec;
@@ -20,23 +25,27 @@ use quorate::group::Group;
 use quorate::id::{EntryId, Index, Members, NodeId, Slot};
 use quorate::limits::Limits;
 use quorate::time::Now;
+use quorate::time::Span;
 use std::collections::BTreeMap;
+use std::path::Path;
 
 /// What was recovered from a data folder.
 #[non_exhaustive]
-pub struct Opened<S: Service<Command: Codec>> {
+pub struct Opened<S: Service<Command: Codec>, D: Disk = RealDisk> {
     /// The machine for the node's driver.
     pub core: GroupCore<S>,
     /// The node's disk.
-    pub store: Store,
+    pub store: Store<D>,
     /// The node's address book.
     pub book: Book,
     /// The member of the council, and its disk.
-    pub council: (council::Member<Rules<S>>, crate::storage::council::Store),
+    pub council: (council::Member<Rules<S>>, crate::storage::council::Store<D>),
     /// The configuration. Its council has the members that take part, and no others.
     pub config: Config,
     /// How often the members have changed.
     pub generation: u32,
+    /// How far the group's time was held back.
+    pub(crate) held_back: Span,
 }
 
 /// Whether a node has taken part in its group before, or was entered with [`enter`].
@@ -44,7 +53,7 @@ pub struct Opened<S: Service<Command: Codec>> {
 /// # Errors
 /// [`StartError`] if the disk fails.
 pub fn has_entered(config: &Config) -> Result<bool, StartError> {
-    let newest = Generations::open(&config.council.data)?.newest()?;
+    let newest = newest_generation(&Os, config)?;
     Ok(newest.is_some_and(|it| it.members().contains(config.council.me)))
 }
 
@@ -53,7 +62,33 @@ pub fn has_entered(config: &Config) -> Result<bool, StartError> {
 /// # Errors
 /// [`StartError`] if the disk fails.
 pub fn enter(config: &Config, generation: &Generation) -> Result<(), StartError> {
-    Generations::open(&config.council.data)?.save(generation)
+    save_generation(&Os, config, generation)
+}
+
+fn newest_generation(
+    platform: &impl Platform,
+    config: &Config,
+) -> Result<Option<Generation>, StartError> {
+    let bytes = small_value::read(platform, &config.council.data.join(MEMBERS));
+    let newest = bytes.map_err(StartError::Generation)?.map(|it| postcard::from_bytes(&it));
+    newest.transpose().map_err(|_| StartError::Record)
+}
+
+fn save_generation(
+    platform: &impl Platform,
+    config: &Config,
+    it: &Generation,
+) -> Result<(), StartError> {
+    let bytes = postcard::to_stdvec(it).map_err(|_| StartError::Record)?;
+    let (folder, number) = (config.council.data.join(MEMBERS), it.number().into());
+    small_value::write(platform, &folder, Some(number), &bytes).map_err(StartError::Generation)
+}
+
+/// How far the group's time is behind this node's civil clock (C19). There is a record only if that clock was set forward.
+pub(crate) fn held_back(platform: &impl Platform, data: &Path) -> Result<Span, StartError> {
+    let bytes = small_value::read(platform, &data.join(HELD_BACK)).map_err(StartError::HeldBack)?;
+    let micros = bytes.map_or(Ok([0; 8]), |it| it.try_into()).map_err(|_| StartError::Record)?;
+    Ok(Span::micros(u64::from_le_bytes(micros)))
 }
 
 /// The address book of a node, with these members. The log of such a group has no roster, and the book on the disk names
@@ -97,16 +132,35 @@ pub fn open_with<S: Service<Command: Codec>>(
     state: S,
     now: Now,
 ) -> Result<Opened<S>, StartError> {
-    let mark = crate::start::hybrid::history::check(config)?;
+    let records = Outbox::Folder(config.council.data.clone());
+    open_on(&Os, config, (settings.accept_copy, records), state, now)
+}
+
+/// Like [`open`], on any platform.
+pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
+    platform: &P,
+    config: &Config,
+    for_council: (bool, Outbox),
+    state: S,
+    now: Now,
+) -> Result<Opened<S, P::Disk>, StartError> {
+    let is_new = history::is_new(platform, config)?;
     let AmongLiars { replica, store, newest } =
-        store::open_among_liars(&config.node, state, now).map_err(StartError::Node)?;
-    let generation = Generations::open(&config.council.data)?.newest_or_first(config)?;
+        store::open_among_liars(platform, &config.node, state, now).map_err(StartError::Node)?;
+    let generation = match newest_generation(platform, config)? {
+        Some(generation) => generation,
+        // It is written down when the group begins, so that nodes which are added to the file later do not count as founders.
+        None => {
+            let first = Generation::first(config);
+            save_generation(platform, config, &first).map(|()| first)?
+        }
+    };
     if !generation.members().contains(config.council.me) {
         return Err(StartError::NoMember);
     }
     let rules = Rules::new(generation.members(), &Limits::default());
     let is_empty = replica.raft().log().last() == EntryId::ZERO;
-    let held_back = HeldBack::new(&config.council.data).read()?;
+    let held_back = held_back(platform, &config.council.data)?;
     let group = Group::new(replica).map_err(StartError::Group)?;
     let mut group = group.with_time_held_back(now, held_back);
     if let Some(newest) = newest {
@@ -124,22 +178,23 @@ pub fn open_with<S: Service<Command: Codec>>(
             names.of(slot)
         )
     }));
-    let council = crate::start::council::open_after(
+    let council = super::council::open_after(
+        platform,
         &config.council,
         generation.beginning(),
-        settings.accept_copy,
+        for_council,
         rules,
     );
     let mut council = council.map_err(StartError::Council)?;
     let listed = council.0.council().state().charter().clients();
-    crate::start::hybrid::holders::check(&config, listed, group.replica().raft().log().start())?;
-    if is_empty || mark.is_some() {
-        council.0.doubt_node(mark).map_err(crate::start::hybrid::history::failed)?;
+    holders::check(platform, &config, listed, group.replica().raft().log().start())?;
+    if is_empty || is_new {
+        council.0.doubt_node(is_new).map_err(|it| StartError::Council(OpenError::Folder(it.0)))?;
     }
     let book = book_with(generation.members(), &config, store.book());
     let core = GroupCore::new(group, &generation, config.node.member_ids());
     let generation = generation.number();
-    Ok(Opened { core, store, book, council, config, generation })
+    Ok(Opened { core, store, book, council, config, generation, held_back })
 }
 
 impl Config {
@@ -153,5 +208,12 @@ impl Config {
             .complete(settings)
             .map(|it| it.watched(&self.node))
             .map_err(StartError::Settings)
+    }
+}
+impl Search {
+    /// A search among all nodes in the file. `known` is the generation that this node takes part in, if it does.
+    #[must_use]
+    pub fn new(config: &Config, known: Option<u32>) -> Self {
+        Self::beginning_at(config, known, random())
     }
 }

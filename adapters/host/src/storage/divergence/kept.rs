@@ -1,11 +1,11 @@
 //! Documents with changes that the group can no longer merge. Each stays in a file of the data folder until the operator removes it.
 
-use crate::disk;
-use crate::logging::tell;
+use crate::disk::{self, Disk as _};
+use crate::storage::platform::{Platform, replace_file};
 use quorate::codec::{Codec, decode_all};
 use std::collections::VecDeque;
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs::{self};
+use std::io::{self};
 use std::path::{Path, PathBuf};
 
 /// The most such files. Only forged merges fill them all, and those must not fill the disk.
@@ -20,9 +20,9 @@ pub(crate) fn words(values: usize) -> String {
     )
 }
 
-/// The files that there may be beside the folder `aside`.
-fn files(aside: &Path) -> impl Iterator<Item = PathBuf> {
-    (1..=MOST).map(|number| aside.with_file_name(format!("kept-{number}")))
+/// The names of the files that there may be beside the folder `aside`.
+fn names() -> impl Iterator<Item = String> {
+    (1..=MOST).map(|number| format!("kept-{number}"))
 }
 
 /// The documents beside the folder `aside`, each with its file.
@@ -34,38 +34,48 @@ pub(crate) fn read<D: Codec>(aside: &Path) -> Result<Vec<(PathBuf, D)>, disk::Er
             Err(error) => Err(disk::Error::new("read", path.display().to_string(), error)),
         }
     };
-    files(aside).filter(|it| it.exists()).map(read).collect()
+    names().map(|it| aside.with_file_name(it)).filter(|it| it.exists()).map(read).collect()
 }
 
-/// Stores the documents beside the folder `aside`, and logs where. Those that cannot be stored stay in the queue.
-pub(crate) fn store(
+/// Stores the documents beside the folder `aside`, and says where. Those that cannot be stored stay in the queue.
+pub(super) fn store(
+    platform: &impl Platform,
     aside: &Path,
     queue: &mut VecDeque<(usize, Vec<u8>)>,
+    lines: &mut Vec<String>,
 ) -> Result<(), disk::Error> {
     while let Some((values, document)) = queue.front() {
-        let (words, first) = (words(*values), aside.with_file_name("kept-1"));
-        if let Some(path) = files(aside).find(|it| !it.exists()) {
-            if let Err(error) = write(&path, document) {
-                queue.truncate(MOST);
-                return Err(disk::Error::new("write", path.display().to_string(), error));
+        let words = words(*values);
+        lines.push(match write(platform, aside, document) {
+            Ok(Some(path)) => {
+                format!("{words}; the document with them stays in {}", path.display())
             }
-            tell(format_args!("{words}; the document with them stays in {}", path.display()));
-        } else {
-            let first = first.display();
-            tell(format_args!(
-                "{words}; they are not kept, because {MOST} files like {first} exist"
-            ));
-        }
+            Ok(None) => {
+                let first = aside.with_file_name("kept-1");
+                format!(
+                    "{words}; they are not kept, because {MOST} files like {} exist",
+                    first.display()
+                )
+            }
+            Err(error) => {
+                queue.truncate(MOST);
+                return Err(error);
+            }
+        });
         queue.pop_front();
     }
     Ok(())
 }
 
-fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let draft = path.with_file_name("kept.new");
-    let mut file = File::create(&draft)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    fs::rename(&draft, path)?;
-    path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
+/// Writes a document into the first free file, if there is one.
+fn write(
+    platform: &impl Platform,
+    aside: &Path,
+    bytes: &[u8],
+) -> Result<Option<PathBuf>, disk::Error> {
+    let disk = platform.open(aside.parent().unwrap_or(aside))?;
+    let taken = disk.list()?;
+    let Some(name) = names().find(|it| !taken.contains(it)) else { return Ok(None) };
+    replace_file(&disk, (&name, "kept.new"), bytes)?;
+    Ok(Some(aside.with_file_name(name)))
 }

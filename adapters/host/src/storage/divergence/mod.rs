@@ -8,21 +8,17 @@
 pub(crate) mod kept;
 
 use super::backup::overlay::Overlay;
+use super::platform::{Os, Platform};
 use super::store::in_log;
-use crate::clock::random;
+use crate::disk::Disk;
 use crate::disk::log::{self, Log, Options, Record};
-use crate::disk::{self, Disk, RealDisk};
-use crate::logging::tell;
+use crate::logging::{Level, Line};
 use quorate::codec::{Codec, decode_all};
 use quorate::crdt::{Delta, Document};
 use quorate::id::EntryId;
 use std::collections::VecDeque;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, Sender, channel};
-use std::thread;
 
 /// The folder in the data folder of a node.
 pub(crate) const FOLDER: &str = "aside";
@@ -63,10 +59,8 @@ impl From<log::Error> for OpenError {
     }
 }
 
-/// The thread, and the document on the disk, if there are changes.
-pub type Opened<K, T> = (Aside, Option<Document<K, T>>);
-
-enum Task {
+/// Work for the disk.
+pub(crate) enum Task {
     /// Replace everything by this document. An empty one means that there is nothing.
     Replace(u64, Vec<u8>),
     /// Append a change.
@@ -75,12 +69,67 @@ enum Task {
     Keep(usize, Vec<u8>),
 }
 
-/// The thread that writes the changes.
-pub struct Aside {
-    tasks: Sender<Task>,
-    progress: Arc<Progress>,
-    folder: PathBuf,
-    merged_at: Option<EntryId>,
+/// What has become of some tasks.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Outcome {
+    /// The record with this number is durable, and all before it.
+    Durable(u64),
+    /// Records are dropped from now on.
+    Failed,
+}
+
+/// The tasks that wait for the disk, and what it has reported.
+#[derive(Default)]
+pub(crate) struct Divergence {
+    pub(crate) tasks: Vec<Task>,
+    pub(crate) folder: PathBuf,
+    /// The entry up to which the group's log contained all changes of the node at its start, if the records say so.
+    pub(crate) merged_at: Option<EntryId>,
+    /// The number of the last durable record.
+    durable: u64,
+    /// Whether records are dropped, because a write has failed.
+    has_failed: bool,
+    /// Whether the disk has failed since it was last given a document to begin anew with.
+    needs_document: bool,
+}
+
+impl Divergence {
+    pub(crate) fn hear(&mut self, outcome: Outcome) {
+        match outcome {
+            Outcome::Durable(it) => (self.durable, self.has_failed) = (self.durable.max(it), false),
+            Outcome::Failed => (self.has_failed, self.needs_document) = (true, true),
+        }
+    }
+
+    /// The number of the last durable record. None from when the disk has failed until it works again.
+    pub(crate) fn durable(&self) -> Option<u64> {
+        (!self.has_failed).then_some(self.durable)
+    }
+
+    /// Whether the whole document must be written anew. True once for each failure.
+    pub(crate) fn needs_document(&mut self) -> bool {
+        std::mem::take(&mut self.needs_document)
+    }
+
+    pub(crate) fn replace(&mut self, number: u64, document: Vec<u8>) {
+        self.tasks.push(Task::Replace(number, document));
+    }
+
+    /// Replaces everything by the entry up to which the group's log contains all changes. One record, so that no crash divides it.
+    pub(crate) fn merged(&mut self, number: u64, at: EntryId) {
+        let mut record = MERGED_AT.to_vec();
+        // A vector takes any number of bytes.
+        let _ = at.encode(&mut record);
+        self.replace(number, record);
+    }
+
+    pub(crate) fn append(&mut self, number: u64, change: Vec<u8>) {
+        self.tasks.push(Task::Append(number, change));
+    }
+
+    pub(crate) fn keep(&mut self, values: usize, document: Vec<u8>) {
+        self.tasks.push(Task::Keep(values, document));
+    }
 }
 
 /// What the records say.
@@ -90,95 +139,38 @@ struct Found<K, T> {
     merged_at: Option<EntryId>,
 }
 
-/// What the thread reports.
-#[derive(Default)]
-struct Progress {
-    /// The number of the last durable record.
-    durable: AtomicU64,
-    /// Whether records are dropped, because a write has failed.
-    has_failed: AtomicBool,
-    /// Whether the thread has failed since it was last given a document to begin anew with.
-    needs_document: AtomicBool,
+/// Performs the tasks.
+pub(crate) struct Store<P: Platform> {
+    platform: P,
+    folder: PathBuf,
+    /// None before the first change, and after a failure.
+    log: Option<Log<P::Disk>>,
+    to_keep: VecDeque<(usize, Vec<u8>)>,
+    has_failed: bool,
 }
 
-impl fmt::Debug for Aside {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Aside({})", self.progress.durable.load(Ordering::Relaxed))
-    }
-}
+/// The store of a data folder, its tasks, and the document in it, if there are changes.
+pub(crate) type Opened<P, K, T> = (Store<P>, Divergence, Option<Document<K, T>>);
 
-impl Aside {
-    /// Opens the folder of a node with this data folder, and returns the document in it, if there are changes. `wake` makes
-    /// the event loop take a turn.
-    ///
-    /// # Errors
-    /// [`OpenError`].
-    pub fn open<K, T>(
-        data: &Path,
-        wake: impl Fn() + Send + 'static,
-    ) -> Result<Opened<K, T>, OpenError>
-    where
-        K: Codec + Ord + Clone,
-        T: Codec + Clone,
-    {
-        let folder = data.join(FOLDER);
-        let exists = folder.try_exists().map_err(|error| {
-            log::Error::from(disk::Error::new("find", folder.display().to_string(), error))
-        })?;
-        let (log, Found { document, merged_at }) = if exists {
-            open(&folder).map(|(log, found)| (Some(log), found))?
-        } else {
-            (None, Found { document: None, merged_at: Some(EntryId::ZERO) })
-        };
-        let (tasks, waiting) = channel();
-        let progress = Arc::new(Progress::default());
-        let (reported, path) = (Arc::clone(&progress), folder.clone());
-        let write = move || run(log, &path, &waiting, &reported, wake);
-        thread::Builder::new().name("aside".to_owned()).spawn(write).map_err(OpenError::Thread)?;
-        Ok((Self { tasks, progress, folder, merged_at }, document))
-    }
-
-    /// The number of the last durable record. None from when the disk has failed until it works again.
-    #[must_use]
-    pub fn durable(&self) -> Option<u64> {
-        let works = !self.progress.has_failed.load(Ordering::Acquire);
-        works.then(|| self.progress.durable.load(Ordering::Acquire))
-    }
-
-    pub(crate) fn folder(&self) -> &Path {
-        &self.folder
-    }
-
-    /// The entry up to which the group's log contained all changes of the node at its start, if the records say so.
-    pub(crate) const fn merged_at(&self) -> Option<EntryId> {
-        self.merged_at
-    }
-
-    /// Whether the whole document must be written anew. True once for each failure.
-    pub(crate) fn needs_document(&self) -> bool {
-        self.progress.needs_document.swap(false, Ordering::AcqRel)
-    }
-
-    pub(crate) fn replace(&self, number: u64, document: Vec<u8>) {
-        // If the thread has ended, nothing becomes durable any more, and no client is answered.
-        let _ = self.tasks.send(Task::Replace(number, document));
-    }
-
-    /// Replaces everything by the entry up to which the group's log contains all changes. One record, so that no crash divides it.
-    pub(crate) fn merged(&self, number: u64, at: EntryId) {
-        let mut record = MERGED_AT.to_vec();
-        // A vector takes any number of bytes.
-        let _ = at.encode(&mut record);
-        self.replace(number, record);
-    }
-
-    pub(crate) fn append(&self, number: u64, change: Vec<u8>) {
-        let _ = self.tasks.send(Task::Append(number, change));
-    }
-
-    pub(crate) fn keep(&self, values: usize, document: Vec<u8>) {
-        let _ = self.tasks.send(Task::Keep(values, document));
-    }
+/// Opens the folder of a node with this data folder.
+pub(crate) fn open<P: Platform, K, T>(
+    platform: &P,
+    data: &Path,
+) -> Result<Opened<P, K, T>, OpenError>
+where
+    K: Codec + Ord + Clone,
+    T: Codec + Clone,
+{
+    let folder = data.join(FOLDER);
+    let (log, Found { document, merged_at }) = if platform.has(&folder).map_err(log::Error::from)? {
+        let disk = platform.open(&folder).map_err(log::Error::from)?;
+        open_on(&folder, disk, options(platform)).map(|(log, found)| (Some(log), found))?
+    } else {
+        (None, Found { document: None, merged_at: Some(EntryId::ZERO) })
+    };
+    let divergence = Divergence { folder: folder.clone(), merged_at, ..Divergence::default() };
+    let (platform, to_keep) = (platform.clone(), VecDeque::new());
+    Ok((Store { platform, folder, log, to_keep, has_failed: false }, divergence, document))
 }
 
 /// The changes in the data folder of a node that does not run. None if there are none.
@@ -189,24 +181,22 @@ where
 {
     let folder = data.join(FOLDER);
     let disk = Overlay::of(&folder).map_err(log::Error::from)?;
-    Ok(open_on(&folder, disk)?.1.document)
+    Ok(open_on(&folder, disk, options(&Os))?.1.document)
 }
 
-/// Opens the log in the folder.
-fn open<K, T>(folder: &Path) -> Result<(Log<RealDisk>, Found<K, T>), OpenError>
+fn options(platform: &impl Platform) -> Options {
+    Options { segment_bytes: platform.segment_bytes(SEGMENT), salt: platform.random() }
+}
+
+fn open_on<K, T, D: Disk>(
+    folder: &Path,
+    disk: D,
+    options: Options,
+) -> Result<(Log<D>, Found<K, T>), OpenError>
 where
     K: Codec + Ord + Clone,
     T: Codec + Clone,
 {
-    open_on(folder, RealDisk::open(folder).map_err(log::Error::from)?)
-}
-
-fn open_on<K, T, D: Disk>(folder: &Path, disk: D) -> Result<(Log<D>, Found<K, T>), OpenError>
-where
-    K: Codec + Ord + Clone,
-    T: Codec + Clone,
-{
-    let options = Options { segment_bytes: SEGMENT, salt: random() };
     let (mut document, mut merged_at, mut is_sound) = (None, None, true);
     let (log, _) = Log::open(disk, options, |record| match record {
         Record::Base([]) => (document, merged_at) = (None, None),
@@ -225,74 +215,60 @@ where
     if is_sound { Ok((log, Found { document, merged_at })) } else { Err(OpenError::Record) }
 }
 
-/// Writes until no more tasks can come.
-fn run(
-    mut log: Option<Log<RealDisk>>,
-    folder: &Path,
-    waiting: &Receiver<Task>,
-    progress: &Progress,
-    wake: impl Fn(),
-) {
-    let mut to_keep = VecDeque::new();
-    while let Ok(first) = waiting.recv() {
-        let had_failed = progress.has_failed.load(Ordering::Acquire);
-        let mut records = Vec::new();
-        for task in std::iter::once(first).chain(waiting.try_iter()) {
+impl<P: Platform> Store<P> {
+    /// Performs tasks with one sync. Returns what has become of them, and the lines for the log.
+    pub(crate) fn perform(&mut self, tasks: Vec<Task>) -> (Option<Outcome>, Vec<Line>) {
+        let (mut records, mut lines) = (Vec::new(), Vec::new());
+        for task in tasks {
             match task {
-                Task::Keep(values, document) => to_keep.push_back((values, document)),
-                Task::Append(..) if had_failed && records.is_empty() => {}
+                Task::Keep(values, document) => self.to_keep.push_back((values, document)),
+                Task::Append(..) if self.has_failed && records.is_empty() => {}
                 record => records.push(record),
             }
         }
         // A later record no longer has what is to be kept.
-        let kept = kept::store(folder, &mut to_keep).map_err(log::Error::from);
-        match kept.and_then(|()| write(&mut log, folder, records)) {
-            Ok(None) => continue,
+        let kept = kept::store(&self.platform, &self.folder, &mut self.to_keep, &mut lines);
+        let outcome = match kept.map_err(log::Error::from).and_then(|()| self.write(records)) {
+            Ok(None) => None,
             Ok(Some(number)) => {
-                progress.durable.fetch_max(number, Ordering::AcqRel);
-                progress.has_failed.store(false, Ordering::Release);
-                if had_failed {
-                    tell(format_args!("changes without a quorum can be stored again"));
+                if std::mem::take(&mut self.has_failed) {
+                    lines.push("changes without a quorum can be stored again".to_owned());
                 }
+                Some(Outcome::Durable(number))
             }
             Err(error) => {
-                log = None;
-                progress.has_failed.store(true, Ordering::Release);
-                progress.needs_document.store(true, Ordering::Release);
-                if !had_failed {
-                    let folder = folder.display();
-                    tell(format_args!(
+                self.log = None;
+                if !std::mem::replace(&mut self.has_failed, true) {
+                    let folder = self.folder.display();
+                    lines.push(format!(
                         "changes without a quorum are refused until they can be stored in {folder}, which the node keeps trying: {error}"
                     ));
                 }
+                Some(Outcome::Failed)
             }
-        }
-        wake();
+        };
+        (outcome, lines.into_iter().map(|it| Line::new(Level::Warn, it)).collect())
     }
-}
 
-/// Makes these tasks durable with one sync. Returns the highest number among them.
-fn write(
-    log: &mut Option<Log<RealDisk>>,
-    folder: &Path,
-    tasks: Vec<Task>,
-) -> Result<Option<u64>, log::Error> {
-    let mut newest = None;
-    for task in tasks {
-        let log = match log {
-            Some(log) => log,
-            None => {
-                let options = Options { segment_bytes: SEGMENT, salt: random() };
-                log.insert(Log::open(RealDisk::open(folder)?, options, |_| {})?.0)
-            }
-        };
-        let number = match task {
-            Task::Replace(number, document) => log.rebase(&document).map(|_| number),
-            Task::Append(number, change) => log.append(&change).map(|_| number),
-            Task::Keep(..) => continue,
-        };
-        newest = newest.max(Some(number?));
+    /// Makes these tasks durable. Returns the highest number among them.
+    fn write(&mut self, tasks: Vec<Task>) -> Result<Option<u64>, log::Error> {
+        let mut newest = None;
+        for task in tasks {
+            let log = match &mut self.log {
+                Some(log) => log,
+                None => {
+                    let disk = self.platform.open(&self.folder)?;
+                    self.log.insert(Log::open(disk, options(&self.platform), |_| {})?.0)
+                }
+            };
+            let number = match task {
+                Task::Replace(number, document) => log.rebase(&document).map(|_| number),
+                Task::Append(number, change) => log.append(&change).map(|_| number),
+                Task::Keep(..) => continue,
+            };
+            newest = newest.max(Some(number?));
+        }
+        self.log.as_mut().map(Log::sync).transpose()?;
+        Ok(newest)
     }
-    log.as_mut().map(Log::sync).transpose()?;
-    Ok(newest)
 }

@@ -53,7 +53,7 @@ impl<S: Service> Member<S> {
         effects: &mut Vec<Effect>,
     ) {
         self.health.hear(now.mono, from, sign);
-        if self.health.withholds_pong(sign) {
+        if self.health.withholds_pong(now.mono, sign) {
             return;
         }
         if self.detector.verdict(node_of(from)).is_none() {

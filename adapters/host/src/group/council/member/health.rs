@@ -27,7 +27,7 @@ const NUMBER: u64 = 0;
 /// What the checks have found.
 #[derive(Default)]
 pub(super) struct Health {
-    /// `None` if the member has no data folder of its own.
+    /// `None` unless a server runs the probes.
     probe: Option<DiskProbe>,
     /// When each other member last answered a ping.
     pongs: BTreeMap<Slot, Instant>,
@@ -45,9 +45,9 @@ impl Health {
     }
 
     /// Whether this is the ping of a check, and the disk is not known to work. The other member pings again.
-    pub(super) fn withholds_pong(&self, sign: Message) -> bool {
+    pub(super) fn withholds_pong(&mut self, now: Instant, sign: Message) -> bool {
         matches!(sign, Message::Ping { number: NUMBER, .. })
-            && self.probe.as_ref().is_some_and(|it| it.check() != Readiness::Ready)
+            && self.probe.as_mut().is_some_and(|it| it.check(now) != Readiness::Ready)
     }
 
     /// The members among these that have not answered within a time.
@@ -64,10 +64,14 @@ impl<S: Service> Member<S> {
         self
     }
 
+    pub(crate) const fn probe(&mut self) -> Option<&mut DiskProbe> {
+        self.health.probe.as_mut()
+    }
+
     /// The [status](Self::status), for [`MemberStatus::readiness`]. The member probes its disk and pings the others, unless
     /// it has just done so.
     pub fn check(&mut self, now: Now, effects: &mut Vec<Effect>) -> MemberStatus {
-        let disk = self.health.probe.as_ref().map(DiskProbe::check).unwrap_or_default();
+        let disk = self.health.probe.as_mut().map(|it| it.check(now.mono)).unwrap_or_default();
         let quorum = self.check_quorum(now.mono, effects);
         self.status().checked(disk.and(quorum))
     }

@@ -19,12 +19,11 @@
 
 use super::seen::Scoped;
 use super::{Effect, Member};
-use crate::disk;
 use crate::group::council::wire::{Heard, MOST_PAYLOAD, Packet, Understood};
 use crate::service::Service;
 use crate::signing::{FormerKeys, Signed};
 use crate::storage::council::{Entry, Task};
-use crate::storage::new_mark::NewMark;
+use crate::storage::records::Record;
 use crate::storage::store::DiskFailed;
 use crate::wire::generation::is_generation_of;
 use quorate::council::Input;
@@ -53,8 +52,8 @@ pub(super) struct Joining<S: Service> {
     asked_at: Instant,
     /// Whether the member belongs to a hybrid node that is new, or whose log is empty too.
     doubts_node: bool,
-    /// The mark of such a node if it is new, and why the mark could not be removed.
-    mark: Option<NewMark>,
+    /// Whether such a node has the mark that it is new, and why the mark could not be removed.
+    is_new: bool,
     failure: Option<String>,
     /// When each other member was first heard.
     heard: BTreeMap<Slot, Instant>,
@@ -68,7 +67,7 @@ impl<S: Service> Joining<S> {
         Self {
             asked_at: Instant::ORIGIN,
             doubts_node: false,
-            mark: None,
+            is_new: false,
             failure: None,
             heard: BTreeMap::new(),
             answers: BTreeMap::new(),
@@ -90,12 +89,13 @@ const fn is_vote(signed: &Signed<Message>) -> bool {
 }
 
 impl<S: Service> Member<S> {
-    /// Says that the member belongs to a hybrid node that has this mark, or an empty log.
-    pub(crate) fn doubt_node(&mut self, mark: Option<NewMark>) -> Result<(), disk::Error> {
+    /// Says that the member belongs to a hybrid node that is new, or has an empty log.
+    pub(crate) fn doubt_node(&mut self, is_new: bool) -> Result<(), DiskFailed> {
         match &mut self.joining {
-            Some(joining) => (joining.doubts_node, joining.mark) = (true, mark),
+            Some(joining) => (joining.doubts_node, joining.is_new) = (true, is_new),
             // An older program, which does not know the mark, has taken part with this folder.
-            None => mark.iter().try_for_each(NewMark::remove)?,
+            None if is_new => self.records().put(Record::Joined)?,
+            None => {}
         }
         Ok(())
     }
@@ -109,7 +109,7 @@ impl<S: Service> Member<S> {
     fn proves_loss(&self, message: &Scoped) -> bool {
         let (signed, scope) = (&message.signed, message.scope());
         let group = self.verifier.scope().group;
-        let counts = if self.joining.as_ref().is_some_and(|it| it.mark.is_some()) {
+        let counts = if self.joining.as_ref().is_some_and(|it| it.is_new) {
             is_generation_of(scope.group, group)
         } else {
             is_vote(signed) && scope.group == group
@@ -184,7 +184,10 @@ impl<S: Service> Member<S> {
         if joining.answers.len().saturating_add(silent) < needed {
             return;
         }
-        if let Err(error) = joining.mark.iter().try_for_each(NewMark::remove) {
+        let records = self.records.get_mut().unwrap_or_else(PoisonError::into_inner);
+        if joining.is_new
+            && let Err(error) = records.put(Record::Joined)
+        {
             joining.failure = Some(error.to_string());
             return self.disk_failed(now, effects);
         }
@@ -219,7 +222,7 @@ impl<S: Service> Member<S> {
     pub(super) fn introduce(&mut self, now: Now, to: Slot, effects: &mut Vec<Effect>) {
         let answer =
             Introduction { signed: self.message_of(to), former: self.verifier.former_keys() };
-        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner).of(to);
+        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner).get(&to).copied();
         let Ok(bytes) = postcard::to_stdvec(&(answer, seen)) else { return };
         if self.may_serve(now, to, bytes.len()) {
             let packet = Arc::new(Packet::Payload(QUESTION, bytes));
@@ -234,8 +237,13 @@ impl<S: Service> Member<S> {
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         let is_first_vote = is_vote(signed) && votes.insert(signed.from, *signed).is_none();
         let scope = self.verifier.scope();
-        if is_first_vote || seen.of(signed.from).is_none_or(|it| it.scope().group != scope.group) {
-            seen.keep(Scoped::new(*signed, scope));
+        if is_first_vote || seen.get(&signed.from).is_none_or(|it| it.scope().group != scope.group)
+        {
+            let message = Scoped::new(*signed, scope);
+            seen.insert(signed.from, message);
+            let record =
+                Record::Seen(signed.from, postcard::to_stdvec(&message).unwrap_or_default());
+            let _ = self.records.lock().unwrap_or_else(PoisonError::into_inner).put(record);
         }
     }
 
@@ -248,7 +256,7 @@ impl<S: Service> Member<S> {
     /// signature was perhaps not checked.
     fn message_of(&self, from: Slot) -> Option<Signed<Message>> {
         let votes = self.votes.lock().unwrap_or_else(PoisonError::into_inner);
-        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner).of(from);
+        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner).get(&from).copied();
         let seen = seen.filter(|it| it.scope() == *self.verifier.scope()).map(|it| it.signed);
         let vote = votes.get(&from).copied().or(seen.filter(is_vote));
         vote.or_else(|| self.vault.signed_by(from)).or(seen)

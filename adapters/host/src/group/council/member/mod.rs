@@ -26,6 +26,7 @@ use crate::signing::{
     Accusation, Reply, Request, Signed, SignedStable, Signer, Vault, Verifier, state_digest,
 };
 use crate::storage::council::{Done, Task};
+use crate::storage::records::Outbox;
 use input::ABOUT_EACH;
 use joining::Joining;
 use quorate::council::{Council, Input, Output};
@@ -38,6 +39,7 @@ use quorate::time::{Instant, Now, Span};
 use quorate::{Event, Refused};
 use states::Fetch;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::PoisonError;
 use std::sync::{Arc, Mutex};
 
 /// What the runtime must do. Tasks for the disk must keep their order. Everything else may be done in any
@@ -93,9 +95,10 @@ pub struct Member<S: Service> {
     served: BTreeMap<Slot, Served>,
     /// How much each client was sent lately in reply to stale reads.
     stale: BTreeMap<ClientId, Quota>,
-    /// The newest vote of each other member.
+    /// The newest vote of each other member. This field and the next two have locks only because [`sift`](Self::sift) takes `&self`.
     votes: Mutex<BTreeMap<Slot, Signed<Message>>>,
     seen: Mutex<Seen>,
+    records: Mutex<Outbox>,
     /// Set until a member whose log was empty takes part.
     joining: Option<Joining<S>>,
     has_lost_disk: bool,
@@ -226,6 +229,7 @@ impl<S: Service> Member<S> {
             stale: BTreeMap::new(),
             votes: Mutex::default(),
             seen: Mutex::default(),
+            records: Mutex::default(),
             joining: is_log_empty.then(Joining::new),
             has_lost_disk: false,
             fetch: None,
@@ -242,7 +246,17 @@ impl<S: Service> Member<S> {
         Self { convicted, ..self }
     }
 
-    /// Remembers there which members have taken part.
+    /// The same member, which puts its records there.
+    pub(crate) fn with_records(self, records: Outbox) -> Self {
+        Self { records: Mutex::new(records), ..self }
+    }
+
+    /// Where the member puts its records.
+    pub(crate) fn records(&mut self) -> &mut Outbox {
+        self.records.get_mut().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Remembers these messages as proofs that their members have taken part.
     pub(crate) fn with_seen(self, seen: Seen) -> Self {
         Self { seen: Mutex::new(seen), ..self }
     }
@@ -568,3 +582,6 @@ impl quorate::codec::Sink for Bytes {
         Ok(())
     }
 }
+/// Replaces each packet that a member sends by any number of others: makes a faulty member for demonstrations and tests.
+pub type PacketRewriter =
+    Box<dyn FnMut(Members, Arc<Packet>) -> Vec<(Members, Arc<Packet>)> + Send>;

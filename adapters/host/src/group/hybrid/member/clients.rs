@@ -4,6 +4,7 @@ use super::{Effect, Member};
 use crate::group::council::{self, Understood};
 use crate::group::hybrid::listing::{Tables, give_keys};
 use crate::group::hybrid::{GroupHolder, Rules};
+use crate::group::raft::member::Host;
 use crate::service::Service;
 use crate::service::rules::is_too_new;
 use crate::signing::LogHash;
@@ -22,7 +23,7 @@ pub(super) struct Listing {
     offers_at: Option<Instant>,
 }
 
-impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
+impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     /// The same member, which offers the clients of its file.
     pub(crate) fn with_tables(mut self, tables: Tables) -> Self {
         self.clients.tables = Some(tables);
@@ -57,7 +58,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
             self.clients.offers_at = Some(now.mono);
             let changed = give_keys(listed, &self.council.verifier());
             let lines = self.clients.tables.as_ref().map(|it| it.differences(listed));
-            self.node.note_differences(lines.unwrap_or_default());
+            self.node.driver.observer_mut().note_differences(lines.unwrap_or_default());
             changed.into_iter().for_each(|client| self.council.drop_request(now, client, new));
         }
         let Some(offer) = self.due_offer(now) else { return false };

@@ -3,17 +3,15 @@
 mod clients;
 
 use super::chunks::{self, Copies, Message, Next, Place};
-use super::core::{CouncilView, Errand, GroupCore, GroupHolder};
+use super::core::{CouncilView, Errand, GroupHolder};
 use super::generation::Generation;
 use super::pauses::Pauses;
 use super::reads::Reads;
 use super::rules::{Decided, Epoch, Rules};
-use crate::clock::Pulse;
 use crate::group::Stopped;
 use crate::group::council::{self, Answered, Asked, Heard, check};
 use crate::group::raft::driver;
-use crate::legacy::work::{self, Work};
-use crate::observer::Durations;
+use crate::group::raft::member::{self as raft, Host, Inbox};
 use crate::service::Service;
 use crate::signing::{Accusation, LogHash, Reply, Signer, Verifier};
 use crate::storage::council::Done;
@@ -61,8 +59,7 @@ impl<C> Packet<C> {
     }
 }
 
-/// What the runtime must do for the council, in any order except that the tasks for the disk keep theirs. What the node
-/// itself does goes through its [`Wires`](work::Wires).
+/// What the runtime must do for the council, in any order except that the tasks for the disk keep theirs.
 #[derive(Debug)]
 pub enum Effect<C> {
     /// Send to each of these members. The packet may be lost.
@@ -99,12 +96,12 @@ struct Accepted {
 }
 
 /// A member, without its sockets and threads.
-pub struct Member<S: Service<Command: Codec>, M = GroupCore<S>> {
+pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     me: Slot,
     group: GroupId,
     others: Members,
-    council: council::Member<Rules<S>>,
-    node: Work<S, M>,
+    pub(crate) council: council::Member<Rules<S>>,
+    pub(crate) node: raft::Member<S, M, H>,
     accepted: BTreeMap<(ClientId, Index), Accepted>,
     /// The last position of the council that the group knows.
     followed: Option<Index>,
@@ -117,10 +114,13 @@ pub struct Member<S: Service<Command: Codec>, M = GroupCore<S>> {
     reads: Reads<S>,
 }
 
-impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
+impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     /// A member, from what was recovered.
-    #[must_use]
-    pub fn new(group: GroupId, council: council::Member<Rules<S>>, node: Work<S, M>) -> Self {
+    pub(crate) fn new(
+        group: GroupId,
+        council: council::Member<Rules<S>>,
+        node: raft::Member<S, M, H>,
+    ) -> Self {
         let config = council.council().pbft().config();
         let (me, others) = (config.me, config.members.without(config.me));
         Self {
@@ -141,14 +141,12 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
     }
 
     /// The group.
-    #[must_use]
-    pub fn group(&self) -> &Group<S, LogHash> {
-        self.node.core().inner().group()
+    pub(crate) fn group(&self) -> &Group<S, LogHash> {
+        self.node.driver.core().inner().group()
     }
 
     /// The member of the council.
-    #[must_use]
-    pub const fn council(&self) -> &council::Member<Rules<S>> {
+    pub(crate) const fn council(&self) -> &council::Member<Rules<S>> {
         &self.council
     }
 
@@ -169,41 +167,30 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
         self.node.step_core(|core, _| core.inner_mut().tell(generation));
     }
 
-    pub(crate) fn show_syncs(&mut self, syncs: Arc<Durations>) {
-        self.node.show_syncs(syncs);
-    }
-
-    pub(crate) fn show_pulse(&mut self, pulse: Option<Pulse>) {
-        self.node.show_pulse(pulse);
-    }
-
     /// Takes an event of the council, for the log and the counters of the node.
     pub(crate) fn observe(&mut self, now: Now, event: Event) {
-        self.node.observe(now, event);
+        self.node.driver.observe(now, event, &mut self.node.host);
     }
 
     /// The verifier of the council, for use on any thread.
-    #[must_use]
-    pub fn verifier(&self) -> Arc<Verifier> {
+    pub(crate) fn verifier(&self) -> Arc<Verifier> {
         self.council.verifier()
     }
 
     /// The signer of the member.
-    #[must_use]
-    pub fn signer(&self) -> Arc<Signer> {
+    pub(crate) fn signer(&self) -> Arc<Signer> {
         self.council.signer()
     }
 
     /// Begins to take part. Call this once, first.
-    pub fn wake(&mut self, now: Now, effects: &mut Vec<Effect<S::Command>>) {
+    pub(crate) fn wake(&mut self, now: Now, effects: &mut Vec<Effect<S::Command>>) {
         let mut all = Vec::new();
         self.council.wake(now, &mut all);
         self.go_on(now, all, effects);
     }
 
     /// When to call [`turn`](Self::turn) even if nothing happens.
-    #[must_use]
-    pub fn deadline(&self) -> Option<Instant> {
+    pub(crate) fn deadline(&self) -> Option<Instant> {
         [
             self.node.deadline(),
             self.council.deadline(),
@@ -216,7 +203,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
     }
 
     /// Handles a checked packet of the council, or a client's critical request.
-    pub fn hear(
+    pub(crate) fn hear(
         &mut self,
         now: Now,
         from: Slot,
@@ -251,18 +238,18 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
     }
 
     /// Handles any other packet of a member. Returns the event for the node that it contains, if it does.
-    pub fn receive(
+    pub(crate) fn receive(
         &mut self,
         now: Now,
         from: Slot,
         packet: Packet<S::Command>,
         effects: &mut Vec<Effect<S::Command>>,
-    ) -> Option<work::Event<S>> {
+    ) -> Option<driver::Event<S>> {
         match packet {
             Packet::Council(_) => {}
             Packet::Log(frame) => {
                 let message = MemberMessage::of_frame(&frame, self.group).ok()?;
-                return Some(work::Event::Driver(driver::Event::Member(from, message)));
+                return Some(driver::Event::Member(from, message));
             }
             Packet::Fetch(request) => {
                 let request = self.segments.admit(now.mono, from, request)?;
@@ -309,14 +296,14 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
     }
 
     /// Reports what the council's disk has made durable.
-    pub fn done(&mut self, now: Now, done: Done, effects: &mut Vec<Effect<S::Command>>) {
+    pub(crate) fn done(&mut self, now: Now, done: Done, effects: &mut Vec<Effect<S::Command>>) {
         let mut all = Vec::new();
         self.council.done(now, done, &mut all);
         self.go_on(now, all, effects);
     }
 
     /// Reports that the council's disk has failed. The member stops for good.
-    pub fn disk_failed(&mut self, now: Now, effects: &mut Vec<Effect<S::Command>>) {
+    pub(crate) fn disk_failed(&mut self, now: Now, effects: &mut Vec<Effect<S::Command>>) {
         let mut all = Vec::new();
         self.council.disk_failed(now, &mut all);
         self.go_on(now, all, effects);
@@ -326,10 +313,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
     ///
     /// # Errors
     /// [`Stopped`], if the node must end.
-    pub fn turn(
+    pub(crate) fn turn(
         &mut self,
         now: Now,
-        events: impl Iterator<Item = work::Event<S>>,
+        inbox: &mut Inbox<S>,
         effects: &mut Vec<Effect<S::Command>>,
     ) -> Result<bool, Stopped> {
         while let Some((from, request)) = self.segments.take_due(now.mono) {
@@ -338,7 +325,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
         while let Some((from, place)) = self.chunks.take_due(now.mono) {
             self.send_chunk(now, from, place, effects);
         }
-        let goes_on = self.node.turn(now, events)?;
+        let goes_on = self.node.turn(now, inbox)?;
         let mut all = Vec::new();
         if self.council.deadline().is_some_and(|at| at <= now.mono) {
             self.council.tick(now, &mut all);
@@ -417,7 +404,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
     }
 
     fn serve_reads(&mut self, now: Now, effects: &mut Vec<Effect<S::Command>>) {
-        let (group, council) = (self.node.core().inner().group(), &mut self.council);
+        let (group, council) = (self.node.driver.core().inner().group(), &mut self.council);
         let wishes = self.reads.serve(now.mono, group, |request, at, answer| {
             effects.extend(council.unordered_reply(now, request, at, answer).map(Effect::Reply));
         });
@@ -480,7 +467,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
 
     /// Answers the critical commands that have taken effect here.
     fn answer_accepted(&mut self, effects: &mut Vec<Effect<S::Command>>) {
-        let (group, signer) = (self.node.core().inner().group(), self.council.signer());
+        let (group, signer) = (self.node.driver.core().inner().group(), self.council.signer());
         self.accepted.retain(|(client, index), accepted| {
             let reply = &accepted.reply;
             let earlier = || group.earlier_response(*client, *index);

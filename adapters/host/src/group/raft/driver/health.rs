@@ -1,7 +1,6 @@
 //! The driver's part in the [health](crate::observer::health) of a node: it notices writes that wait for long.
 
 use super::{Core, Driver, Io};
-use crate::clock::Pulse;
 use crate::logging::{Level, Line};
 use crate::observer::AGAIN;
 use crate::observer::health::{DiskProbe, Readiness, STALL};
@@ -36,9 +35,8 @@ impl Progress {
 #[derive(Debug)]
 pub(super) struct Health {
     folder: PathBuf,
-    /// `None` unless the host writes to that folder.
+    /// `None` unless a server runs the probes.
     probe: Option<DiskProbe>,
-    pulse: Option<Pulse>,
     pub(super) look_at: Instant,
     durable: Progress,
     committed: Progress,
@@ -50,18 +48,8 @@ pub(super) struct Health {
 impl Health {
     pub(super) fn new(folder: PathBuf) -> Self {
         let [durable, committed, council] = Default::default();
-        let (probe, pulse, look_at, tell_at) = (None, None, Instant::ORIGIN, None);
-        Self { folder, probe, pulse, look_at, durable, committed, council, tell_at }
-    }
-
-    /// Probes the data folder when the node is asked whether it is ready.
-    pub(super) fn probe_folder(&mut self) {
-        self.probe = Some(DiskProbe::new(self.folder.clone()));
-    }
-
-    /// When the pulse is due, if there is one.
-    pub(super) fn deadline(&self) -> Option<Instant> {
-        self.pulse.as_ref().map(|_| self.look_at)
+        let (probe, look_at, tell_at) = (None, Instant::ORIGIN, None);
+        Self { folder, probe, look_at, durable, committed, council, tell_at }
     }
 
     /// Which writes have waited for too long, and for what.
@@ -81,23 +69,22 @@ impl Health {
             )
         };
         (self.durable.stalled(now).map(log))
-            .or_else(|| self.probe.as_ref()?.trouble())
+            .or_else(|| self.probe.as_ref()?.trouble(now))
             .or_else(|| self.committed.stalled(now).map(group))
             .or_else(|| self.council.stalled(now).map(council))
     }
 }
 
 impl<S: Service, M: Core<S>> Driver<S, M> {
-    /// The driver marks each turn of its event loop in this pulse, which `/livez` reads.
-    pub(crate) fn show_pulse(&mut self, pulse: Option<Pulse>) {
-        self.health.pulse = pulse;
+    /// The probe of the data folder. From the first call on, the driver wants one when it is asked whether its node is ready.
+    pub(crate) fn probe(&mut self) -> &mut DiskProbe {
+        self.health.probe.get_or_insert_with(|| DiskProbe::new(self.health.folder.clone()))
     }
 
-    /// Once a second: shows the pulse, and logs when writes begin and cease to wait.
+    /// Once a second: logs when writes begin and cease to wait.
     #[cold]
     pub(super) fn follow_health(&mut self, now: Instant, io: &mut impl Io) {
         self.health.look_at = now.after(LOOK);
-        self.health.pulse.iter().for_each(Pulse::beat);
         let line = match (self.stall(now), self.health.tell_at) {
             (Some(why), at) if at.is_none_or(|at| now >= at) => {
                 self.health.tell_at = Some(now.after(AGAIN));
@@ -130,7 +117,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let refusal = self.observer.refusal(now, self.core.replica(), &self.book);
         match self.stall(now.mono).or(refusal) {
             Some(why) => Readiness::NotReady(why),
-            None => self.health.probe.as_ref().map(DiskProbe::check).unwrap_or_default(),
+            None => self.health.probe.as_mut().map(|it| it.check(now.mono)).unwrap_or_default(),
         }
     }
 }

@@ -23,7 +23,6 @@ use crate::config::Config;
 use crate::config::settings::Settings;
 use crate::disk::folder::StateLimits;
 use crate::group::agreement::Agreement;
-use crate::legacy::connections::ConnectionTable;
 use crate::logging::Line;
 use crate::observer::recording::Recorder;
 use crate::observer::{Durations, Observed, Observer};
@@ -105,6 +104,11 @@ pub trait Io {
     /// The address at which the runtime reaches a member, if that is not the one in the book.
     fn moved_to(&self, _: NodeId) -> Option<String> {
         None
+    }
+    /// The figures of the node's connections, by name.
+    #[doc(hidden)]
+    fn figures(&self) -> Vec<(String, u64)> {
+        Vec::new()
     }
 }
 
@@ -417,7 +421,6 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.agreement = agreement.map(|_| Agreement::new(self.book.slot(), settings.rules));
         self.observer.note_unused(&settings.unused);
         self.alone.after = settings.degraded.after;
-        self.show_pulse(settings.pulse.clone());
         self.saving_commits()
     }
 
@@ -425,30 +428,22 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         &mut self.observer
     }
 
-    /// Shows among the figures of the node how long writes take: [`Store::syncs`](crate::storage::store::Store::syncs). The node then also
-    /// probes its data folder when it is asked whether it is [ready](crate::observer::health).
+    /// Shows among the figures of the node how long writes take: [`Store::syncs`](crate::storage::store::Store::syncs).
     #[must_use]
     pub fn with_syncs(mut self, syncs: Arc<Durations>) -> Self {
         self.show_syncs(syncs);
         self
     }
 
-    /// Shows the connections of the node among its figures.
-    pub(crate) fn show_connections(&mut self, connections: Arc<ConnectionTable>) {
-        self.observer.show_connections(connections);
-    }
-
     pub(crate) fn show_syncs(&mut self, syncs: Arc<Durations>) {
         self.observer.show_syncs(syncs);
-        self.health.probe_folder();
     }
 
     /// When to pass [`Event::Tick`] if nothing else happens, or to check
     /// [`has_handed_over`](Self::has_handed_over).
     pub fn deadline(&self) -> Option<Instant> {
         let round = self.agreement.as_ref().and_then(Agreement::deadline);
-        let pulse = self.health.deadline();
-        self.core.deadline().into_iter().chain(self.leaving).chain(round).chain(pulse).min()
+        self.core.deadline().into_iter().chain(self.leaving).chain(round).min()
     }
 
     /// Whether the node was asked to stop and may: it knows another leader, or no member has taken over within an
@@ -467,6 +462,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     /// The machine that this driver steps.
     pub fn core(&self) -> &M {
         &self.core
+    }
+
+    /// The same machine, for what has no outputs.
+    pub(crate) const fn core_mut(&mut self) -> &mut M {
+        &mut self.core
     }
 
     /// Lets the machine take a step of its own, and performs its outputs.
@@ -741,7 +741,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                         clocks.or_else(|| self.stall(now.mono))
                     }
                     diagnostics::READY => Some(self.readiness(now).into_answer()),
-                    diagnostics::FIGURES => Some(self.figures(now)),
+                    diagnostics::FIGURES => Some(self.figures(now, io)),
                     diagnostics::UNUSED => self.observer.unused(),
                     diagnostics::DEGRADED if self.is_alone(now) => {
                         self.core.answer(number).or_else(|| Some(OLD_STATE.to_owned()))
@@ -1159,7 +1159,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     }
 
     /// The figures of this node, one in each line.
-    fn figures(&self, now: Now) -> String {
+    fn figures(&self, now: Now, io: &impl Io) -> String {
         let replica = self.core.replica();
         let state = replica.state().figures().into_iter().chain(self.core.figures());
         let state = state.map(|(name, value)| (name.to_owned(), value));
@@ -1168,7 +1168,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let rules = self.agreement.as_ref().zip(replica.state().rules_number());
         let state = state
             .chain(rules.into_iter().flat_map(|(it, rules)| it.standing(rules).figures(&node)));
-        let all = state.chain(self.observer.figures(now, replica, &self.book));
+        let all = state.chain(self.observer.figures(now, replica, &self.book)).chain(io.figures());
         all.map(|(name, value)| format!("{name} {value}\n")).collect()
     }
 

@@ -6,7 +6,8 @@
 //! 3. A copy that knows no other member may be from before they joined. So it waits [`ALONE`] for them to connect.
 
 use super::{Founding, GroupRecord, WARNING};
-use crate::disk::origin::{self, IF_NEWEST};
+use crate::disk::origin::IF_NEWEST;
+use crate::storage::records::Record;
 use crate::wire::address_book::Book;
 use quorate::id::{EntryId, Index, Members, NodeId};
 use quorate::time::{Instant, Span};
@@ -70,7 +71,7 @@ impl GroupRecord {
         } else if last < newest {
             (Founding::Follows(newest), format!("a leader has sent it entry {}", newest.index))
         } else {
-            origin::accept(&copied.folder);
+            self.to_write.push(Record::CopyAccepted);
             let why = match book.others().next() {
                 Some(_) => {
                     "is used because every other member has accepted it; if older folders were put back on all nodes, run \

@@ -27,25 +27,30 @@
 //!
 //! The record is kept in the file `group` of the data folder. If it is lost, the node learns it again.
 
+mod away;
 mod copy;
+mod first_frame;
 mod inquiries;
 mod link;
 pub(crate) mod rivals;
 
+pub use first_frame::{FirstAnswer, Peer, Received};
 pub use link::{Ends, Gone, NoLink, linked};
 
-use crate::legacy::link_log::Away;
 use crate::logging::{Level, Line};
-use crate::storage::group_file::{Kept, Remembered, Surroundings, decode, encode};
+use crate::storage::group_file::{Kept, Remembered, decode, encode};
+use crate::storage::records::Record;
 use crate::wire::address_book::{Book, Entry};
 use crate::wire::introduction::{Answer, Description, Refusal, Run};
 use crate::wire::protocol::{Hello, Welcome};
+use away::Away;
 use quorate::id::{EntryId, Index, Members, NodeId, Slot};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use quorate::time::{Instant, Span};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::net::SocketAddr;
 
 /// How long a founder waits for the other founders once a majority of them has accepted it.
 const PATIENCE: Span = Span::secs(3);
@@ -78,8 +83,11 @@ pub(crate) enum Founding {
 /// What a node knows of its group.
 #[derive(Debug)]
 pub(crate) struct GroupRecord {
-    /// Without surroundings nothing is kept, and no introduction is compared.
-    host: Option<Box<dyn Surroundings>>,
+    /// If not, nothing is kept, and no introduction is compared.
+    is_used: bool,
+    /// What is to be written, and what is to be logged, until the host takes it.
+    pub(crate) to_write: Vec<Record>,
+    pub(crate) to_log: Vec<Line>,
     me: Description,
     kept: Kept,
     /// Whether the node still asks whether the group exists.
@@ -117,6 +125,8 @@ pub(crate) struct GroupRecord {
     own_address: Option<Address>,
     /// The members to which there is no connection. The event loop may connect anew to a member that is away.
     away: BTreeMap<NodeId, Away>,
+    /// The members that this node last reached at another address than the address book has.
+    moved: BTreeMap<NodeId, SocketAddr>,
 }
 
 /// The answers to a founder that asks.
@@ -140,7 +150,10 @@ impl GroupRecord {
             last: EntryId::ZERO,
         };
         Self {
-            host: None,
+            is_used: false,
+            to_write: Vec::new(),
+            to_log: Vec::new(),
+            moved: BTreeMap::new(),
             me,
             kept: Kept::default(),
             asks: None,
@@ -168,9 +181,9 @@ impl GroupRecord {
 
     /// The record of a node that starts. `me` says whether its log holds anything, and contains a random
     /// number as the identity, which counts if the node must make one.
-    pub(crate) fn open(host: Box<dyn Surroundings>, since: Index, mut me: Description) -> Self {
+    pub(crate) fn open(file: Option<Vec<u8>>, since: Index, mut me: Description) -> Self {
         // A founder whose group did not exist yet begins anew.
-        let kept = host.read().and_then(decode).unwrap_or_default();
+        let kept = file.and_then(decode).unwrap_or_default();
         let number = me.identity;
         me.is_founded |= since > Index::ZERO || kept.identity.is_some();
         let kept = if me.is_founded { kept } else { Kept::default() };
@@ -181,7 +194,7 @@ impl GroupRecord {
             }
         }
         let asks = (!me.is_founded).then(Asking::default);
-        let mut record = Self { host: Some(host), kept, asks, ..Self::unused(me.node, me.slot) };
+        let mut record = Self { is_used: true, kept, asks, ..Self::unused(me.node, me.slot) };
         record.reached = since;
         (record.me, record.number) = (me, number);
         record.keep_identity();
@@ -371,7 +384,7 @@ impl GroupRecord {
         }
         self.records += 1;
         if self.is_stale && self.records >= KEEP {
-            self.keep();
+            self.write(Record::Progress);
         }
     }
 
@@ -387,7 +400,7 @@ impl GroupRecord {
         peer: Option<&Description>,
         knows_me: bool,
     ) -> Result<(), Refusal> {
-        let Some(peer) = peer.filter(|_| self.host.is_some()) else { return Ok(()) };
+        let Some(peer) = peer.filter(|_| self.is_used) else { return Ok(()) };
         let (mine, theirs) = (self.me.identity, peer.identity);
         let differs = mine.is_some() && theirs.is_some() && mine != theirs;
         let is_known = knows_me && knows(book, peer.node);
@@ -421,7 +434,7 @@ impl GroupRecord {
         from: MemberId,
         peer: Option<&Description>,
     ) -> Result<(), Refusal> {
-        if self.host.is_none() {
+        if !self.is_used {
             return Ok(());
         }
         let known = self.kept.peers.get(&from.node).copied();
@@ -483,6 +496,7 @@ impl GroupRecord {
         if ends.is_inquiry() {
             return Err(self.hear_inquired(book, ends, answer));
         }
+        self.moved.remove(&ends.to);
         self.note_answer(ends.to);
         self.note_stranger(ends.to, answer);
         let Some(refusal) = &answer.refusal else {
@@ -518,6 +532,7 @@ impl GroupRecord {
             self.copied.iter_mut().for_each(|it| it.told_by(ends.to, EntryId::ZERO));
             return Err(NoLink::Silent);
         }
+        self.moved.remove(&ends.to);
         self.note_answer(ends.to);
         if matches!(welcome, Welcome::Here { .. }) {
             self.accepted(ends.to);
@@ -692,21 +707,8 @@ impl GroupRecord {
     }
 
     /// Logs a line that an operator should look at.
-    pub(crate) fn say(&self, line: &str) {
-        self.put(&Line::new(Level::Warn, line).by(self.me.node.node));
-    }
-
-    /// The members to which there is no connection.
-    pub(crate) fn away(&mut self) -> &mut BTreeMap<NodeId, Away> {
-        &mut self.away
-    }
-
-    /// Logs a line with its level.
-    pub(crate) fn put(&self, line: &Line) {
-        match &self.host {
-            Some(host) => host.put(line),
-            None => line.log(),
-        }
+    pub(crate) fn say(&mut self, line: &str) {
+        self.to_log.push(Line::new(Level::Warn, line).by(self.me.node.node));
     }
 
     fn keep_identity(&mut self) {
@@ -726,9 +728,14 @@ impl GroupRecord {
     }
 
     fn keep(&mut self) {
+        self.write(Record::Group);
+    }
+
+    fn write(&mut self, as_record: fn(Vec<u8>) -> Record) {
         (self.records, self.is_stale) = (0, false);
-        let Some(host) = self.host.as_ref().filter(|_| !self.is_closed) else { return };
-        host.write(&encode(&self.kept));
+        if self.is_used && !self.is_closed {
+            self.to_write.push(as_record(encode(&self.kept)));
+        }
     }
 }
 

@@ -1,5 +1,4 @@
 use super::*;
-use crate::storage::group_file::DataFolder;
 use crate::wire::address_book::Page;
 use crate::wire::introduction::stored;
 use crate::wire::state_limits;
@@ -10,7 +9,6 @@ use quorate::id::{GroupId, Members, Term};
 struct Node {
     record: GroupRecord,
     book: Book,
-    _folder: tempfile::TempDir,
 }
 
 fn member_id(node: u64, incarnation: u64) -> MemberId {
@@ -47,14 +45,12 @@ fn node(id: u64, founders: &[u64], known: Option<u64>, incarnation: u64, identit
         run: Run { starts: 1, number: identity },
         last,
     };
-    let folder = tempfile::tempdir().unwrap();
     let book = Book::new((me, slot, Index::ZERO), Address::default(), BTreeMap::new(), page);
-    let mut record =
-        GroupRecord::open(Box::new(DataFolder(folder.path().into())), Index::ZERO, description);
+    let mut record = GroupRecord::open(None, Index::ZERO, description);
     if known.is_some() {
         record.lead();
     }
-    Node { record, book, _folder: folder }
+    Node { record, book }
 }
 
 /// Lets a node introduce itself to another one.
@@ -167,7 +163,8 @@ fn members_that_know_each_other_agree_on_the_smaller_identity() {
     let [mut a, mut b] = [(1, 20), (2, 10)].map(|(id, it)| node(id, &ALL, Some(7), 7, it));
     connect(&mut a, &mut b).unwrap();
     assert_eq!((a.record.me().identity, b.record.me().identity), (Some(10), Some(10)));
-    let kept = a.record.host.as_ref().unwrap().read().and_then(decode).unwrap();
+    let Some(Record::Group(bytes)) = a.record.to_write.pop() else { panic!("it is not written") };
+    let kept = decode(bytes).unwrap();
     assert_eq!(kept.identity, Some(10), "for the next start");
 }
 

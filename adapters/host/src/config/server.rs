@@ -1,0 +1,44 @@
+//! Reads the file of any kind of node.
+
+use super::council::ConfigError;
+use super::settings::{self, Settings};
+use super::{Config, Error, cluster, council, hybrid, is_of_council};
+use std::path::Path;
+
+/// What a configuration file says. Each kind of node has a function in [`Builder`](crate::server::Builder) with its name.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum ServerConfig {
+    /// A node of a group that tolerates crashes.
+    Raft(Config, Settings),
+    /// A node of a group with Raft and PBFT.
+    Hybrid(Box<hybrid::Config>, Settings),
+    /// A member of a group with PBFT alone. Its file says nothing of the settings, so they are the default.
+    Council(council::Config, Settings),
+    /// A node with many groups.
+    Cluster(cluster::Config),
+}
+
+impl ServerConfig {
+    /// Reads a configuration file, and the files that it names.
+    ///
+    /// # Errors
+    /// [`ConfigError`], which names the file and the line.
+    pub fn load(path: &Path) -> Result<Self, ConfigError> {
+        if is_of_council(path) {
+            return council::Config::load(path).map(|it| Self::Council(it, Settings::default()));
+        }
+        Self::of_node(path).map_err(|error| ConfigError(error.to_string()))
+    }
+
+    fn of_node(path: &Path) -> Result<Self, Error> {
+        let (config, settings) = settings::load(path)?;
+        if let Some(config) = cluster::Config::load(path)? {
+            return Ok(Self::Cluster(config));
+        }
+        Ok(match hybrid::Config::load(path)? {
+            Some(config) => Self::Hybrid(Box::new(config), settings),
+            None => Self::Raft(config, settings),
+        })
+    }
+}

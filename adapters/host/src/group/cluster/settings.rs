@@ -1,0 +1,130 @@
+//! What the groups of a node have in common, and how one of them is opened.
+
+use super::directory::{DIRECTORY, Directory};
+use super::slots;
+use super::state::{CommandOf, State};
+use crate::config::cluster::Place;
+use crate::service::{Service, rules};
+use crate::storage::shared_log::Image;
+use crate::storage::store::OpenError;
+use crate::wire::protocol::LogWrite;
+use quorate::id::{GroupId, Index, Members, NodeId, Slot};
+use quorate::limits::Limits;
+use quorate::membership::roster;
+use quorate::node::Node;
+use quorate::replica::{self, Replica};
+use quorate::rng::Rng;
+use quorate::time::Span;
+use quorate::{hlc, raft};
+use std::fmt;
+
+/// The limits of each group. They are lower than those of a single group, because the memory of a node is divided among
+/// its groups. A group makes a snapshot when its log has half of the entries.
+pub const LIMITS: Limits = Limits {
+    runs: 64,
+    configurations: 8,
+    entries: 2_048,
+    batch: 256,
+    window: 1_024,
+    sessions: 1_024,
+    ..quorate::limits::SERVER
+};
+
+/// What the groups of a node have in common.
+pub struct Settings<S> {
+    pub(crate) me: NodeId,
+    /// All nodes, in the order of the configuration file.
+    pub(crate) nodes: Vec<Place>,
+    /// The nodes that were replaced, in order.
+    pub(crate) replaced: Vec<NodeId>,
+    /// The nodes by their slots.
+    pub(crate) slots: Vec<Option<NodeId>>,
+    pub(crate) election_timeout: Span,
+    pub(crate) limits: Limits,
+    /// The lines about the keys of the file that have no effect.
+    pub(crate) unused: Vec<String>,
+    pub(crate) boot: u64,
+    /// From which each group draws its election timeouts, together with its number.
+    pub(crate) seed: u64,
+    pub(crate) state: Box<dyn Fn() -> S + Send>,
+}
+
+impl<S> fmt::Debug for Settings<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Settings").field("me", &self.me).finish_non_exhaustive()
+    }
+}
+
+impl<S: Service> Settings<S> {
+    /// The nodes by their slots.
+    pub(crate) fn slots(&self) -> impl Iterator<Item = (Slot, NodeId)> + Clone {
+        (0..).map(Slot::new).zip(&self.slots).filter_map(|(slot, node)| Some((slot, (*node)?)))
+    }
+
+    /// The slots for [`Node::open`] and [`Node::assign_slots`].
+    pub(crate) fn assignment(&self) -> &[Option<NodeId>] {
+        &self.slots
+    }
+
+    /// The node that has a slot.
+    pub(crate) fn place(&self, slot: Slot) -> Option<&Place> {
+        let node = (*self.slots.get(slot.position())?)?;
+        self.nodes.iter().find(|it| it.node == node)
+    }
+
+    /// Takes into account that nodes were replaced.
+    pub(crate) fn replace(&mut self, replaced: &[NodeId]) {
+        let nodes: Vec<_> = self.nodes.iter().map(|it| it.node).collect();
+        self.slots = slots(&nodes, replaced);
+        self.replaced = replaced.to_vec();
+    }
+
+    /// Opens a group: one that begins, or one from the log.
+    pub(crate) fn open(
+        &self,
+        node: &mut Node<State<S>>,
+        group: GroupId,
+        image: Option<Image>,
+    ) -> Result<(), OpenError> {
+        let replica = self.recover(group, image.unwrap_or_default())?;
+        node.open(group, replica, self.assignment())
+            .map_err(|refused| OpenError::Groups(refused.to_string()))
+    }
+
+    fn recover(&self, group: GroupId, image: Image) -> Result<Replica<State<S>>, OpenError> {
+        let me = self.slots().find(|it| it.1 == self.me).map_or(Slot::new(u8::MAX), |it| it.0);
+        let config = replica::Config {
+            raft: raft::Config {
+                me,
+                voters: Members::first(self.nodes.len()),
+                since: Index::ZERO,
+                boot: self.boot,
+                seed: Rng::new(self.seed ^ group.number()).draw(),
+                election_timeout: self.election_timeout,
+                // A group that gets a command every 100 ms would otherwise send as many heartbeats as appends.
+                heartbeat: self.election_timeout.divided(3),
+                clock_drift: None,
+                promotion_lag: Some(self.limits.batch as u32),
+                rests: true,
+                limits: self.limits,
+            },
+            clock: hlc::Config::default(),
+            roster: roster::Config::default(),
+        };
+        let state = match group {
+            DIRECTORY => State::Directory(Directory::default()),
+            _ => State::Service(rules::at_first((self.state)())),
+        };
+        let Image { snapshot, records } = image;
+        let snapshot = snapshot.as_ref().map(|(snapshot, bytes)| (*snapshot, &bytes[..]));
+        let mut replica = Replica::recover(config, state, snapshot).map_err(OpenError::Recover)?;
+        for record in records {
+            let writes: Vec<LogWrite<CommandOf<S>>> =
+                postcard::from_bytes(&record).map_err(|_| OpenError::Record)?;
+            for (write, entries) in writes {
+                replica.replay(&write, &entries).map_err(OpenError::Recover)?;
+            }
+        }
+        Ok(replica)
+    }
+}

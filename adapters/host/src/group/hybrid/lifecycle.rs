@@ -1,0 +1,95 @@
+//! When a member of a hybrid group must end, and what it writes down for its next start.
+
+use super::{Generation, GroupHolder, MEMBERS_CHANGED, Member};
+use crate::group::Stopped;
+use crate::group::raft::member::Host;
+use crate::service::Service;
+use crate::signing::words::REPLACE;
+use crate::storage::records::Record;
+use quorate::codec::Codec;
+use quorate::time::{Instant, Now, Span};
+
+/// How long a node stays in a council that has ended, so that the other members get there too.
+const STAYS: Span = Span::millis(500);
+/// A smaller change of how far the group's time is held back is not written. The time catches up by so much in 100 s.
+const PRECISION: Span = Span::millis(25);
+/// What a node says once it was removed.
+const REMOVED: &str = "this node is no member any more; stop it once `quorate status` shows that the others take part in the newest epoch";
+
+/// How a node follows a change of the members.
+enum Succession {
+    /// The members have not changed.
+    None,
+    /// The next members take part from then on.
+    At(Instant, Box<Generation>),
+    /// This node is no member any more. It serves those that lack something until it is stopped.
+    Removed,
+}
+
+/// What a node has written down, and which members come next.
+pub(crate) struct Lifecycle {
+    succession: Succession,
+    held_back: Span,
+}
+
+impl Lifecycle {
+    /// `held_back` is what the record says.
+    pub(crate) const fn new(held_back: Span) -> Self {
+        Self { succession: Succession::None, held_back }
+    }
+
+    /// When the node leaves its council.
+    pub(crate) const fn deadline(&self) -> Option<Instant> {
+        match self.succession {
+            Succession::At(at, _) => Some(at),
+            Succession::None | Succession::Removed => None,
+        }
+    }
+
+    /// A [`Search`](super::Search) has found that the members have changed.
+    pub(crate) fn found(&mut self, now: Instant, generation: Box<Generation>) {
+        self.succession = Succession::At(now, generation);
+    }
+
+    /// Before a turn: ends a member that must not take part.
+    pub(crate) fn check<S: Service<Command: Codec>, M, H>(
+        member: &Member<S, M, H>,
+    ) -> Result<(), Stopped> {
+        if member.council.has_lost_disk() {
+            return Err(Stopped::for_good(format!(
+                "this node has taken part before, but its log is empty: its data were lost, and it must not go on as it is; {REPLACE}"
+            )));
+        }
+        member.council.failure_to_join().map_or(Ok(()), |failed| Err(failed.into()))
+    }
+
+    /// After a turn, and before its effects are performed. Returns a line for the log, if there is one.
+    pub(crate) fn follow<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host>(
+        &mut self,
+        now: Now,
+        member: &mut Member<S, M, H>,
+    ) -> Result<Option<&'static str>, Stopped> {
+        let held_back = member.group().replica().held_back(now);
+        let mut write = |record| member.council.records().put(record).map_err(|it| Stopped(it.0));
+        if self.held_back.as_micros().abs_diff(held_back.as_micros()) >= PRECISION.as_micros() {
+            write(Record::HeldBack(held_back))?;
+            self.held_back = held_back;
+        }
+        match &self.succession {
+            Succession::At(at, generation) if now.mono >= *at => {
+                write(generation.record())?;
+                return Err(Stopped(MEMBERS_CHANGED.to_owned()));
+            }
+            Succession::At(..) | Succession::Removed => return Ok(None),
+            Succession::None => {}
+        }
+        let Some(generation) = member.next_generation() else { return Ok(None) };
+        member.tell(&generation);
+        if generation.members().contains(member.council.council().pbft().config().me) {
+            self.succession = Succession::At(now.mono.after(STAYS), Box::new(generation));
+            return Ok(None);
+        }
+        self.succession = Succession::Removed;
+        Ok(Some(REMOVED))
+    }
+}

@@ -1,0 +1,276 @@
+//! A node's member of a Raft group: the driver, and the rules that say when the member may take part and when it must end.
+
+use super::driver::{Core, Driver, Event, Io};
+use super::record::{Founding, Gone, GroupRecord};
+use crate::config::hybrid;
+use crate::group::Stopped;
+use crate::logging::{Level, Line};
+use crate::observer::Observed;
+use crate::service::Service;
+use crate::storage::store::{DiskFailed, Done};
+use crate::wire::address_book::Book;
+use crate::wire::diagnostics::IDENTITY;
+use crate::wire::frame::{self, Kind};
+use crate::wire::protocol::{Ask, Reply, Request};
+use crate::wire::report::{KeyHashes, Report};
+use quorate::codec::digest;
+use quorate::id::{EntryId, GroupId, NodeId};
+use quorate::membership::roster::MemberId;
+use quorate::raft::Message;
+use quorate::replica::Output;
+use quorate::time::{Instant, Now, Span};
+use std::ops::DerefMut;
+
+/// How often a founder that still asks the other founders checks their answers.
+const CHECK: Span = Span::millis(20);
+/// How often a leader records how much its followers have stored.
+const RECORD: Span = Span::millis(100);
+
+/// What a member needs beside the effects of its driver.
+pub(crate) trait Host: Io {
+    /// What the node knows of its group.
+    fn record(&mut self) -> impl DerefMut<Target = GroupRecord>;
+    /// Connects to the nodes that the record wants to hear from, and to no other nodes that are no members.
+    fn inquire(&mut self, book: &Book);
+    /// Connects anew to all members, because this node has something else to say about itself.
+    fn reconnect(&mut self, book: &Book);
+}
+
+/// What has happened since the last turn.
+pub(crate) struct Inbox<S: Service> {
+    pub(crate) events: Vec<Event<S>>,
+    /// Set if other members say that this node is no longer a member.
+    pub(crate) gone: Option<Gone>,
+    failure: Option<DiskFailed>,
+}
+
+impl<S: Service> Inbox<S> {
+    pub(crate) const fn new() -> Self {
+        Self { events: Vec::new(), gone: None, failure: None }
+    }
+
+    /// Adds a report of the disk.
+    pub(crate) fn written(&mut self, report: Result<Vec<Done>, DiskFailed>) {
+        match report {
+            Ok(done) => self.events.extend(done.into_iter().map(Event::Disk)),
+            Err(failed) => {
+                self.events.push(Event::DiskFailed);
+                self.failure = Some(failed);
+            }
+        }
+    }
+}
+
+/// A member with its host.
+pub(crate) struct Member<S: Service, M, H> {
+    pub(crate) driver: Driver<S, M>,
+    pub(crate) host: H,
+    group: GroupId,
+    /// Set while the node waits for the answers of others, as a founder does: when to check them. Until then
+    /// the replica receives no tick and no message, so it votes for no member and elects none.
+    asks: Option<Instant>,
+    /// Set if the replica receives messages meanwhile, but no request for a vote from a log that is older than this entry.
+    follows: Option<EntryId>,
+    /// Until when the replica receives no messages because not all members have answered this node's introduction:
+    /// one of them may remember that its data is older than it was, and then it must not vote. Set in the first
+    /// turn.
+    introduces: Option<Option<Instant>>,
+    /// When the record of the group is next updated.
+    record_at: Instant,
+    keys: KeyHashes,
+}
+
+impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
+    /// The member of a node that starts.
+    pub(crate) fn new(group: GroupId, driver: Driver<S, M>, mut host: H) -> Self {
+        host.members(driver.book());
+        let asks = host.record().asks().then_some(Instant::ORIGIN);
+        let (follows, introduces, record_at) = (None, Some(None), Instant::ORIGIN);
+        Self { driver, host, group, asks, follows, introduces, record_at, keys: KeyHashes::new() }
+    }
+
+    /// Tells clients the keys of the members as the identity of a group that tolerates lying members.
+    pub(crate) fn identified_by_keys(mut self, config: &hybrid::Config) -> Self {
+        let ids = config.node.member_ids();
+        for member in &config.council.members {
+            let hash = digest(member.key.trim().to_lowercase().as_bytes());
+            self.keys.extend(ids.get(usize::from(member.slot)).map(|id| (NodeId::new(*id), hash)));
+        }
+        self
+    }
+
+    /// Lets the machine take a step of its own, and performs its outputs.
+    pub(crate) fn step_core<T>(&mut self, step: impl FnOnce(&mut M, &mut Vec<Output>) -> T) -> T {
+        self.driver.step_core(&mut self.host, step)
+    }
+
+    /// As [`step_core`](Self::step_core), for a step with events.
+    pub(crate) fn step_observed<T>(
+        &mut self,
+        now: Now,
+        step: impl FnOnce(&mut M, &mut Observed<'_>) -> T,
+    ) -> T {
+        self.driver.step_observed(now, &mut self.host, step)
+    }
+
+    /// When to call [`turn`](Self::turn) even if nothing happens.
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.asks.or_else(|| self.driver.deadline())
+    }
+
+    /// What the node tells a client about its group. `None` if it keeps no identity.
+    pub(crate) fn report(&mut self) -> Option<Report> {
+        let last = self.driver.replica().raft().log().last().index;
+        self.host.record().report(self.driver.book(), &self.keys, last)
+    }
+
+    /// Handles all events that wait, and sends a tick to the replica if its deadline has passed. Returns `false` once the node has
+    /// left its group, or was asked to stop and may.
+    pub(crate) fn turn(&mut self, now: Now, inbox: &mut Inbox<S>) -> Result<bool, Stopped> {
+        let goes_on = self.handle(now, inbox);
+        if goes_on != Ok(true)
+            && let Some(line) = self.driver.core().farewell()
+        {
+            self.host.log(&Line::new(Level::Warn, line).by(self.driver.book().me().node));
+        }
+        goes_on
+    }
+
+    fn handle(&mut self, now: Now, inbox: &mut Inbox<S>) -> Result<bool, Stopped> {
+        // Another member may have said in an earlier run that this node must not run.
+        if (self.introduces == Some(None) || inbox.gone.is_some())
+            && let Some(why) = self.host.record().outdated()
+        {
+            return Err(Stopped::for_good(why));
+        }
+        self.found(now)?;
+        match inbox.gone {
+            None => {}
+            Some(Gone::Left) => return Ok(false),
+            Some(Gone::Outlived(by)) => {
+                let why =
+                    format!("a later incarnation of this node ({by}) is a member; the node stops");
+                return Err(Stopped::for_good(why));
+            }
+        }
+        let (may_listen, events) = (self.may_listen(now), &mut inbox.events);
+        events.retain(|it| {
+            (may_listen || !it.is_message()) && !self.is_too_early(it) && !self.reports(it)
+        });
+        // Check the deadline after collecting the messages, and tick last: a message may have moved it.
+        if self.asks.is_none() && self.deadline().is_some_and(|at| at <= now.mono) {
+            events.push(Event::Tick);
+        }
+        events.extend(self.update_record(now));
+        self.driver.take(now, events.drain(..), &mut self.host);
+        self.follow_identity();
+        if let Some(failed) = inbox.failure.take() {
+            return Err(failed.into());
+        }
+        if let Some(why) = self.driver.replica().raft().stopped() {
+            return Err(Stopped::of_machine("the replica", why));
+        }
+        Ok(!self.driver.book().have_left() && !self.driver.has_handed_over(now.mono))
+    }
+
+    /// Checks whether a node that waits may take part in elections.
+    fn found(&mut self, now: Now) -> Result<(), Stopped> {
+        if self.asks.is_some() {
+            let last = self.driver.replica().raft().log().last();
+            let admission = self.host.record().admission(now.mono, self.driver.book(), last);
+            (self.asks, self.follows) = match admission {
+                Founding::Asks => (Some(now.mono.after(CHECK)), None),
+                Founding::Follows(newest) => (Some(now.mono.after(CHECK)), Some(newest)),
+                Founding::TakesPart => (None, None),
+                Founding::Refused(why) => return Err(Stopped::for_good(why)),
+            };
+        }
+        Ok(())
+    }
+
+    /// Whether the replica may receive messages. After an election timeout it may, although a member that does not
+    /// run has not answered.
+    pub(crate) fn may_listen(&mut self, now: Now) -> bool {
+        if let Some(until) = &mut self.introduces {
+            let timeout = self.driver.replica().raft().config().election_timeout;
+            let until = *until.get_or_insert(now.mono.after(timeout));
+            if now.mono >= until || self.host.record().was_answered_by_all(self.driver.book()) {
+                self.introduces = None;
+            }
+        }
+        (self.asks.is_none() || self.follows.is_some()) && self.introduces.is_none()
+    }
+
+    /// Whether this event would let the replica campaign or vote before it may.
+    fn is_too_early(&self, event: &Event<S>) -> bool {
+        match (event, self.follows) {
+            (Event::Tick, _) => self.asks.is_some(),
+            (Event::Member(_, it), Some(newest)) => matches!(
+                it.header.message,
+                Message::PreVote { last, .. } | Message::Vote { last, .. } if last < newest
+            ),
+            _ => false,
+        }
+    }
+
+    /// Answers a client that asks for the identity of the group, which the driver does not know. Returns whether it has.
+    #[inline]
+    fn reports(&mut self, event: &Event<S>) -> bool {
+        let Event::Request(connection, Request { number: IDENTITY, ask: Ask::Status }) = event
+        else {
+            return false;
+        };
+        let reply = self.report().map(|it| Reply::<(), ()> { number: IDENTITY, body: it.answer() });
+        let frame = reply.and_then(|it| frame::encode(Kind::Reply, self.group, &it).ok());
+        frame.map(|it| self.host.reply(*connection, it)).is_some()
+    }
+
+    /// Records how much the followers have stored, and returns this node's address if others reach it at another
+    /// one than the roster says.
+    fn update_record(&mut self, now: Now) -> Option<Event<S>> {
+        let raft = self.driver.replica().raft();
+        if !raft.leads() || now.mono < self.record_at {
+            return None;
+        }
+        self.record_at = now.mono.after(RECORD);
+        let book = self.driver.book();
+        let stored = raft.peers().filter_map(|(slot, peer)| {
+            let entry = book.entry(slot)?;
+            let id = MemberId { node: entry.node, incarnation: entry.incarnation? };
+            Some((id, EntryId::new(raft.log().term_at(peer.matched)?, peer.matched)))
+        });
+        let mut record = self.host.record();
+        record.stored(stored);
+        let (_, member) = self.driver.replica().roster().find(book.me())?;
+        let address = record.take_own_address()?;
+        (member.address != address).then(|| Event::Introduced(book.slot(), book.me(), address))
+    }
+
+    /// Tells the record whether the group exists, and introduces this node again if its identity has changed.
+    fn follow_identity(&mut self) {
+        let raft = self.driver.replica().raft();
+        let mut record = self.host.record();
+        if raft.log().last() > EntryId::ZERO {
+            record.log_has_entries(|| {
+                let leader = raft.leader().filter(|slot| *slot != raft.config().me)?;
+                self.driver.book().entry(leader).map(|entry| entry.node)
+            });
+        }
+        if raft.leads() {
+            record.lead();
+        }
+        record.follow(raft.log().last(), raft.leader().is_some());
+        let (has_changed, newer) = (record.take_change(), record.take_newer());
+        let asks_others = record.take_change_of_inquiries();
+        drop(record);
+        if asks_others {
+            self.host.inquire(self.driver.book());
+        }
+        for (slot, entry) in newer {
+            self.driver.expect(slot, entry, &mut self.host);
+        }
+        if has_changed {
+            self.host.reconnect(self.driver.book());
+        }
+    }
+}

@@ -1,0 +1,494 @@
+//! Recovers a node of any kind from its data folder, and makes its server.
+
+use super::connections::{Connections, Port};
+use super::dialer::Links;
+use super::disks::Disks;
+use super::handshake::cluster::Nodes;
+use super::handshake::signed::Signed;
+use super::handshake::signed_links::SignedLinks;
+use super::kind::Node;
+use super::kind::cluster::ClusterNode;
+use super::kind::council::{CouncilLog, CouncilNode};
+use super::kind::hybrid::HybridNode;
+use super::kind::raft::RaftNode;
+use super::{ConnectionId, Io, Listener, Output, Phase, Server};
+use crate::client::session::KnownGroup;
+use crate::clock::Pulse;
+use crate::config::settings::Settings;
+use crate::config::{self, Config};
+use crate::disk::{self, log::Options};
+use crate::group::cluster::admission::Admission;
+use crate::group::council::{self, Beginning};
+use crate::group::degraded::{Alone, Degradable, Merging};
+use crate::group::hybrid::listing::Tables;
+use crate::group::hybrid::{self, Lifecycle, Search};
+use crate::group::raft::driver::Driver;
+use crate::group::raft::member::Member;
+use crate::group::raft::outputs::Outputs;
+use crate::group::raft::record::GroupRecord;
+use crate::logging::Logger;
+use crate::observer::recording::Recorder;
+use crate::service::Service;
+use crate::signing::words::Names;
+use crate::start::{self, StartError};
+use crate::storage::platform::{Os, Platform};
+use crate::storage::records::Outbox;
+use crate::storage::store::OpenError;
+use crate::storage::{divergence, shared_log};
+use crate::tls::Identity;
+use crate::wire::address_book::{Book, written};
+use quorate::codec::Codec;
+use quorate::group::{Mergeable, degraded};
+use quorate::id::{GroupId, NodeId};
+use quorate::replica::Replica;
+use quorate::time::{Instant, Now};
+use std::fmt;
+use std::path::Path;
+use std::sync::Arc;
+
+type Opened = Result<(Server, Vec<Listener>), StartError>;
+type Merged<S> = Result<Box<dyn Merging<S>>, OpenError>;
+type Merge<S, P> = fn(&P, (&Path, degraded::Config), &Replica<S>, &mut Disks) -> Merged<S>;
+type Open<S, P> = Box<dyn FnOnce(Choices<S, P>, &P, Now) -> Opened + Send>;
+
+/// Makes a [`Server`]. There is one function for each kind of node, so a program contains only the kinds that it runs.
+///
+/// ```no_run
+/// use quorate_host::config::settings;
+/// use quorate_host::server::Builder;
+/// use quorate_host::service::{data::Beside, lease::table};
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let (config, settings) = settings::load("node.toml".as_ref())?;
+/// let builder = Builder::raft(config, settings, Beside::new(table())).mergeable();
+/// // Pass it to `quorate_std::Node::run`, to `quorate_tokio::Node::run`, or open it for a runtime of your own:
+/// let (server, listeners) = builder.open(quorate_host::clock::Clock::default().now())?;
+/// # Ok(())
+/// # }
+/// ```
+pub struct Builder<S: Service, P = Os> {
+    open: Open<S, P>,
+    choices: Choices<S, P>,
+}
+
+/// What the methods of the builder have added.
+struct Choices<S: Service, P> {
+    merge: Option<Merge<S, P>>,
+    recorder: Option<Recorder>,
+    logger: Option<Logger>,
+    council_liar: Option<council::PacketRewriter>,
+    hybrid_liar: Option<hybrid::PacketRewriter<S::Command>>,
+}
+
+/// What clients in the node's process need to reach its group.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Contact {
+    /// The addresses of all nodes, this node's own first.
+    pub nodes: Vec<String>,
+    /// The group. For a node with many groups it is group 1.
+    pub group: GroupId,
+    /// The node's certificate.
+    pub identity: Option<Identity>,
+    /// What its clients know of the group.
+    pub known: KnownGroup,
+    /// The configuration, if the group has Raft and PBFT.
+    pub hybrid: Option<config::hybrid::Config>,
+}
+
+impl Contact {
+    fn new(nodes: Vec<String>, group: GroupId, identity: Option<Identity>) -> Self {
+        Self { nodes, group, identity, known: KnownGroup::default(), hybrid: None }
+    }
+
+    fn of(book: &Book, group: GroupId, identity: Option<Identity>) -> Self {
+        let others = book.others().map(|(_, entry)| entry.address.clone());
+        Self::new(std::iter::once(written(book.address())).chain(others).collect(), group, identity)
+    }
+}
+
+impl<S: Service, P> fmt::Debug for Builder<S, P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Builder").finish_non_exhaustive()
+    }
+}
+
+impl<S: Service> Builder<S> {
+    /// Recovers the node from its data folder, and locks the folder. If the folder is empty, the node begins there. This blocks.
+    ///
+    /// # Errors
+    /// [`StartError`].
+    pub fn open(self, now: Now) -> Result<(Server, Vec<Listener>), StartError> {
+        self.open_on(&Os, now)
+    }
+}
+
+impl<S: Service, P: Platform> Builder<S, P> {
+    fn new(open: impl FnOnce(Choices<S, P>, &P, Now) -> Opened + Send + 'static) -> Self {
+        let choices = Choices {
+            merge: None,
+            recorder: None,
+            logger: None,
+            council_liar: None,
+            hybrid_liar: None,
+        };
+        Self { open: Box::new(open), choices }
+    }
+
+    /// A node of a group that tolerates crashes. If `config` was read from a file with `[tls]`, the node has that certificate.
+    #[must_use]
+    pub fn raft(config: Config, settings: Settings, state: S) -> Self {
+        Self::new(move |choices, platform, now| {
+            raft(choices, platform, now, (&config, settings), state)
+        })
+    }
+
+    /// A node of a group that tolerates lying members: Raft orders its normal commands, and PBFT its critical ones. When the members
+    /// change, it stops with [`MEMBERS_CHANGED`](hybrid::MEMBERS_CHANGED), and must be started again.
+    #[must_use]
+    pub fn hybrid(config: config::hybrid::Config, settings: Settings, state: S) -> Self
+    where
+        S::Command: Codec,
+    {
+        Self::new(move |choices, platform, now| {
+            hybrid(choices, platform, now, (config, settings), state)
+        })
+    }
+
+    /// A member of a group with PBFT alone. Of the settings it uses the identity, the policy for the rules number, the pulse and
+    /// `accept_copy`.
+    #[must_use]
+    pub fn council(config: config::council::Config, settings: Settings, state: S) -> Self {
+        Self::new(move |choices, platform, now| {
+            council(choices, platform, now, (&config, settings), state)
+        })
+    }
+
+    /// A node with many groups. `state` makes the state of each new group, and must be the same on all nodes. A node that takes the
+    /// place of one that lost its data first stops with [`HAS_MOVED`](crate::group::cluster::HAS_MOVED), and must be started again.
+    #[must_use]
+    pub fn cluster(
+        config: config::cluster::Config,
+        state: impl Fn() -> S + Send + 'static,
+    ) -> Self {
+        Self::new(move |choices, platform, now| cluster(choices, platform, now, &config, state))
+    }
+
+    /// Without a quorum the node answers clients that [accept](crate::wire::degraded) old states, and takes changes that the group
+    /// merges later. For Raft and hybrid nodes.
+    #[must_use]
+    pub fn mergeable(mut self) -> Self
+    where
+        S: Mergeable,
+    {
+        self.choices.merge = Some(|platform, (data, config), replica, disks| {
+            let (store, tasks, document) =
+                divergence::open(platform, data).map_err(OpenError::Aside)?;
+            disks.add_divergence(store);
+            Ok(Box::new(Alone::new(replica, config, (tasks, document), platform.random())))
+        });
+        self
+    }
+
+    /// [Records](crate::observer::recording) the inputs of the replica, if there is a recorder. For Raft nodes.
+    #[must_use]
+    pub fn record(mut self, recorder: impl Into<Option<Recorder>>) -> Self {
+        self.choices.recorder = recorder.into();
+        self
+    }
+
+    /// Makes a council's member lie, for demonstrations and tests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lying_in_council(mut self, rewriter: Option<council::PacketRewriter>) -> Self {
+        self.choices.council_liar = rewriter;
+        self
+    }
+
+    /// Makes a hybrid node lie, for demonstrations and tests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lying_in_hybrid(mut self, rewriter: Option<hybrid::PacketRewriter<S::Command>>) -> Self {
+        self.choices.hybrid_liar = rewriter;
+        self
+    }
+
+    /// Passes the lines about the council to this function, and not to the runtime.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn logging_to(mut self, logger: Logger) -> Self {
+        self.choices.logger = Some(logger);
+        self
+    }
+
+    /// As [`open`](Builder::open), with other disks and random numbers than those of the operating system.
+    ///
+    /// # Errors
+    /// [`StartError`].
+    pub fn open_on(self, platform: &P, now: Now) -> Result<(Server, Vec<Listener>), StartError> {
+        (self.open)(self.choices, platform, now)
+    }
+}
+
+impl<S: Service, P> Choices<S, P> {
+    /// Refuses what only other kinds of node can do.
+    fn check(&self, merges: bool, records: bool) -> Result<(), StartError> {
+        let what = match (self.merge.is_some() && !merges, self.recorder.is_some() && !records) {
+            (true, _) => {
+                "only a Raft node or a hybrid one takes changes without a quorum; leave out `mergeable`"
+            }
+            (_, true) => {
+                "only a node of a group that tolerates crashes can be recorded; leave out `record`"
+            }
+            _ => return Ok(()),
+        };
+        Err(StartError::Unsupported(what))
+    }
+}
+
+/// The parts that every server has.
+fn io<P: Platform>(
+    platform: &P,
+    now: Now,
+    identity: Option<&Identity>,
+    ports: Vec<Port>,
+    disks: Disks,
+) -> Io {
+    let platform = platform.clone();
+    let links = Links::new(identity.cloned(), Arc::new(move |name| platform.resolve(name)));
+    Io {
+        now,
+        outputs: Vec::new(),
+        look_at: Instant::ORIGIN,
+        connections: Connections::new(ports),
+        links,
+        disks,
+    }
+}
+
+fn server(
+    node: Box<dyn Node>,
+    io: Io,
+    addresses: &[&String],
+    contact: Contact,
+    pulse: Option<Pulse>,
+) -> Opened {
+    let listener = |(place, address): (usize, &&String)| Listener {
+        address: (*address).clone(),
+        identity: contact.identity.clone(),
+        last: ConnectionId::first(Some(place)),
+    };
+    let listeners = addresses.iter().enumerate().map(listener).collect();
+    let pulse = pulse.map(|it| (it, Instant::ORIGIN));
+    Ok((Server { node, io, phase: Phase::Runs, deferred: None, pulse, contact }, listeners))
+}
+
+fn unusable(error: disk::Error) -> OpenError {
+    OpenError::Folder(error.into())
+}
+
+fn raft<S: Service, P: Platform>(
+    mut choices: Choices<S, P>,
+    platform: &P,
+    now: Now,
+    (config, settings): (&Config, Settings),
+    state: S,
+) -> Opened {
+    let settings = settings.complete(config).map_err(StartError::Settings)?;
+    let settings =
+        if choices.merge.is_some() { settings } else { settings.without_merging(config) };
+    let (data, group, identity) =
+        (&config.node.data, GroupId::new(config.group.id), settings.identity.as_ref());
+    let opened =
+        start::raft::open(platform, (config, &settings), state, now, choices.recorder.as_mut());
+    let (inner, store, record) = opened.map_err(StartError::Open)?;
+    let (book, syncs) = (store.book().clone(), store.syncs());
+    let mut disks =
+        Disks::new(platform, data, data).map_err(|it| StartError::Open(unusable(it)))?;
+    disks.add_log(store);
+    disks.prepare(platform, data, Options::default());
+    let alone =
+        choices.merge.map(|merge| merge(platform, (data, settings.degraded), &inner, &mut disks));
+    let core = Degradable { inner, alone: alone.transpose().map_err(StartError::Open)? };
+    let contact = Contact {
+        known: KnownGroup::of_own_node(),
+        ..Contact::of(&book, group, identity.cloned())
+    };
+    let driver = Driver::new(config, core, book).recorded_by(choices.recorder).with_syncs(syncs);
+    let mut driver = driver.with_settings(&settings).reading_short_form();
+    driver.probe();
+    let node = RaftNode::new(
+        group,
+        Member::new(group, driver, Outputs::new(record)),
+        contact.known.clone(),
+    );
+    let ports = vec![Port::unsigned(Some(group), identity, platform.connections())];
+    server(
+        Box::new(node),
+        io(platform, now, identity, ports, disks),
+        &[&config.node.listen],
+        contact,
+        settings.pulse.clone(),
+    )
+}
+
+fn hybrid<S: Service<Command: Codec>, P: Platform>(
+    choices: Choices<S, P>,
+    platform: &P,
+    now: Now,
+    (config, settings): (config::hybrid::Config, Settings),
+    state: S,
+) -> Opened {
+    choices.check(true, false)?;
+    let settings = config.complete(settings).map_err(StartError::Hybrid)?;
+    let config = if choices.merge.is_some() { config } else { config.without_merging() };
+    let opened = start::hybrid::open_on(
+        platform,
+        &config,
+        (settings.accept_copy, Outbox::Queue(Vec::new())),
+        state,
+        now,
+    );
+    let start::hybrid::Opened { core: inner, store, book, council, config, generation, held_back } =
+        opened.map_err(StartError::Hybrid)?;
+    let (data, group, identity) =
+        (&config.node.node.data, GroupId::new(config.node.group.id), settings.identity.as_ref());
+    let failed = |error| StartError::Hybrid(hybrid::StartError::Node(error));
+    let (syncs, mut disks) = (
+        store.syncs(),
+        Disks::new(platform, &config.council.data, data).map_err(|it| failed(unusable(it)))?,
+    );
+    disks.add_log(store);
+    disks.add_council(council.1);
+    disks.prepare(platform, data, Options::default());
+    let alone = choices.merge.map(|merge| {
+        merge(platform, (data, settings.degraded), inner.group().replica(), &mut disks)
+    });
+    let core = Degradable { alone: alone.transpose().map_err(failed)?, inner };
+    let contact =
+        Contact { hybrid: Some(config.clone()), ..Contact::of(&book, group, identity.cloned()) };
+
+    let (members, record) =
+        (Names(config.node.member_ids()), GroupRecord::unused(book.me(), book.slot()));
+    let mut driver =
+        Driver::new(&config.node, core, book).with_short_form().saving_commits().with_syncs(syncs);
+    driver.observer_mut().set_council(members.clone());
+    driver.observer_mut().note_unused(&config.unused);
+    driver.probe();
+    let node = Member::new(group, driver, Outputs::new(record)).identified_by_keys(&config);
+    let council =
+        council.0.with_rules_policy(settings.rules).with_probe(config.council.data.clone());
+    let member = hybrid::Member::new(group, council, node).with_tables(Tables::of(&config));
+
+    // Each port has half of the files.
+    let files = platform.connections();
+    let ports = vec![
+        Port::unsigned(Some(group), identity, files / 2),
+        Port::signed(config.council.group, identity, files),
+    ];
+    let mut io = io(platform, now, identity, ports, disks);
+    let port = Signed::new(
+        &config.council,
+        identity.cloned(),
+        member.verifier(),
+        [(); 4].map(|()| platform.random()),
+    );
+    let links = SignedLinks::open(&mut io, &config.council, identity, member.signer());
+    let log = CouncilLog {
+        name: format!("node {}", config.node.node.id),
+        members,
+        logger: choices.logger,
+    };
+    let search =
+        (config.clone(), Search::beginning_at(&config, Some(generation), platform.random()));
+    let node = HybridNode::new(
+        &io,
+        (member, Lifecycle::new(held_back)),
+        (port, links, log),
+        search,
+        choices.hybrid_liar,
+    );
+    server(
+        Box::new(node),
+        io,
+        &[&config.node.node.listen, &config.council.listen],
+        contact,
+        settings.pulse.clone(),
+    )
+}
+
+fn council<S: Service, P: Platform>(
+    choices: Choices<S, P>,
+    platform: &P,
+    now: Now,
+    (config, settings): (&config::council::Config, Settings),
+    state: S,
+) -> Opened {
+    choices.check(false, false)?;
+    let (data, identity) = (&config.data, settings.identity.as_ref());
+    let records = (settings.accept_copy, Outbox::Queue(Vec::new()));
+    let opened = start::council::open_after(platform, config, Beginning::default(), records, state);
+    let (member, store) = opened.map_err(StartError::Council)?;
+    let member = member.with_rules_policy(settings.rules).with_probe(data.clone());
+    identity.inspect(|it| it.watch(config.group, None));
+    let failed = |error: disk::Error| {
+        StartError::Council(crate::storage::council::OpenError::Folder(error.to_string()))
+    };
+    let mut disks = Disks::new(platform, data, data).map_err(failed)?;
+    disks.add_council(store);
+    let mut io = io(
+        platform,
+        now,
+        identity,
+        vec![Port::signed(config.group, identity, platform.connections())],
+        disks,
+    );
+    let port = Signed::new(
+        config,
+        identity.cloned(),
+        member.verifier(),
+        [(); 4].map(|()| platform.random()),
+    );
+    let links = SignedLinks::open(&mut io, config, identity, member.signer());
+    let log = CouncilLog {
+        name: format!("member {}", config.me),
+        members: Names::default(),
+        logger: choices.logger,
+    };
+    let node = CouncilNode::new(&io, member, (port, links, log), choices.council_liar);
+    let contact = Contact::new(vec![config.listen.clone()], config.group, identity.cloned());
+    server(Box::new(node), io, &[&config.listen], contact, settings.pulse.clone())
+}
+
+fn cluster<S: Service, P: Platform>(
+    choices: Choices<S, P>,
+    platform: &P,
+    now: Now,
+    config: &config::cluster::Config,
+    state: impl Fn() -> S + Send + 'static,
+) -> Opened {
+    choices.check(false, false)?;
+    let (data, me, mut lines) = (&config.node.data, NodeId::new(config.node.id), Vec::new());
+    let opened =
+        start::cluster::open_in(platform, config, now, state, |line| lines.push(Output::Log(line)));
+    let start::cluster::Opened { driver, log, known, life, folder } =
+        opened.map_err(StartError::Open)?;
+    let mut disks =
+        Disks::new(platform, data, data).map_err(|it| StartError::Open(unusable(it)))?;
+    disks.add_shared(platform.clone(), log, folder);
+    disks.prepare(platform, data, shared_log::options());
+    let mut io =
+        io(platform, now, None, vec![Port::unsigned(None, None, platform.connections())], disks);
+    io.outputs = lines;
+    let mut admission =
+        Admission::new(&known, config.nodes.iter().map(|it| it.node).filter(|it| *it != me));
+    admission.records = Outbox::Queue(Vec::new());
+    let node =
+        ClusterNode::new(now.mono, driver, Nodes::open(&mut io, config, known, life), admission);
+    let mut nodes = config.nodes.clone();
+    nodes.sort_by_key(|it| it.node != me);
+    let contact =
+        Contact::new(nodes.into_iter().map(|it| it.address).collect(), GroupId::new(1), None);
+    server(Box::new(node), io, &[&config.node.listen], contact, None)
+}

@@ -1,0 +1,314 @@
+//! Turns the tasks for the disk into jobs.
+//!
+//! A job owns the files that it writes, and brings them back with its result. So each log has one job at a time, its tasks keep their
+//! order on any runtime, and the tasks that arrive meanwhile share the next sync (group commit).
+
+use super::io::{Happened, Job};
+use super::{Io, Output};
+use crate::disk::log::{self, Options};
+use crate::disk::{self, Disk};
+use crate::logging::Line;
+use crate::observer::Durations;
+use crate::observer::health::{Probed, probe};
+use crate::storage::council;
+use crate::storage::divergence::{self, Outcome};
+use crate::storage::platform::Platform;
+use crate::storage::records::{Record, Records};
+use crate::storage::shared_log::{self, SharedLog};
+use crate::storage::store::{self, DiskFailed, Store};
+use quorate::id::GroupId;
+use quorate::time::{Instant, Span};
+use std::mem;
+use std::path::Path;
+use std::sync::Arc;
+
+/// The least time between two checks whether the log's next file is prepared.
+const PREPARE: Span = Span::secs(1);
+
+type Perform<T, D> = Box<dyn FnMut(Vec<T>) -> D + Send>;
+type Logged<D> = Result<D, DiskFailed>;
+
+/// The tasks of type `T` for some files. `D` is what becomes of them.
+pub(super) struct Writer<T, D> {
+    /// `None` while a job has it, or if the node has no such files.
+    perform: Option<Perform<T, D>>,
+    pub(super) waiting: Vec<T>,
+    /// When the job began, if there is one.
+    began: Option<Instant>,
+}
+
+impl<T, D> Default for Writer<T, D> {
+    fn default() -> Self {
+        Self { perform: None, waiting: Vec::new(), began: None }
+    }
+}
+
+impl<T: Send + 'static, D: Send + 'static> Writer<T, D> {
+    fn new(perform: impl FnMut(Vec<T>) -> D + Send + 'static) -> Self {
+        Self { perform: Some(Box::new(perform)), ..Self::default() }
+    }
+
+    /// Begins a job, if tasks wait and none runs. Returns whether it has.
+    fn flush(
+        &mut self,
+        now: Instant,
+        out: &mut Vec<Output>,
+        wrap: fn(Perform<T, D>, D) -> Written,
+    ) -> bool {
+        let Some(mut perform) = self.perform.take_if(|_| !self.waiting.is_empty()) else {
+            return false;
+        };
+        let tasks = mem::take(&mut self.waiting);
+        self.began = Some(now);
+        out.push(Output::Run(Job::new(move || {
+            let done = perform(tasks);
+            Happened::Written(wrap(perform, done))
+        })));
+        true
+    }
+
+    /// Takes the files back. Returns how long the job has taken.
+    fn finish(&mut self, now: Instant, perform: Perform<T, D>) -> Span {
+        self.perform = Some(perform);
+        self.began.take().map_or(Span::ZERO, |it| now.since(it))
+    }
+
+    const fn is_idle(&self) -> bool {
+        self.began.is_none()
+    }
+}
+
+impl<T: Send + 'static, D: Send + 'static> Writer<T, Logged<D>> {
+    /// A writer that does nothing after its first failure: a second sync may report success for bytes that the first one lost.
+    fn strict(mut perform: impl FnMut(Vec<T>) -> Logged<D> + Send + 'static) -> Self {
+        let mut failure: Option<String> = None;
+        Self::new(move |tasks| match &failure {
+            Some(why) => Err(DiskFailed(why.clone())),
+            None => perform(tasks).inspect_err(|it| failure = Some(it.0.clone())),
+        })
+    }
+}
+
+/// What the shared log of many groups has made durable.
+pub(crate) struct Shared {
+    pub(super) done: Vec<(GroupId, store::Done)>,
+    /// The number of the last durable record.
+    pub(super) last: u64,
+    /// The groups that must be written anew.
+    pub(super) stale: Vec<GroupId>,
+    /// How many of the tasks were about other nodes.
+    pub(super) known: u64,
+}
+
+/// The result of a job, with its files.
+pub(crate) enum Written {
+    Log(Perform<store::Task, Logged<Vec<store::Done>>>, Logged<Vec<store::Done>>),
+    Council(Perform<council::Task, Logged<Vec<council::Done>>>, Logged<Vec<council::Done>>),
+    Shared(Perform<shared_log::Task, Logged<Shared>>, Logged<Shared>),
+    Divergence(
+        Perform<divergence::Task, (Option<Outcome>, Vec<Line>)>,
+        (Option<Outcome>, Vec<Line>),
+    ),
+    Records(Perform<Record, Logged<Vec<Line>>>, Logged<Vec<Line>>),
+    Probe(Perform<(), Probed>, Probed),
+    Ahead(Perform<(), Result<(), disk::Error>>, Result<(), disk::Error>),
+}
+
+/// What a node learns from a job.
+pub(crate) enum Durable {
+    Log(Logged<Vec<store::Done>>),
+    Council(Logged<Vec<council::Done>>),
+    Shared(Logged<Shared>),
+    Divergence(Outcome),
+    Probed(Probed),
+}
+
+/// The writers of a node. The fields are dropped in this order: the first ones use the data folder, and the logs hold its lock.
+#[derive(Default)]
+pub(super) struct Disks {
+    ahead: Writer<(), Result<(), disk::Error>>,
+    pub(super) probe: Writer<(), Probed>,
+    pub(super) records: Writer<Record, Logged<Vec<Line>>>,
+    pub(super) divergence: Writer<divergence::Task, (Option<Outcome>, Vec<Line>)>,
+    pub(super) log: Writer<store::Task, Logged<Vec<store::Done>>>,
+    pub(super) council: Writer<council::Task, Logged<Vec<council::Done>>>,
+    pub(super) shared: Writer<shared_log::Task, Logged<Shared>>,
+    /// Whether the job for the records has a promise.
+    writes_promise: bool,
+    /// Whether a job has panicked, so that its files never come back.
+    has_lost_job: bool,
+    prepare_at: Instant,
+    /// How long the writes to the log take, and those to the council's.
+    syncs: [Arc<Durations>; 2],
+}
+
+impl Disks {
+    /// The writers for the small files in `records`, and for probes of `probed`.
+    pub(super) fn new<P: Platform>(
+        platform: &P,
+        records: &Path,
+        probed: &Path,
+    ) -> Result<Self, disk::Error> {
+        let (records, probed) =
+            (Records::open(platform.clone(), records.to_owned())?, platform.open(probed)?);
+        let write = move |all: Vec<Record>| {
+            all.into_iter().filter_map(|it| records.write(it).transpose()).collect()
+        };
+        Ok(Self {
+            records: Writer::strict(write),
+            probe: Writer::new(move |_| probe(&probed)),
+            ..Self::default()
+        })
+    }
+
+    /// Fills the next file of the log in this folder with zeros beforehand, so that a write rarely waits for more than a sync.
+    pub(super) fn prepare<P: Platform>(&mut self, platform: &P, data: &Path, mut options: Options) {
+        options.segment_bytes = platform.segment_bytes(options.segment_bytes);
+        // The log is as safe without that.
+        if let Ok(disk) = platform.open(&data.join("log")) {
+            self.ahead = Writer::new(move |_| log::prepare(&disk, &options));
+        }
+    }
+
+    pub(super) fn add_log<D: Disk<File: Send> + Send + 'static>(&mut self, mut store: Store<D>) {
+        self.syncs[0] = store.syncs();
+        self.log = Writer::strict(move |tasks| {
+            let done = store.perform(tasks.into_iter())?;
+            store.idle().map(|()| done)
+        });
+    }
+
+    pub(super) fn add_council<D: Disk<File: Send> + Send + 'static>(
+        &mut self,
+        mut store: council::Store<D>,
+    ) {
+        self.syncs[1] = Arc::clone(&store.syncs);
+        self.council = Writer::strict(move |tasks| store.perform(tasks));
+    }
+
+    pub(super) fn add_divergence<P: Platform>(&mut self, mut store: divergence::Store<P>) {
+        self.divergence = Writer::new(move |tasks| store.perform(tasks));
+    }
+
+    /// `lock` lives as long as the log.
+    pub(super) fn add_shared<P: Platform>(
+        &mut self,
+        platform: P,
+        mut log: SharedLog<P::Disk>,
+        lock: impl Send + 'static,
+    ) {
+        self.shared = Writer::strict(move |mut tasks: Vec<shared_log::Task>| {
+            let _held = &lock;
+            let accepted = Vec::from_iter(
+                tasks.extract_if(.., |it| matches!(it, shared_log::Task::AcceptCopy(_))),
+            );
+            let known = tasks.iter().filter(|it| matches!(it, shared_log::Task::Known(_))).count();
+            // Before the node takes part in its groups, they cannot write anything anew.
+            let takes_part = known < tasks.len();
+            let done = log.perform(tasks.into_iter())?;
+            for task in accepted {
+                if let shared_log::Task::AcceptCopy(data) = task {
+                    platform.accept_copy(&data);
+                }
+            }
+            let (last, stale) = (log.last(), if takes_part { log.stale()? } else { Vec::new() });
+            log.idle().map(|()| Shared { done, last, stale, known: known as u64 })
+        });
+    }
+
+    /// Whether a record that others would rely on is not written yet.
+    pub(super) fn has_promise(&self) -> bool {
+        self.writes_promise || self.records.waiting.iter().any(Record::is_promise)
+    }
+
+    pub(super) fn write_records(&mut self, now: Instant, out: &mut Vec<Output>) {
+        if self.records.waiting.is_empty() {
+            return;
+        }
+        // Each such record replaces the one before, so a disk that hangs makes the queue no longer.
+        let mut later =
+            self.records.waiting.iter().filter(|it| matches!(it, Record::Progress(_))).count();
+        self.records
+            .waiting
+            .retain(|it| !matches!(it, Record::Progress(_)) || (later -= 1, later == 0).1);
+        let has_promise = self.has_promise();
+        self.writes_promise |= self.records.flush(now, out, Written::Records) && has_promise;
+    }
+
+    pub(super) fn write_logs(&mut self, now: Instant, out: &mut Vec<Output>) {
+        let has_grown =
+            self.log.flush(now, out, Written::Log) | self.shared.flush(now, out, Written::Shared);
+        self.council.flush(now, out, Written::Council);
+        self.divergence.flush(now, out, Written::Divergence);
+        self.probe.flush(now, out, Written::Probe);
+        if has_grown && now >= self.prepare_at {
+            (self.prepare_at, self.ahead.waiting) = (now.after(PREPARE), vec![()]);
+            self.ahead.flush(now, out, Written::Ahead);
+        }
+    }
+
+    /// Whether no job uses the data folder. A probe that hangs does not count: it changes nothing.
+    pub(super) fn is_idle(&self) -> bool {
+        let logs = self.log.is_idle() && self.council.is_idle() && self.shared.is_idle();
+        self.has_lost_job
+            || logs && self.divergence.is_idle() && self.records.is_idle() && self.ahead.is_idle()
+    }
+
+    /// Drops the tasks that wait.
+    pub(super) fn give_up(&mut self, has_lost_job: bool) {
+        (self.writes_promise, self.has_lost_job) = (false, self.has_lost_job || has_lost_job);
+        self.records.waiting.clear();
+        self.divergence.waiting.clear();
+        self.log.waiting.clear();
+        self.council.waiting.clear();
+        self.shared.waiting.clear();
+    }
+}
+
+impl Io {
+    /// Takes the result of a job. Returns what the node must know, or why a record was not written.
+    pub(super) fn written(&mut self, written: Written) -> Logged<Option<Durable>> {
+        let (now, disks) = (self.now.mono, &mut self.disks);
+        Ok(match written {
+            Written::Log(files, done) => {
+                let took = disks.log.finish(now, files);
+                if done.iter().flatten().any(|it| matches!(it, store::Done::Persisted(_))) {
+                    disks.syncs[0].add(took);
+                }
+                Some(Durable::Log(done))
+            }
+            Written::Council(files, done) => {
+                disks.syncs[1].add(disks.council.finish(now, files));
+                Some(Durable::Council(done))
+            }
+            Written::Shared(files, done) => {
+                disks.shared.finish(now, files);
+                Some(Durable::Shared(done))
+            }
+            Written::Divergence(files, (outcome, lines)) => {
+                disks.divergence.finish(now, files);
+                self.outputs.extend(lines.into_iter().map(Output::Log));
+                outcome.map(Durable::Divergence)
+            }
+            Written::Records(files, lines) => {
+                disks.records.finish(now, files);
+                disks.writes_promise = false;
+                self.outputs.extend(lines?.into_iter().map(Output::Log));
+                None
+            }
+            Written::Probe(files, probed) => {
+                disks.probe.finish(now, files);
+                Some(Durable::Probed(probed))
+            }
+            Written::Ahead(files, prepared) => {
+                disks.ahead.finish(now, files);
+                // On a full disk another attempt would take the space that the log and the snapshots need.
+                if let Err(error) = prepared {
+                    disks.ahead = Writer::default();
+                    self.warn(format!("the log's next file is no longer prepared ahead: {error}"));
+                }
+                None
+            }
+        })
+    }
+}

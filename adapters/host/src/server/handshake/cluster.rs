@@ -1,0 +1,220 @@
+//! The handshake of nodes with many groups: each says which data folder it has, and the other compares that with what it
+//! [remembers](Known).
+//!
+//! No message goes either way until the meeting is durable. Otherwise a restart would let the other node return with older data.
+
+use super::roster::{PATIENCE, PAUSE};
+use crate::config::cluster::Config;
+use crate::group::Stopped;
+use crate::group::cluster::HAS_MOVED;
+use crate::group::cluster::known::{Answer, Hello, Known, Life, Meaning, Refusal};
+use crate::group::cluster::wire::{First, NODES};
+use crate::server::Io;
+use crate::server::connections::Peer;
+use crate::server::dialer::{Attempt, Failure, Greeting, LinkId, Miss, Target, Verdict};
+use crate::server::io::ConnectionId;
+use crate::storage::shared_log::Task;
+use crate::tls::{Role, one_node};
+use crate::wire::frame::{self, Kind};
+use crate::wire::introduction::FirstFrame;
+use crate::wire::protocol::Welcome;
+use quorate::id::{GroupId, NodeId};
+use quorate::time::Span;
+use std::collections::BTreeMap;
+
+/// The pause after another node has refused this one.
+const REFUSED: Span = Span::millis(250);
+
+/// A meeting that waits for the disk.
+#[derive(Clone, Copy)]
+enum Meeting {
+    Accepted(ConnectionId, Life),
+    Dialed(Attempt),
+}
+
+/// What a node remembers of the others, and its links to them.
+pub(in crate::server) struct Nodes {
+    me: NodeId,
+    life: Life,
+    all: Vec<NodeId>,
+    pub(in crate::server) known: Known,
+    /// The address of each other node, and what the log has said about it.
+    links: BTreeMap<NodeId, (String, Option<String>)>,
+    /// How many records of `known` were made, how many are durable, and how many must be for all meetings.
+    written: u64,
+    durable: u64,
+    needed: u64,
+    /// The newest meeting with each node in each direction.
+    meetings: BTreeMap<(NodeId, bool), (u64, Meeting)>,
+    /// The nodes that have accepted this one, until the node takes them.
+    pub(in crate::server) accepted_by: Vec<NodeId>,
+    /// Why the node must end.
+    pub(in crate::server) end: Option<Stopped>,
+}
+
+impl Nodes {
+    pub(in crate::server) fn open(io: &mut Io, config: &Config, known: Known, life: Life) -> Self {
+        let (me, mut links) = (NodeId::new(config.node.id), BTreeMap::new());
+        for other in config.nodes.iter().filter(|it| it.node != me) {
+            let (address, name) = (other.address.clone(), one_node(GroupId::ZERO, other.node));
+            links.insert(other.node, (address.clone(), None));
+            io.open_link(
+                LinkId::Node(other.node),
+                Target { address, name, group: NODES, patience: PATIENCE, pause: PAUSE },
+            );
+        }
+        let (all, meetings) = (config.nodes.iter().map(|it| it.node).collect(), BTreeMap::new());
+        Self {
+            me,
+            life,
+            all,
+            known,
+            links,
+            written: 0,
+            durable: 0,
+            needed: 0,
+            meetings,
+            accepted_by: Vec::new(),
+            end: None,
+        }
+    }
+
+    fn hello(&self, to: NodeId) -> Hello {
+        Hello::new(self.me, self.life, to, self.all.clone())
+    }
+
+    /// Writes down what is remembered. It becomes durable before whatever is written afterwards.
+    pub(in crate::server) fn save(&mut self, io: &mut Io) {
+        self.written += 1;
+        io.disks.shared.waiting.push(Task::Known(self.known.encode()));
+    }
+
+    /// Checks another node. The meeting goes on when it is durable.
+    fn meet(
+        &mut self,
+        io: &mut Io,
+        (node, life): (NodeId, Life),
+        meeting: Meeting,
+    ) -> Result<(), Refusal> {
+        if self.known.meet(&self.all, node, life)? {
+            self.save(io);
+            self.needed = self.written;
+        }
+        self.meetings.insert((node, matches!(meeting, Meeting::Dialed(_))), (self.needed, meeting));
+        Ok(())
+    }
+
+    /// So many more records are durable. Finishes the meetings that have waited for them.
+    pub(in crate::server) fn finish(&mut self, io: &mut Io, durable: u64) {
+        self.durable += durable;
+        self.meetings.retain(|&(node, _), &mut (needed, meeting)| {
+            match meeting {
+                _ if needed > self.durable => return true,
+                Meeting::Accepted(id, life) if io.identify(id, Peer::Node(node, life)) => {
+                    io.answer(id, NODES, &Answer::Accepted(self.life));
+                }
+                Meeting::Dialed(attempt) if io.accept_link(attempt) => {
+                    self.links.entry(node).and_modify(|it| it.1 = None);
+                    self.accepted_by.push(node);
+                }
+                Meeting::Accepted(..) | Meeting::Dialed(_) => {}
+            }
+            false
+        });
+    }
+
+    /// Answers the first frame of a connection.
+    pub(in crate::server) fn admit(&mut self, io: &mut Io, id: ConnectionId, first: First) {
+        match first {
+            First::Node(hello) => {
+                let checked = self.hello(self.me).check(&hello);
+                match checked.and_then(|()| {
+                    self.meet(io, (hello.from, hello.life), Meeting::Accepted(id, hello.life))
+                }) {
+                    Ok(()) => return,
+                    // The other node logs it.
+                    Err(refusal) => io.answer(id, NODES, &Answer::Refused(refusal)),
+                }
+            }
+            First::Other(group, FirstFrame::Client)
+                if io.identify(id, Peer::Client(Some(Role::Administer))) =>
+            {
+                return io.answer(id, group, &Welcome::Here { node: self.me });
+            }
+            First::Other(group, FirstFrame::Client) => io.answer(id, group, &Welcome::Full),
+            // A member of a single group.
+            First::Other(group, FirstFrame::Member { .. }) => {
+                io.answer(id, group, &Welcome::NotAMember)
+            }
+            // A question that nodes with many groups do not answer.
+            First::Other(..) => {}
+        }
+        io.close(id);
+    }
+
+    /// Introduces this node, and decides by the answer.
+    pub(in crate::server) fn greet(
+        &mut self,
+        io: &mut Io,
+        attempt: Attempt,
+        greeting: Greeting<'_>,
+    ) -> Verdict {
+        let LinkId::Node(to) = attempt.link else { return Verdict::End };
+        let answer = match greeting {
+            Greeting::Opened(_) => {
+                io.answer(attempt.connection, NODES, &self.hello(to));
+                return Verdict::Await(Kind::Hello);
+            }
+            Greeting::Frame(body) => frame::decode(body),
+            Greeting::Broke(error) => Err(error),
+        };
+        Verdict::Next(match answer {
+            Ok(Answer::Accepted(life)) => match self.meet(io, (to, life), Meeting::Dialed(attempt))
+            {
+                Ok(()) => return Verdict::Hold,
+                Err(refusal) => Failure::Refused(refusal.explain(to)),
+            },
+            Ok(Answer::Refused(refusal)) => match self.refused_by(io, &refusal) {
+                Meaning::TryAgain(why) => Failure::Refused(why),
+                Meaning::Moved => {
+                    self.end = Some(Stopped(HAS_MOVED.to_owned()));
+                    return Verdict::End;
+                }
+                Meaning::Over(_) => return Verdict::End,
+            },
+            Err(error) => Failure::Broke(error),
+        })
+    }
+
+    /// What it means that another node has refused this one. What must be remembered of it is on its way to the disk.
+    fn refused_by(&mut self, io: &mut Io, refusal: &Refusal) -> Meaning {
+        let meaning = self.known.refused_by(&self.all, self.me, refusal);
+        if let Meaning::Over(why) = &meaning {
+            (self.known.refused, self.end) = (Some(why.clone()), Some(Stopped::for_good(why)));
+        }
+        if !matches!(meaning, Meaning::TryAgain(_)) {
+            self.save(io);
+        }
+        meaning
+    }
+
+    /// Takes into account that nodes were replaced. If this node is among them, it must end.
+    pub(in crate::server) fn replaced(&mut self, io: &mut Io, nodes: &[NodeId]) {
+        self.refused_by(io, &Refusal::OtherSlot(nodes.to_vec()));
+        self.known.replaced = nodes.to_vec();
+        self.save(io);
+    }
+
+    /// Logs why another node refuses this one, once for each reason.
+    pub(in crate::server) fn miss(&mut self, io: &mut Io, link: LinkId, why: Miss) {
+        let (LinkId::Node(node), Miss::Failed(failure)) = (link, why) else { return };
+        let Some((address, reported)) = self.links.get_mut(&node) else { return };
+        if let Some(why) = failure.lasting().filter(|it| reported.as_ref() != Some(it)) {
+            io.warn(format!("node {node} at {address}: {why}"));
+            *reported = Some(why);
+        }
+        if reported.is_some() {
+            io.pause_link(link, REFUSED);
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! A node with many groups.
+
+use super::{Event, Node};
+use crate::group::Stopped;
+use crate::group::cluster::admission::Admission;
+use crate::group::cluster::directory::DIRECTORY;
+use crate::group::cluster::driver::{self, Driver};
+use crate::group::cluster::wire::{Item, batch_of, first_in, request_in};
+use crate::group::cluster::{self};
+use crate::logging::{Level, Line};
+use crate::server::connections::Peer;
+use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
+use crate::server::disks::{Durable, Shared};
+use crate::server::handshake::cluster::Nodes;
+use crate::server::io::{Bytes, ConnectionId, Lane};
+use crate::server::{Io, Output};
+use crate::service::Service;
+use crate::storage::shared_log::Task;
+use crate::wire::frame;
+use quorate::id::{GroupId, NodeId};
+use quorate::raft::Raft;
+use quorate::time::{Instant, Span};
+
+/// Two turns begin at least this long after each other. Under load more messages then share a frame, and more writes a sync.
+const PACE: Span = Span::millis(1);
+/// With so many events, a turn begins at once.
+const EVENTS: usize = 4_096;
+/// The shortest time between two records of how much log the others have. A change after a longer pause is written at once.
+const SAVE: Span = Span::millis(100);
+/// How long a node waits for the others before it says so.
+const SILENT: Span = Span::secs(2);
+
+/// Performs the effects of the driver.
+struct Effects<'a>(&'a mut Io, &'a mut Nodes);
+
+impl cluster::Io for Effects<'_> {
+    fn send(&mut self, to: NodeId, frame: Vec<u8>) {
+        self.0.send(LinkId::Node(to), Bytes::Own(frame), Lane::Message);
+    }
+
+    fn reply(&mut self, connection: u64, frame: Vec<u8>) {
+        self.0.reply(ConnectionId::new(connection), frame);
+    }
+
+    fn disk(&mut self, task: Task) {
+        self.0.disks.shared.waiting.push(task);
+    }
+
+    fn replaced(&mut self, nodes: &[NodeId]) {
+        self.1.replaced(self.0, nodes);
+    }
+
+    fn log(&mut self, line: &Line) {
+        self.0.outputs.push(Output::Log(line.clone()));
+    }
+}
+
+pub(in crate::server) struct ClusterNode<S: Service> {
+    driver: Driver<S>,
+    nodes: Nodes,
+    /// `None` once the node takes part in its groups.
+    admission: Option<Admission>,
+    /// When the log says for whom the node waits.
+    silent_until: Option<Instant>,
+    events: Vec<driver::Event<S>>,
+    turn_at: Instant,
+    /// Whether the node has heard more of the others' logs than it has written down, and when it may do that.
+    is_ahead: bool,
+    save_at: Instant,
+    must_stop: bool,
+}
+
+impl<S: Service> ClusterNode<S> {
+    pub(in crate::server) const fn new(
+        now: Instant,
+        driver: Driver<S>,
+        nodes: Nodes,
+        admission: Admission,
+    ) -> Self {
+        Self {
+            driver,
+            nodes,
+            admission: Some(admission),
+            silent_until: Some(now.after(SILENT)),
+            events: Vec::new(),
+            turn_at: Instant::ORIGIN,
+            is_ahead: false,
+            save_at: Instant::ORIGIN,
+            must_stop: false,
+        }
+    }
+
+    fn receive(
+        &mut self,
+        io: &mut Io,
+        (id, peer): (ConnectionId, Peer),
+        (group, body): (GroupId, &[u8]),
+    ) -> Result<(), frame::Error> {
+        let takes_part = self.admission.is_none();
+        match peer {
+            Peer::Node(from, life) => {
+                let batch = batch_of::<S>(body)?;
+                if let Some(Item::Last(last)) = batch.last() {
+                    self.is_ahead |= self.nodes.known.hear(from, life, *last);
+                }
+                self.events.extend(takes_part.then_some(driver::Event::Node(from, life, batch)));
+            }
+            Peer::Client(_) => match request_in::<S>(group, body)? {
+                it if Driver::<S>::asks_for_identity(&it) => {
+                    let known = self.nodes.known.clone();
+                    self.driver.identify(
+                        &known,
+                        group,
+                        id.number(),
+                        &mut Effects(io, &mut self.nodes),
+                    );
+                }
+                it if takes_part => {
+                    self.events.push(driver::Event::Request(id.number(), group, it))
+                }
+                it => Driver::<S>::refuse(
+                    group,
+                    id.number(),
+                    it.number,
+                    &mut Effects(io, &mut self.nodes),
+                ),
+            },
+            _ => self.nodes.admit(io, id, first_in(group, body)?),
+        }
+        Ok(())
+    }
+
+    /// Lets the node take part once the others have accepted it.
+    fn admit(&mut self, io: &mut Io) {
+        let accepted = self.nodes.accepted_by.drain(..);
+        let Some(admission) = &mut self.admission else { return };
+        accepted.for_each(|it| admission.accepted_by(it));
+        if admission.is_over(io.now.mono) {
+            io.disks.records.waiting.extend(admission.records.take());
+            (self.admission, self.nodes.known.takes_part) = (None, true);
+            self.nodes.save(io);
+        } else if self.silent_until.take_if(|at| *at <= io.now.mono).is_some() {
+            let nodes: Vec<String> = admission.needs().map(|it| it.to_string()).collect();
+            let line = format!("the first start needs all nodes; waits for {}", nodes.join(", "));
+            io.outputs.push(Output::Log(Line::new(Level::Warn, line).by(self.driver.me())));
+        }
+    }
+}
+
+impl<S: Service> Node for ClusterNode<S> {
+    fn take(&mut self, io: &mut Io, event: Event) {
+        match event {
+            Event::Frames(id, peer, frames) => {
+                let read = frames.iter().try_for_each(|frame| self.receive(io, (id, peer), frame));
+                read.err().into_iter().for_each(|error| io.fail(id, &error));
+            }
+            Event::Durable(Durable::Shared(Ok(Shared { done, last, stale, known }))) => {
+                self.nodes.finish(io, known);
+                if self.admission.is_none() {
+                    self.events.push(driver::Event::Disk(done, last));
+                    self.events.extend((!stale.is_empty()).then_some(driver::Event::Stale(stale)));
+                }
+            }
+            Event::Durable(Durable::Shared(Err(failed))) => self.nodes.end = Some(failed.into()),
+            Event::Stop if self.admission.is_some() => self.must_stop = true,
+            Event::Stop => self.events.push(driver::Event::HandOver),
+            _ => {}
+        }
+    }
+
+    fn settle(&mut self, io: &mut Io) -> Result<bool, Stopped> {
+        let now = io.now.mono;
+        self.nodes.end.take().map_or(Ok(()), Err)?;
+        self.nodes.finish(io, 0);
+        self.admit(io);
+        if self.admission.is_some() || self.must_stop {
+            return Ok(!self.must_stop);
+        }
+        if self.turn_at == Instant::ORIGIN
+            || self.events.len() >= EVENTS
+            || self.deadline().is_some_and(|at| at <= now)
+        {
+            self.turn_at = now.after(PACE);
+            self.driver.turn(io.now, self.events.drain(..), &mut Effects(io, &mut self.nodes));
+            if self.is_ahead && now >= self.save_at {
+                (self.is_ahead, self.save_at) = (false, now.after(SAVE));
+                self.nodes.save(io);
+            }
+        }
+        self.nodes.end.take().map_or(Ok(!self.driver.has_handed_over(now)), Err)
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        match &self.admission {
+            Some(it) => it.deadline().filter(|_| it.needs().next().is_none()).or(self.silent_until),
+            None if self.events.is_empty() => self.driver.deadline().map(|at| at.max(self.turn_at)),
+            None => Some(self.turn_at),
+        }
+    }
+
+    fn greet(&mut self, io: &mut Io, attempt: Attempt, greeting: Greeting<'_>) -> Verdict {
+        self.nodes.greet(io, attempt, greeting)
+    }
+
+    fn miss(&mut self, io: &mut Io, link: LinkId, why: Miss) {
+        self.nodes.miss(io, link, why);
+    }
+
+    fn raft(&self) -> Option<&Raft> {
+        self.driver.node().group(DIRECTORY).map(|it| it.raft())
+    }
+}

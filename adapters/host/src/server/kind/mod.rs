@@ -1,0 +1,61 @@
+//! The kinds of node. Each joins a [member](crate::group) to its handshake and its writers.
+
+pub(super) mod cluster;
+pub(super) mod council;
+pub(super) mod hybrid;
+pub(super) mod raft;
+mod search;
+
+use super::Io;
+use super::connections::Peer;
+use super::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
+use super::disks::Durable;
+use super::io::ConnectionId;
+use crate::group::Stopped;
+use crate::group::council::TakeStatus;
+use crate::wire::frame::Frames;
+use quorate::raft::Raft;
+use quorate::time::Instant;
+use std::any::Any;
+use std::net::SocketAddr;
+
+/// What a node must know.
+pub(super) enum Event {
+    /// A peer has connected, and TLS has shown what it can of it.
+    Opened(ConnectionId),
+    Frames(ConnectionId, Peer, Frames),
+    Durable(Durable),
+    Verified(Box<dyn Any + Send>),
+    Status(TakeStatus),
+    Stop,
+}
+
+/// One kind of node.
+pub(super) trait Node: Send {
+    /// Takes one event of a step.
+    fn take(&mut self, io: &mut Io, event: Event);
+
+    /// Ends a step: handles the events together, and the passing of time. Returns `false` once the node has left its group, or was
+    /// asked to stop and may.
+    fn settle(&mut self, io: &mut Io) -> Result<bool, Stopped>;
+
+    /// When to [`settle`](Self::settle) even if nothing happens.
+    fn deadline(&self) -> Option<Instant>;
+
+    /// Takes the next part of the handshake on a connection that this node has opened.
+    fn greet(&mut self, io: &mut Io, attempt: Attempt, greeting: Greeting<'_>) -> Verdict;
+
+    /// A link has no connection, and pauses.
+    fn miss(&mut self, io: &mut Io, link: LinkId, why: Miss);
+
+    /// Where the other end of a link has said that it can be reached.
+    fn given_address(&self, _: LinkId) -> Option<SocketAddr> {
+        None
+    }
+
+    /// Writes what is left when the node ends.
+    fn close(&mut self, _: &mut Io) {}
+
+    /// As [`Server::raft`](super::Server::raft).
+    fn raft(&self) -> Option<&Raft>;
+}

@@ -1,0 +1,166 @@
+//! A node of a group that tolerates crashes.
+
+use super::{Event, Node};
+use crate::client::session::KnownGroup;
+use crate::group::Stopped;
+use crate::group::degraded::Degradable;
+use crate::group::raft::driver::{self, Core};
+use crate::group::raft::member::{Inbox, Member};
+use crate::group::raft::outputs::{self, Outputs};
+use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
+use crate::server::disks::Durable;
+use crate::server::handshake::roster::{Door, Roster};
+use crate::server::io::{Bytes, ConnectionId, Happened, Lane};
+use crate::server::{Io, Output};
+use crate::service::Service;
+use quorate::id::GroupId;
+use quorate::raft::Raft;
+use quorate::replica::Replica;
+use quorate::time::Instant;
+use std::net::SocketAddr;
+
+/// A member in a server, whose driver steps `M`.
+pub(in crate::server) type Served<S, M> = Member<S, Degradable<S, M>, Outputs>;
+
+/// Takes an event for the Raft member of a node. A hybrid node does that too.
+pub(super) fn take<S: Service, M: Core<S>>(
+    io: &mut Io,
+    (member, inbox): (&mut Served<S, M>, &mut Inbox<S>),
+    (group, accepts_members): (GroupId, bool),
+    event: Event,
+) {
+    match event {
+        Event::Frames(id, peer, frames) => {
+            let (book, record) = (member.driver.book(), &mut member.host.record);
+            Door { group, book, record, accepts_members }.receive(
+                io,
+                (id, peer),
+                &frames,
+                &mut inbox.events,
+            );
+        }
+        Event::Durable(Durable::Log(report)) => inbox.written(report),
+        Event::Durable(Durable::Divergence(outcome)) => {
+            member.driver.core_mut().disk().into_iter().for_each(|it| it.hear(outcome));
+        }
+        Event::Durable(Durable::Probed(result)) => member.driver.probe().ended(io.now.mono, result),
+        Event::Stop => inbox.events.push(driver::Event::HandOver),
+        _ => {}
+    }
+}
+
+/// Passes on what a member has for the disks and for the log.
+pub(super) fn write<S: Service, M: Core<S>>(io: &mut Io, member: &mut Served<S, M>) {
+    let Outputs { record, tasks, .. } = &mut member.host;
+    io.disks.log.waiting.append(tasks);
+    io.disks.records.waiting.append(&mut record.to_write);
+    io.outputs.extend(record.to_log.drain(..).map(Output::Log));
+    if let Some(divergence) = member.driver.core_mut().disk() {
+        io.disks.divergence.waiting.append(&mut divergence.tasks);
+    }
+    if member.driver.probe().is_wanted() {
+        io.disks.probe.waiting.push(());
+    }
+}
+
+pub(in crate::server) struct RaftNode<S: Service> {
+    group: GroupId,
+    member: Served<S, Replica<S>>,
+    inbox: Inbox<S>,
+    roster: Roster,
+    /// What the clients in this process know, until they have learned the identity of the group.
+    clients: Option<KnownGroup>,
+}
+
+impl<S: Service> RaftNode<S> {
+    pub(in crate::server) fn new(
+        group: GroupId,
+        member: Served<S, Replica<S>>,
+        clients: KnownGroup,
+    ) -> Self {
+        Self {
+            group,
+            member,
+            inbox: Inbox::new(),
+            roster: Roster::default(),
+            clients: Some(clients),
+        }
+    }
+
+    #[cold]
+    fn tell_clients(&mut self, io: &mut Io) {
+        let me = self.member.host.record.me();
+        if me.is_founded
+            && me.identity.is_some()
+            && let Some((clients, report)) = self.clients.take().zip(self.member.report())
+        {
+            io.run(move || {
+                clients.learn_from_own(report);
+                Happened::Nothing
+            });
+        }
+    }
+}
+
+impl<S: Service> Node for RaftNode<S> {
+    fn take(&mut self, io: &mut Io, event: Event) {
+        take(io, (&mut self.member, &mut self.inbox), (self.group, true), event);
+    }
+
+    fn settle(&mut self, io: &mut Io) -> Result<bool, Stopped> {
+        (self.inbox.gone, self.member.host.connections) =
+            (self.roster.gone, io.connections.figures());
+        let goes_on = self.member.turn(io.now, &mut self.inbox);
+        let Outputs { record, network, .. } = &mut self.member.host;
+        for output in network.drain(..) {
+            match output {
+                outputs::Output::Send(to, frame) => {
+                    io.send(LinkId::Member(to), Bytes::Shared(frame), Lane::Message)
+                }
+                outputs::Output::Reply(to, frame) => io.reply(ConnectionId::new(to), frame),
+                outputs::Output::Connect(book) => {
+                    self.roster.connect(io, self.group, &book, record)
+                }
+                outputs::Output::Disconnect => self.roster.disconnect(io),
+            }
+        }
+        write(io, &mut self.member);
+        if self.clients.is_some() {
+            self.tell_clients(io);
+        }
+        goes_on
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        self.member.deadline()
+    }
+
+    fn greet(&mut self, io: &mut Io, attempt: Attempt, greeting: Greeting<'_>) -> Verdict {
+        self.roster.greet(
+            io,
+            (self.member.driver.book(), &mut self.member.host.record),
+            attempt,
+            greeting,
+        )
+    }
+
+    fn miss(&mut self, io: &mut Io, link: LinkId, why: Miss) {
+        self.roster.miss(io, &mut self.member.host.record, link, why);
+    }
+
+    fn given_address(&self, link: LinkId) -> Option<SocketAddr> {
+        self.member
+            .host
+            .record
+            .address_given_by(self.member.driver.book(), self.roster.ends(link)?.to)
+    }
+
+    fn close(&mut self, io: &mut Io) {
+        self.member.host.record.close();
+        write(io, &mut self.member);
+    }
+
+    fn raft(&self) -> Option<&Raft> {
+        Some(self.member.driver.replica().raft())
+    }
+}

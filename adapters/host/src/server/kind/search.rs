@@ -1,0 +1,112 @@
+//! Asks the other nodes of a hybrid group from time to time whether this node has missed a change of the members. It asks as a client
+//! does, because the members of another generation do not accept its signed hello.
+
+use crate::config::hybrid::Config;
+use crate::group::hybrid::{Generation, Search};
+use crate::server::Io;
+use crate::server::dialer::{Attempt, Failure, Greeting, LinkId, Target, Verdict};
+use crate::service::Service;
+use crate::tls::any_node;
+use crate::wire::diagnostics::{named_in, request_under};
+use crate::wire::frame::{self, Kind};
+use crate::wire::protocol::{Hello, Reply, Welcome};
+use quorate::codec::Codec;
+use quorate::id::GroupId;
+use quorate::time::{Instant, Span};
+
+/// The pause between two questions, unless the search hurries.
+const BETWEEN: Span = Span::secs(5);
+/// How long a node has for an answer.
+const WITHIN: Span = Span::secs(2);
+
+enum Stage {
+    Pauses(Instant),
+    Greets,
+    Asks,
+    /// The node has said this, or nothing.
+    Answered(Option<String>),
+    Found,
+}
+
+pub(super) struct Searching {
+    config: Config,
+    group: GroupId,
+    search: Search,
+    stage: Stage,
+}
+
+impl Searching {
+    pub(super) const fn new(now: Instant, config: Config, search: Search) -> Self {
+        Self {
+            group: GroupId::new(config.node.group.id),
+            config,
+            search,
+            stage: Stage::Pauses(now.after(BETWEEN)),
+        }
+    }
+
+    pub(super) const fn deadline(&self) -> Option<Instant> {
+        if let Stage::Pauses(until) = self.stage { Some(until) } else { None }
+    }
+
+    pub(super) fn greet(
+        &mut self,
+        io: &mut Io,
+        attempt: Attempt,
+        greeting: Greeting<'_>,
+    ) -> Verdict {
+        match (greeting, &self.stage) {
+            (Greeting::Opened(_), _) => {
+                self.stage = Stage::Greets;
+                io.answer(attempt.connection, self.group, &Hello::Client);
+                Verdict::Await(Kind::Hello)
+            }
+            (Greeting::Frame(body), Stage::Greets)
+                if matches!(frame::decode(body), Ok(Welcome::Here { .. })) =>
+            {
+                self.stage = Stage::Asks;
+                request_under(self.search.next().1, self.group)
+                    .into_iter()
+                    .for_each(|it| io.reply(attempt.connection, it));
+                Verdict::Await(Kind::Reply)
+            }
+            (Greeting::Frame(body), Stage::Asks) => {
+                self.stage = Stage::Answered(
+                    frame::decode::<Reply<(), ()>>(body).ok().and_then(|it| named_in(it.body)),
+                );
+                Verdict::End
+            }
+            _ => Verdict::Next(Failure::SILENT),
+        }
+    }
+
+    /// The node that was asked has not answered.
+    pub(super) fn miss(&mut self, io: &mut Io) {
+        io.close_link(LinkId::Search);
+        self.stage = Stage::Answered(None);
+    }
+
+    /// Takes the next step. Returns the newer generation, once one is found and proved.
+    pub(super) fn follow<S: Service<Command: Codec>>(&mut self, io: &mut Io) -> Option<Generation> {
+        if let Stage::Answered(answer) = &mut self.stage {
+            if let Some(found) = self.search.hear::<S>(&self.config, answer.take()) {
+                self.stage = Stage::Found;
+                return Some(found);
+            }
+            self.stage = Stage::Pauses(io.now.mono.after(if self.search.is_fetching() {
+                Span::ZERO
+            } else {
+                BETWEEN
+            }));
+        }
+        if self.deadline().is_some_and(|at| at <= io.now.mono) {
+            let (address, group) = (self.search.next().0.to_owned(), self.group);
+            io.open_link(
+                LinkId::Search,
+                Target { address, name: any_node(group), group, patience: WITHIN, pause: BETWEEN },
+            );
+            self.stage = Stage::Greets;
+        }
+        None
+    }
+}

@@ -1,0 +1,157 @@
+//! What a server needs of the computer when it starts, and in its jobs.
+
+use super::open_files::files_for_connections;
+use crate::clock::random;
+use crate::disk::folder::{self, Folder, Identity, Lock};
+use crate::disk::transient::repeat;
+use crate::disk::{self, Disk, RealDisk, origin};
+use crate::signing::{Keys, KeysError};
+use quorate::limits::Limits;
+use std::fs::{File, TryLockError};
+use std::io;
+use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::path::Path;
+
+/// Folders, names and random numbers: those of the operating system ([`Os`]), or those of a simulator.
+pub trait Platform: Clone + Send + Sync + 'static {
+    /// An open folder.
+    type Disk: Disk<File: Send> + Send + 'static;
+
+    /// Opens a folder. If it does not exist, creates it durably.
+    ///
+    /// # Errors
+    /// The disk has failed.
+    fn open(&self, folder: &Path) -> Result<Self::Disk, disk::Error>;
+
+    /// Whether a folder exists.
+    ///
+    /// # Errors
+    /// The disk has failed.
+    fn has(&self, folder: &Path) -> Result<bool, disk::Error>;
+
+    /// Opens a node's data folder, as [`Folder::open`] does.
+    ///
+    /// # Errors
+    /// As [`Folder::open`].
+    fn data_folder(&self, path: &Path, of: Identity) -> Result<Folder<Self::Disk>, folder::Error>;
+
+    /// Reads a member's keys.
+    ///
+    /// # Errors
+    /// As [`Keys::open`].
+    fn keys(&self, file: &Path) -> Result<Keys, KeysError>;
+
+    /// The socket addresses for `HOST:PORT`.
+    ///
+    /// # Errors
+    /// The name is unknown.
+    fn resolve(&self, address: &str) -> io::Result<Vec<SocketAddr>>;
+
+    /// A random number that others cannot guess.
+    fn random(&self) -> u64;
+
+    /// Whether a data folder is a copy. With `accept`, the operator says that it may be used, and it is no copy afterwards.
+    fn check_copy(&self, _folder: &Path, _accept: bool) -> bool {
+        false
+    }
+
+    /// Records that a data folder is no copy any more.
+    fn accept_copy(&self, _folder: &Path) {}
+
+    /// How many connections of others the process can hold open.
+    fn connections(&self) -> usize {
+        usize::MAX
+    }
+
+    /// The length of a log's files. A simulator would spend most of its time filling long ones with zeros.
+    fn segment_bytes(&self, usual: u64) -> u64 {
+        usual
+    }
+
+    /// The limits of a replica. With lower ones, a short run has snapshots.
+    fn limits(&self, usual: Limits) -> Limits {
+        usual
+    }
+
+    /// Keeps other processes out of a council's data folder.
+    #[doc(hidden)]
+    fn lock(&self, _folder: &Path) -> Result<Option<Lock>, String> {
+        Ok(None)
+    }
+}
+
+/// The operating system.
+#[derive(Clone, Copy, Debug)]
+pub struct Os;
+
+impl Platform for Os {
+    type Disk = RealDisk;
+
+    fn open(&self, folder: &Path) -> Result<RealDisk, disk::Error> {
+        RealDisk::open(folder)
+    }
+
+    fn has(&self, folder: &Path) -> Result<bool, disk::Error> {
+        folder.try_exists().map_err(|it| disk::Error::new("find", folder.display().to_string(), it))
+    }
+
+    fn data_folder(&self, path: &Path, of: Identity) -> Result<Folder, folder::Error> {
+        Folder::open(path, of)
+    }
+
+    fn keys(&self, file: &Path) -> Result<Keys, KeysError> {
+        Keys::open(file)
+    }
+
+    fn resolve(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
+        address.to_socket_addrs().map(Iterator::collect)
+    }
+
+    fn random(&self) -> u64 {
+        random()
+    }
+
+    fn check_copy(&self, folder: &Path, accept: bool) -> bool {
+        origin::check(folder, accept)
+    }
+
+    fn accept_copy(&self, folder: &Path) {
+        origin::accept(folder);
+    }
+
+    fn connections(&self) -> usize {
+        files_for_connections()
+    }
+
+    fn lock(&self, folder: &Path) -> Result<Option<Lock>, String> {
+        // The folder's name must be durable before the key, and before any vote.
+        RealDisk::open(folder).map_err(|error| error.to_string())?;
+        let lock =
+            repeat(|| File::create(folder.join("lock"))).map_err(|error| error.to_string())?;
+        match lock.try_lock() {
+            Ok(()) => Ok(Some(Lock(lock))),
+            Err(TryLockError::WouldBlock) => Err("another process uses this folder".to_owned()),
+            Err(TryLockError::Error(error)) => Err(error.to_string()),
+        }
+    }
+}
+
+/// The content of a file, but not more than `most` bytes.
+pub(crate) fn read_file(disk: &impl Disk, name: &str, most: u64) -> Result<Vec<u8>, disk::Error> {
+    let file = disk.open(name)?;
+    let mut bytes = vec![0; usize::try_from(disk.length(&file)?.min(most)).unwrap_or(0)];
+    disk.read_at(&file, 0, &mut bytes).map(|()| bytes)
+}
+
+/// Replaces a file durably. A crash may leave the `draft`, which the next call replaces.
+pub(crate) fn replace_file(
+    disk: &impl Disk,
+    (name, draft): (&str, &str),
+    bytes: &[u8],
+) -> Result<(), disk::Error> {
+    let file = disk.create(draft, 0)?;
+    disk.write_at(&file, 0, bytes)?;
+    disk.sync(&file)?;
+    disk.rename(draft, name)?;
+    disk.sync_folder()
+}

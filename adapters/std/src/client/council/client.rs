@@ -1,0 +1,251 @@
+//! A client of a Byzantine group. It sends a request to all members, and accepts a result when enough members
+//! reply the same.
+
+use super::StartError;
+use super::links::{Greet, Links, Opened};
+use crate::client::boxed;
+use crate::client::stream::Stream;
+use quorate::client::broadcast::{Answer, Kind, Outcome};
+use quorate::codec::Codec;
+use quorate::id::{ClientId, GroupId};
+use quorate::state_machine::{Position, StateMachine};
+use quorate_host::client::signed::{Call, Caller};
+use quorate_host::clock::Clock;
+use quorate_host::config::council::Config;
+use quorate_host::group::council::{Answered, Asked, Permit};
+use quorate_host::group::hybrid::{Certified, Rules};
+use quorate_host::service::Service;
+use quorate_host::signing::{Keys, Reply, nonce};
+use quorate_host::storage::council::OpenError;
+use quorate_host::tls::Identity;
+use quorate_host::wire::frame::{self, Kind as Frame};
+use std::fmt;
+use std::net::Shutdown;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::thread;
+use std::time::Duration;
+
+/// How many replies may wait.
+const REPLIES: usize = 16;
+
+/// Why a request has no answer.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Failure {
+    /// Not enough members gave the same answer in time. The request may have taken effect, or may still do
+    /// so.
+    Unknown,
+    /// The request is too large, or the answer cannot be decoded.
+    Meaningless,
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Unknown => {
+                "not enough members gave the same answer in time; the request may have taken effect"
+            }
+            Self::Meaningless => "the request is too large, or the answer cannot be decoded",
+        })
+    }
+}
+
+impl std::error::Error for Failure {}
+
+/// An answer, with the position in the log at which the group executed the request.
+pub type PositionedAnswer<S> =
+    (Position, Answered<<S as StateMachine>::Response, <S as Service>::Answer>);
+
+/// The former name of [`PositionedAnswer`].
+#[deprecated(note = "renamed to `PositionedAnswer`")]
+pub type Said<S> = PositionedAnswer<S>;
+
+/// A client, connected to all members that can be reached.
+pub struct Client {
+    caller: Caller,
+    client: ClientId,
+    replies: Receiver<Reply>,
+    /// Declared after `replies`, which is dropped first: then the threads of the links end.
+    links: Links,
+    clock: Clock,
+    may_command: Result<(), String>,
+    /// The addresses of the members, and how the client connects.
+    peers: (Vec<String>, GroupId, Option<Identity>),
+}
+
+impl fmt::Debug for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Client({})", self.client)
+    }
+}
+
+impl Client {
+    /// Connects to the group in `config`, whose own node and data folder do not matter here.
+    ///
+    /// `first` is the first sequence number. It should be above all that this client ID has used before, in
+    /// this process or an earlier one; the time in microseconds is. If the members know a higher number, the
+    /// client counts on from there. So several programs can use one key, also at the same time. A request
+    /// without an answer fails after `timeout`.
+    ///
+    /// # Errors
+    /// [`StartError`] if a key in `config` is invalid, or a thread cannot be started.
+    pub fn new(
+        config: &Config,
+        keys: Keys,
+        client: ClientId,
+        first: u64,
+        timeout: Duration,
+    ) -> Result<Self, StartError> {
+        Self::secured(config, None, keys, client, first, timeout)
+    }
+
+    /// Connects as [`new`](Self::new) does, over TLS if there is an identity.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn secured(
+        config: &Config,
+        identity: Option<&Identity>,
+        keys: Keys,
+        client: ClientId,
+        first: u64,
+        timeout: Duration,
+    ) -> Result<Self, StartError> {
+        let wrong = |error| StartError::Open(OpenError::Roll(error));
+        let (members, group) = (config.machine(0).members, config.group);
+        let (sender, replies) = sync_channel(REPLIES);
+        let opened: Opened = Arc::new(move |stream| read(stream, group, &sender));
+        // Without randomness, two programs that use one key could send requests with one name.
+        let seed = nonce().unwrap_or(first);
+        let caller = Caller::new(config, Arc::new(keys), client, first, timeout.into(), seed);
+        let caller = caller.map_err(wrong)?;
+        let greet: Greet = Arc::new(caller.greeter());
+        Ok(Self {
+            caller,
+            client,
+            replies,
+            links: Links::start(config, identity, members, &greet, &opened)?,
+            clock: Clock::default(),
+            may_command: Permit::check_commands(identity, group, client),
+            peers: (
+                config.members.iter().map(|it| it.address.clone()).collect(),
+                group,
+                identity.cloned(),
+            ),
+        })
+    }
+
+    /// After a request without an answer: the [`tls_mismatch`](crate::tls_mismatch) between this client and a member.
+    #[must_use]
+    pub fn tls_mismatch(&self) -> Option<String> {
+        let (addresses, group, identity) = &self.peers;
+        crate::tls_mismatch(addresses, *group, identity.as_ref())
+    }
+
+    /// Checks that the role in the client's certificate allows commands. The members do not answer them otherwise.
+    ///
+    /// # Errors
+    /// Which role is needed, in one line.
+    pub fn may_command(&self) -> Result<(), String> {
+        self.may_command.clone()
+    }
+
+    /// Sends a request, and waits for the answer.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub fn ask<S: Service>(
+        &mut self,
+        asked: &Asked<S::Command, S::Query>,
+    ) -> Result<PositionedAnswer<S>, Failure> {
+        let kind = match asked {
+            Asked::Command(_) => Kind::Command,
+            Asked::Read(_) => Kind::Read,
+            Asked::StaleRead(_) => Kind::StaleRead,
+        };
+        let Answer { at, answer } = self.send::<S>(kind, asked.to_bytes())?;
+        Ok((at, Answered::from_bytes(&answer).ok_or(Failure::Meaningless)?))
+    }
+
+    /// Reads the state of a group with Raft and PBFT as it was when the last epoch began, in one round trip. The answer is signed by
+    /// `f + 1` members. It may be old: it says how old.
+    ///
+    /// # Errors
+    /// [`Failure`]. Members of version 0.1.0 do not answer.
+    pub fn read_certified<S: Service<Command: Codec>>(
+        &mut self,
+        query: &S::Query,
+    ) -> Result<Certified<S::Answer>, Failure> {
+        self.read_from::<S>(query, 0)
+    }
+
+    /// As [`read_certified`](Self::read_certified), but the answer shows every command that has stayed and was answered before
+    /// the call. The read ends the present epoch, as a critical command does.
+    ///
+    /// # Errors
+    /// As [`read_certified`](Self::read_certified).
+    pub fn read_newest<S: Service<Command: Codec>>(
+        &mut self,
+        query: &S::Query,
+    ) -> Result<Certified<S::Answer>, Failure> {
+        let (_, Answered::Read(present)) = self.ask::<Rules<S>>(&Asked::Read(()))? else {
+            return Err(Failure::Meaningless);
+        };
+        self.read_from::<S>(query, present.number.saturating_add(1))
+    }
+
+    fn read_from<S: Service<Command: Codec>>(
+        &mut self,
+        query: &S::Query,
+        earliest: u32,
+    ) -> Result<Certified<S::Answer>, Failure> {
+        let asked = Certified::<S::Answer>::request(query, earliest);
+        let Answer { at, answer } = self.send::<Rules<S>>(Kind::StaleRead, asked)?;
+        Certified::of(at, &answer).ok_or(Failure::Meaningless)
+    }
+
+    fn send<S: Service>(
+        &mut self,
+        kind: Kind,
+        asked: Option<Vec<u8>>,
+    ) -> Result<Answer<Vec<u8>>, Failure> {
+        let (asked, mut out) = (asked.ok_or(Failure::Meaningless)?, Vec::new());
+        if !self.caller.ask(self.clock.now(), kind, &asked, &mut out) {
+            return Err(Failure::Meaningless);
+        }
+        loop {
+            for call in out.drain(..) {
+                match call {
+                    Call::Send(to, request) => self.links.send(to, &*request, false),
+                    Call::Done(Outcome::Done(answer)) => return Ok(answer),
+                    // The request has ended without an answer.
+                    _ => return Err(Failure::Unknown),
+                }
+            }
+            let now = self.clock.now().mono;
+            let wait = self.caller.deadline().map_or(Duration::ZERO, |at| at.since(now).into());
+            match self.replies.recv_timeout(wait) {
+                Ok(reply) => self.caller.hear::<S>(self.clock.now(), reply, &mut out),
+                Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {}
+            }
+            self.caller.tick(self.clock.now(), &mut out);
+        }
+    }
+}
+
+/// Starts a thread that reads a member's replies until the connection ends, and then closes it for writing
+/// too.
+fn read(stream: &Arc<Stream>, group: GroupId, replies: &SyncSender<Reply>) {
+    let (stream, replies) = (Arc::clone(stream), replies.clone());
+    let reading = thread::Builder::new().name("replies".to_owned()).spawn(boxed(move || {
+        let mut bytes = Vec::new();
+        while let Ok(reply) = frame::read(&mut &*stream, &mut bytes, Frame::Reply, group) {
+            if replies.send(reply).is_err() {
+                break;
+            }
+        }
+        let _ = stream.tcp().shutdown(Shutdown::Both);
+    }));
+    // If the thread cannot be started, the client works as if the member did not answer.
+    drop(reading);
+}

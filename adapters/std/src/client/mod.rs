@@ -1,0 +1,454 @@
+//! A blocking client of a group.
+//!
+//! [`Asking`] decides which node gets a request, and how long the client waits for it. This module adds the
+//! sockets and the clock. The connection to each node stays open between requests. A client has one session
+//! and sends one request at a time, so each thread needs its own.
+
+pub mod ask;
+pub mod council;
+pub(crate) mod mismatch;
+mod outlet;
+mod stream;
+
+use quorate::id::{GroupId, NodeId};
+use quorate::time::Span;
+use quorate_host::client::backup::Download;
+use quorate_host::client::session::{
+    Asking, Heard, KnownGroup, Next, ReplyOf, SaidOf, Trouble, Work, WorkOf, answer_to, request,
+    welcomed,
+};
+use quorate_host::clock::Clock;
+use quorate_host::disk::transient::{PAUSE, is_passing};
+use quorate_host::service::Service;
+use quorate_host::storage::backup::Backup;
+use quorate_host::tls::{Identity, any_node};
+use quorate_host::wire::diagnostics::{IDENTITY, request_under};
+use quorate_host::wire::frame;
+use quorate_host::wire::inbox::Inbox;
+use quorate_host::wire::introduction::{Answer, Description, FirstFrame};
+use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Welcome};
+use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::io::{self, Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
+use std::sync::mpsc::channel;
+use std::thread;
+use std::time::{Duration, Instant};
+use stream::Stream;
+
+pub use quorate_host::client::session::Failure;
+
+/// How often a connection is read to find out whether it has ended.
+const LOOKS: usize = 4;
+
+/// A client of a group. It stays with [the group that it began with](KnownGroup).
+pub struct Client<S: Service> {
+    asking: Asking<S>,
+    connections: BTreeMap<u8, Connection>,
+    clock: Clock,
+    identity: Option<Identity>,
+}
+
+impl<S: Service> fmt::Debug for Client<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Client").field("asking", &self.asking).finish_non_exhaustive()
+    }
+}
+
+impl<S: Service> Client<S> {
+    /// A client that begins with some nodes of a group, and learns the others from their answers. Each
+    /// request ends within about `timeout`.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if `nodes` is empty or longer than a group can be, or if `timeout` is zero.
+    pub fn new(nodes: &[String], group: GroupId, timeout: Duration) -> Result<Self, Failure> {
+        let asking = Asking::new(nodes, group, timeout)?;
+        let (connections, clock) = (BTreeMap::new(), Clock::default());
+        Ok(Self { asking, connections, clock, identity: None })
+    }
+
+    /// Reaches the nodes over TLS, and shows them this identity.
+    #[must_use]
+    pub fn with_identity(mut self, identity: Option<Identity>) -> Self {
+        self.identity = identity;
+        self
+    }
+
+    /// Gives the next call a timeout of its own: `client.within(timeout).query(query)`.
+    pub const fn within(&mut self, timeout: Duration) -> &mut Self {
+        self.asking.within(timeout);
+        self
+    }
+
+    /// Sends a command, which the group applies at most once, and returns the response.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub fn command(&mut self, command: S::Command) -> Result<S::Response, Failure> {
+        self.ask(&Work::Command(command))?.response()
+    }
+
+    /// Sends a linearizable read: the answer contains everything that was acknowledged before the call.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub fn query(&mut self, query: S::Query) -> Result<S::Answer, Failure> {
+        self.ask(&Work::Query(query))?.answer()
+    }
+
+    /// Sends a command like [`command`](Self::command). A node that knows that it has no quorum applies the command at once, if
+    /// it can, and the group merges the change later. Then the second value is how old that node's state is at most.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub fn command_anyway(
+        &mut self,
+        command: S::Command,
+    ) -> Result<(S::Response, Option<Span>), Failure> {
+        let (said, age) = self.ask_anyway(Work::Command(command))?;
+        Ok((said.response()?, age))
+    }
+
+    /// Reads like [`query`](Self::query). A node that knows that it has no quorum answers at once, from an old state. Then the
+    /// second value is how old that state is at most. This works for every state machine.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub fn query_anyway(&mut self, query: S::Query) -> Result<(S::Answer, Option<Span>), Failure> {
+        let (said, age) = self.ask_anyway(Work::Query(query))?;
+        Ok((said.answer()?, age))
+    }
+
+    fn ask_anyway(&mut self, work: WorkOf<S>) -> Result<(SaidOf<S>, Option<Span>), Failure> {
+        let next = self.asking.begin_anyway(self.clock.now(), &work);
+        Ok((self.finish(next)?, self.asking.age()))
+    }
+
+    /// The known addresses: first those given to [`new`](Client::new), then those learned from nodes.
+    pub fn addresses(&self) -> impl Iterator<Item = &str> {
+        self.asking.addresses()
+    }
+
+    /// What this client knows of its group.
+    #[must_use]
+    pub const fn known_group(&self) -> &KnownGroup {
+        self.asking.known_group()
+    }
+
+    fn ask(&mut self, work: &WorkOf<S>) -> Result<SaidOf<S>, Failure> {
+        let next = self.asking.begin(self.clock.now(), work);
+        self.finish(next)
+    }
+
+    fn finish(&mut self, mut next: Next<SaidOf<S>>) -> Result<SaidOf<S>, Failure> {
+        loop {
+            let (node, heard) = match next {
+                Next::Done(outcome) => return outcome,
+                Next::Send { node, frame } => (node, self.send(node, &frame)),
+                Next::Hear { node } => (node, self.hear(node)),
+            };
+            next = self.asking.hear(self.clock.now(), node, heard);
+        }
+    }
+
+    fn until(&self) -> Instant {
+        self.clock.at(self.asking.deadline())
+    }
+
+    fn send(&mut self, node: u8, frame: &[u8]) -> Heard<ReplyOf<S>> {
+        let until = self.until();
+        let is_closed = self.connections.get_mut(&node).is_some_and(Connection::is_closed);
+        if is_closed || self.asking.needs_new_connection() {
+            self.connections.remove(&node);
+        }
+        if !self.connections.contains_key(&node) {
+            let (address, group) = (self.asking.address(node), self.asking.group());
+            let until = self.clock.at(self.asking.connect_by(node));
+            match Connection::open(address, group, until, self.identity.as_ref()) {
+                Ok((connection, id)) => {
+                    self.asking.reached(node, id);
+                    self.connections.insert(node, connection);
+                }
+                Err(trouble) => return Heard::NotReached(trouble),
+            }
+        }
+        let Some(connection) = self.connections.get_mut(&node) else { return Heard::Nothing };
+        if self.asking.must_identify(node)
+            && let Err(trouble) = connection
+                .identify(self.asking.group(), until)
+                .and_then(|answer| self.asking.identified(self.clock.now(), node, &answer))
+        {
+            self.connections.remove(&node);
+            return Heard::NotReached(trouble);
+        }
+        match connection.write(frame, until) {
+            Ok(()) => self.hear(node),
+            Err(error) => self.lose(node, &error),
+        }
+    }
+
+    fn hear(&mut self, node: u8) -> Heard<ReplyOf<S>> {
+        let (until, group) = (self.until(), self.asking.group());
+        let Some(connection) = self.connections.get_mut(&node) else {
+            thread::sleep(until.saturating_duration_since(Instant::now()));
+            return Heard::Nothing;
+        };
+        match connection.read(frame::Kind::Reply, group, until) {
+            Ok(reply) => reply.map_or(Heard::Nothing, Heard::Reply),
+            Err(error) => self.lose(node, &error),
+        }
+    }
+
+    fn lose<T>(&mut self, node: u8, error: &frame::Error) -> Heard<T> {
+        self.connections.remove(&node);
+        Heard::Lost(Trouble::lost(error))
+    }
+}
+
+/// Sends one node a request that does not depend on the state machine, such as a status request.
+pub(crate) fn ask_node(
+    address: &str,
+    group: GroupId,
+    timeout: Duration,
+    ask: Ask<(), ()>,
+    identity: Option<&Identity>,
+) -> Result<ReplyBody<(), ()>, Failure> {
+    exchange(address, group, timeout, request(group, ask), identity)
+}
+
+/// Sends one node a request in a frame, and returns the reply.
+pub(crate) fn exchange(
+    address: &str,
+    group: GroupId,
+    timeout: Duration,
+    request: Result<Vec<u8>, frame::Error>,
+    identity: Option<&Identity>,
+) -> Result<ReplyBody<(), ()>, Failure> {
+    let until = Instant::now().checked_add(timeout);
+    let until = until.ok_or_else(|| Failure::Refused("the timeout is too long".to_owned()))?;
+    let heard = || {
+        let (mut connection, _) =
+            Connection::open(address, group, until, identity).map_err(Heard::NotReached)?;
+        let lost = |error| Heard::Lost(Trouble::lost(&error));
+        connection.write(&request.map_err(lost)?, until).map_err(lost)?;
+        let reply = connection.read(frame::Kind::Reply, group, until).map_err(lost)?;
+        reply.map(Heard::Reply).ok_or(Heard::Nothing)
+    };
+    answer_to(heard().unwrap_or_else(|heard| heard), address, timeout)
+}
+
+/// Fetches a backup from one node. The first part must arrive in time for another node to be asked.
+pub(crate) fn download(
+    address: &str,
+    group: GroupId,
+    first: Duration,
+    until: Instant,
+    identity: Option<&Identity>,
+) -> Result<Backup, Trouble> {
+    let lost = |error: frame::Error| Trouble::lost(&error);
+    let mut patience = Instant::now().checked_add(first).map_or(until, |it| it.min(until));
+    let (mut connection, _) = Connection::open(address, group, patience, identity)?;
+    let mut download = Download::default();
+    loop {
+        connection.write(&download.request(group).map_err(lost)?, patience).map_err(lost)?;
+        let reply = connection.read(frame::Kind::Reply, group, patience).map_err(lost)?;
+        let Reply { body, .. } = reply.ok_or_else(Trouble::silence)?;
+        if let Some(backup) = download.hear(body)? {
+            return Ok(backup);
+        }
+        patience = until;
+    }
+}
+
+/// Asks a node who it is. `None` if it does not answer in time, or its program does not know the question.
+pub(crate) fn inquire(
+    address: &str,
+    group: GroupId,
+    timeout: Duration,
+    identity: Option<&Identity>,
+) -> Option<Description> {
+    let until = Instant::now().checked_add(timeout)?;
+    let mut connection = Connection::secured(address, group, until, identity).ok()?;
+    let inquiry = frame::encode(frame::Kind::Hello, group, &FirstFrame::Inquiry).ok()?;
+    connection.write(&inquiry, until).ok()?;
+    let answer: Answer = connection.read(frame::Kind::Hello, group, until).ok()??;
+    Some(answer.by)
+}
+
+/// Whether something accepts connections at this address.
+pub(crate) fn accepts(address: &str, until: Instant) -> bool {
+    connect(address, until).is_ok()
+}
+
+/// A connection to a node, after the handshake.
+#[derive(Debug)]
+struct Connection {
+    stream: Stream,
+    inbox: Inbox,
+}
+
+impl Connection {
+    /// Connects to a node, over TLS if there is an identity. Sends nothing else.
+    fn secured(
+        address: &str,
+        group: GroupId,
+        until: Instant,
+        identity: Option<&Identity>,
+    ) -> io::Result<Self> {
+        let open = || -> io::Result<TcpStream> {
+            let stream = connect(address, until)?;
+            let left = time_left(until).ok_or(io::ErrorKind::TimedOut)?;
+            stream.set_read_timeout(Some(left))?;
+            stream.set_write_timeout(Some(left))?;
+            Ok(stream)
+        };
+        let stream = match Stream::connect(open()?, identity, any_node(group)) {
+            // The node may have no TLS yet.
+            Err(_) if identity.is_some_and(Identity::allows_plain) => Stream::plain(open()?),
+            secured => secured?,
+        };
+        Ok(Self { stream, inbox: Inbox::default() })
+    }
+
+    fn open(
+        address: &str,
+        group: GroupId,
+        until: Instant,
+        identity: Option<&Identity>,
+    ) -> Result<(Self, NodeId), Trouble> {
+        let connected = Self::secured(address, group, until, identity);
+        let mut connection = connected.map_err(|error| Trouble::unreachable(&error))?;
+        let welcome = connection.greet(group, until);
+        let welcome = welcome.map_err(|error| Trouble::unwelcomed(&error, group))?;
+        Ok((connection, welcomed(&welcome.ok_or_else(Trouble::silence)?)?))
+    }
+
+    fn greet(&mut self, group: GroupId, until: Instant) -> Result<Option<Welcome>, frame::Error> {
+        self.stream.tcp().set_nodelay(true)?;
+        self.write(&frame::encode(frame::Kind::Hello, group, &Hello::Client)?, until)?;
+        self.read(frame::Kind::Hello, group, until)
+    }
+
+    /// Asks the node for the identity of its group. Late replies to earlier attempts are dropped.
+    fn identify<R: DeserializeOwned, A: DeserializeOwned>(
+        &mut self,
+        group: GroupId,
+        until: Instant,
+    ) -> Result<ReplyBody<R, A>, Trouble> {
+        let lost = |error| Trouble::lost(&error);
+        self.write(&request_under(IDENTITY, group).map_err(lost)?, until).map_err(lost)?;
+        loop {
+            let reply = self.read(frame::Kind::Reply, group, until).map_err(lost)?;
+            if let Reply { number: IDENTITY, body } = reply.ok_or_else(Trouble::silence)? {
+                return Ok(body);
+            }
+        }
+    }
+
+    /// Whether the node has closed the connection. The outcome of a request that is sent on it would be unknown. Does not wait.
+    fn is_closed(&mut self) -> bool {
+        let mut bytes = [0; 1 << 10];
+        let mut look = || {
+            self.stream.tcp().set_nonblocking(true)?;
+            // Late replies may come before the end.
+            for _ in 0..LOOKS {
+                match (&self.stream).read(&mut bytes) {
+                    Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
+                    Ok(count) => self.inbox.room().extend(bytes.iter().take(count)),
+                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
+                    Err(error) => return Err(error),
+                }
+            }
+            self.stream.tcp().set_nonblocking(false)
+        };
+        look().is_err()
+    }
+
+    fn write(&mut self, frame: &[u8], until: Instant) -> Result<(), frame::Error> {
+        let Some(left) = time_left(until) else {
+            return Err(io::Error::from(io::ErrorKind::TimedOut).into());
+        };
+        self.stream.tcp().set_write_timeout(Some(left))?;
+        Ok((&self.stream).write_all(frame)?)
+    }
+
+    /// Waits for a frame. None if it has not arrived completely in time.
+    fn read<T: DeserializeOwned>(
+        &mut self,
+        expected: frame::Kind,
+        group: GroupId,
+        until: Instant,
+    ) -> Result<Option<T>, frame::Error> {
+        let mut bytes = [0; 16 << 10];
+        loop {
+            if let Some(value) = self.inbox.take(expected, group)? {
+                return Ok(Some(value));
+            }
+            let Some(left) = time_left(until) else { return Ok(None) };
+            self.stream.tcp().set_read_timeout(Some(left))?;
+            match (&self.stream).read(&mut bytes) {
+                Ok(0) => return Err(frame::Error::Closed),
+                Ok(count) => {
+                    self.inbox.room().extend_from_slice(bytes.get(..count).unwrap_or_default())
+                }
+                Err(error) => match error.kind() {
+                    io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut => return Ok(None),
+                    io::ErrorKind::Interrupted => {}
+                    _ => return Err(error.into()),
+                },
+            }
+        }
+    }
+}
+
+/// The time until then. None if it has passed.
+fn time_left(until: Instant) -> Option<Duration> {
+    let left = until.saturating_duration_since(Instant::now());
+    (!left.is_zero()).then_some(left)
+}
+
+/// Connects to an address. Tries again until then while this process has, for example, too many open files.
+fn connect(address: &str, until: Instant) -> io::Result<TcpStream> {
+    loop {
+        let connected = connect_once(address, until);
+        let has_time = time_left(until).is_some_and(|left| left > PAUSE);
+        match connected {
+            Err(error) if is_passing(&error) && has_time => thread::sleep(PAUSE),
+            done => return done,
+        }
+    }
+}
+
+/// Connects to the first host of the address that can be reached in time.
+fn connect_once(address: &str, until: Instant) -> io::Result<TcpStream> {
+    let mut trouble = io::Error::from(io::ErrorKind::TimedOut);
+    for host in resolve(address, until)? {
+        let Some(left) = time_left(until) else { break };
+        match TcpStream::connect_timeout(&host, left) {
+            Ok(stream) => return Ok(stream),
+            Err(error) => trouble = error,
+        }
+    }
+    Err(trouble)
+}
+
+/// Looks up a host name. The operating system has no timeout for that, so it happens in a thread, which is
+/// left behind if it takes too long.
+fn resolve(address: &str, until: Instant) -> io::Result<Vec<SocketAddr>> {
+    if let Ok(number) = address.parse() {
+        return Ok(vec![number]);
+    }
+    let (found, finding) = channel();
+    let name = address.to_owned();
+    thread::Builder::new().name("resolve".to_owned()).spawn(boxed(move || {
+        let _ = found.send(name.to_socket_addrs().map(Iterator::collect));
+    }))?;
+    let left = time_left(until).unwrap_or_default();
+    finding.recv_timeout(left).unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+}
+
+/// The work of a thread as a trait object, so that the code that starts a thread is not compiled for each closure.
+fn boxed<T>(work: impl FnOnce() -> T + Send + 'static) -> Box<dyn FnOnce() -> T + Send> {
+    Box::new(work)
+}

@@ -1,0 +1,213 @@
+//! The sockets of a node, and which of them are to be served next.
+
+use mio::net::{TcpListener, TcpStream};
+use mio::{Events, Interest, Registry, Token};
+use quorate_host::server::{ConnectionId, Dial, Input, Listener, Order};
+use quorate_host::start::StartError;
+use quorate_host::stream::Stream;
+use std::collections::{BTreeMap, VecDeque};
+use std::io::{self, ErrorKind, IoSlice, Read, Write};
+use std::mem;
+use std::net::SocketAddr;
+
+/// The most connections that are accepted before the server decides about them.
+const NEWCOMERS: usize = 16;
+/// The most clients that are read before a step.
+const CLIENTS: usize = 256;
+
+/// A socket that makes no system call to find out that nothing has arrived.
+struct Socket {
+    tcp: TcpStream,
+    is_readable: bool,
+    /// Whether the other end has closed it. No further event says so.
+    is_shut: bool,
+}
+
+impl Read for Socket {
+    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+        if !self.is_readable {
+            return Err(ErrorKind::WouldBlock.into());
+        }
+        let read = self.tcp.read(to);
+        self.is_readable = match &read {
+            Ok(count) => *count == to.len() || self.is_shut,
+            Err(error) => error.kind() != ErrorKind::WouldBlock,
+        };
+        read
+    }
+}
+
+impl Write for Socket {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.tcp.write(bytes)
+    }
+
+    fn write_vectored(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        self.tcp.write_vectored(slices)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+struct Connection {
+    socket: Socket,
+    stream: Stream,
+    /// Whether it is in the queue of those that are ready, and among those with new orders.
+    is_ready: bool,
+    is_ordered: bool,
+}
+
+/// The listeners and the connections. The token of a listener is its place, and that of a connection its number.
+pub(crate) struct Sockets {
+    registry: Registry,
+    /// Each with whether connections may wait there.
+    listeners: Vec<(Listener, TcpListener, bool)>,
+    pub(crate) may_accept: bool,
+    connections: BTreeMap<ConnectionId, Connection>,
+    /// The connections that are ready, and those with new orders: of clients, and of members.
+    ready: [VecDeque<ConnectionId>; 2],
+    ordered: [VecDeque<ConnectionId>; 2],
+}
+
+impl Sockets {
+    /// Listens. Also returns the address of the first listener.
+    pub(crate) fn listen(
+        registry: Registry,
+        wanted: Vec<Listener>,
+    ) -> Result<(Self, SocketAddr), StartError> {
+        let (mut listeners, mut first) = (Vec::new(), None);
+        for (place, listener) in wanted.into_iter().enumerate() {
+            let bound = std::net::TcpListener::bind(listener.address()).and_then(|socket| {
+                socket.set_nonblocking(true)?;
+                first = first.or(Some(socket.local_addr()?));
+                let mut socket = TcpListener::from_std(socket);
+                registry.register(&mut socket, Token(place), Interest::READABLE).map(|()| socket)
+            });
+            let socket = bound.map_err(|error| StartError::Listen {
+                address: listener.address().to_owned(),
+                error,
+            })?;
+            listeners.push((listener, socket, true));
+        }
+        let (connections, ready, ordered) = Default::default();
+        let sockets = Self { registry, listeners, may_accept: true, connections, ready, ordered };
+        Ok((sockets, first.unwrap_or(([0, 0, 0, 0], 0).into())))
+    }
+
+    /// Whether something can be served without waiting.
+    pub(crate) fn has_work(&self) -> bool {
+        self.ready.iter().any(|it| !it.is_empty())
+            || self.may_accept && self.listeners.iter().any(|it| it.2)
+    }
+
+    /// How many connections have new orders.
+    pub(crate) fn ordered(&self) -> usize {
+        self.ordered.iter().map(VecDeque::len).sum()
+    }
+
+    /// Notes which sockets are ready.
+    pub(crate) fn wake(&mut self, events: &Events, inputs: &mut Vec<Input>) {
+        for event in events {
+            let id = ConnectionId::new(event.token().0 as u64);
+            let Some(it) = self.connections.get_mut(&id) else {
+                self.listeners.get_mut(event.token().0).into_iter().for_each(|it| it.2 = true);
+                continue;
+            };
+            it.socket.is_shut |= event.is_read_closed() || event.is_error();
+            it.socket.is_readable |= event.is_readable() || it.socket.is_shut;
+            if it.stream.is_connecting() {
+                let tcp = &it.socket.tcp;
+                let failure = tcp.take_error().unwrap_or_else(Some);
+                it.stream.connected(failure.map_or_else(|| tcp.local_addr(), Err), inputs);
+            }
+            if !mem::replace(&mut it.is_ready, true) {
+                self.ready[usize::from(it.stream.is_of_member())].push_back(id);
+            }
+        }
+    }
+
+    /// Serves the sockets that are ready: all of members, and a share of the others.
+    pub(crate) fn read(&mut self, inputs: &mut Vec<Input>) {
+        for (of_members, most) in [(1, usize::MAX), (0, CLIENTS)] {
+            for _ in 0..self.ready[of_members].len().min(most) {
+                let next = self.ready[of_members].pop_front();
+                next.into_iter().for_each(|id| self.exchange(id, |it| &mut it.is_ready, inputs));
+            }
+        }
+        (0..self.listeners.len()).for_each(|place| self.accept(place, inputs));
+    }
+
+    /// Serves the connections that have new orders, those of members first.
+    pub(crate) fn write(&mut self, inputs: &mut Vec<Input>) {
+        while let Some(id) = self.ordered[1].pop_front().or_else(|| self.ordered[0].pop_front()) {
+            self.exchange(id, |it| &mut it.is_ordered, inputs);
+        }
+    }
+
+    fn exchange(
+        &mut self,
+        id: ConnectionId,
+        mark: fn(&mut Connection) -> &mut bool,
+        inputs: &mut Vec<Input>,
+    ) {
+        let Some(it) = self.connections.get_mut(&id) else { return };
+        *mark(it) = false;
+        if it.stream.exchange(&mut it.socket, inputs) && !mem::replace(&mut it.is_ready, true) {
+            self.ready[usize::from(it.stream.is_of_member())].push_back(id);
+        }
+        if it.stream.is_over() {
+            // A child process may still have the socket, so closing it is not enough.
+            let _ = self.registry.deregister(&mut it.socket.tcp);
+            self.connections.remove(&id);
+        }
+    }
+
+    pub(crate) fn obey(&mut self, id: ConnectionId, order: Order) {
+        let Some(it) = self.connections.get_mut(&id) else { return };
+        it.stream.obey(order);
+        if !mem::replace(&mut it.is_ordered, true) {
+            self.ordered[usize::from(it.stream.is_of_member())].push_back(id);
+        }
+    }
+
+    pub(crate) fn dial(&mut self, dial: Dial, inputs: &mut Vec<Input>) {
+        let tcp = TcpStream::connect(dial.address());
+        self.add(Stream::dialed(dial), tcp, inputs);
+    }
+
+    fn accept(&mut self, place: usize, inputs: &mut Vec<Input>) {
+        for _ in 0..NEWCOMERS {
+            let next = self.listeners.get_mut(place).filter(|it| it.2 && self.may_accept);
+            let Some((listener, socket, may_have_more)) = next else { return };
+            match socket.accept() {
+                Ok((tcp, remote)) => {
+                    let stream = Stream::accepted(listener, remote, inputs);
+                    self.add(stream, Ok(tcp), inputs);
+                }
+                Err(error) if error.kind() == ErrorKind::WouldBlock => *may_have_more = false,
+                Err(error) => {
+                    self.may_accept = false;
+                    inputs.push(Input::not_accepted(error));
+                }
+            }
+        }
+    }
+
+    fn add(&mut self, mut stream: Stream, tcp: io::Result<TcpStream>, inputs: &mut Vec<Input>) {
+        let (token, both) =
+            (Token(stream.id().number() as usize), Interest::READABLE | Interest::WRITABLE);
+        match tcp.and_then(|mut tcp| self.registry.register(&mut tcp, token, both).map(|()| tcp)) {
+            Ok(tcp) => {
+                stream.configure(&tcp);
+                let socket = Socket { tcp, is_readable: true, is_shut: false };
+                self.connections.insert(
+                    stream.id(),
+                    Connection { socket, stream, is_ready: false, is_ordered: false },
+                );
+            }
+            Err(error) => stream.connected(Err(error), inputs),
+        }
+    }
+}

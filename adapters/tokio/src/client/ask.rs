@@ -1,0 +1,185 @@
+//! Administrative requests to a group: the status of a node, the list of members, joining and leaving.
+
+use crate::client::stream::{Connection, connect, greet};
+use quorate::id::GroupId;
+use quorate_host::client::admin::{AdminRequest, Next};
+use quorate_host::client::join::{Joining, NotJoined};
+use quorate_host::client::session::{
+    Failure, Heard, KnownGroup, Trouble, answer_to, request, status_in,
+};
+use quorate_host::config::Config;
+use quorate_host::tls::Identity;
+use quorate_host::wire::inbox::Inbox;
+use quorate_host::wire::introduction::{Answer, Description, FirstFrame};
+use quorate_host::wire::protocol::{Ask, ReplyBody, Status};
+use quorate_host::wire::{diagnostics, frame};
+use std::time::Duration;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep, timeout};
+
+/// Asks the nodes of a group about themselves.
+#[derive(Clone, Debug, Default)]
+pub struct Asker {
+    identity: Option<Identity>,
+    /// The group whose nodes it asks. `None`: any node.
+    known: Option<KnownGroup>,
+}
+
+impl Asker {
+    /// Reaches the nodes over TLS, and shows them this identity. Without one, the connections are plain.
+    #[must_use]
+    pub const fn new(identity: Option<Identity>) -> Self {
+        Self { identity, known: None }
+    }
+
+    /// Asks only nodes of this group.
+    #[must_use]
+    pub fn sharing(self, group: KnownGroup) -> Self {
+        Self { known: Some(group), ..self }
+    }
+
+    /// Asks one node for its status. It answers whether it is the leader or not.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub async fn status(
+        &self,
+        address: &str,
+        group: GroupId,
+        within: Duration,
+    ) -> Result<Status, Failure> {
+        status_in(self.ask_node(address, group, within, Ask::Status).await?)
+    }
+
+    /// Joins a group, unless the node has a slot there already.
+    pub(crate) async fn join(
+        &self,
+        config: &Config,
+        nodes: &[String],
+        within: Duration,
+    ) -> Result<(), NotJoined> {
+        let config = config.clone();
+        let Some(joining) = on_disk(within, move || Joining::open(&config)).await? else {
+            return Ok(());
+        };
+        let answer = self.run(joining.request(nodes, within), joining.group()).await?;
+        on_disk(within, || joining.settle(answer)).await.map(drop)
+    }
+
+    /// Sends an administrative request to one node after the other until it has an answer.
+    pub(crate) async fn run(
+        &self,
+        mut request: AdminRequest,
+        group: GroupId,
+    ) -> Result<ReplyBody<(), ()>, Failure> {
+        let began = Instant::now();
+        loop {
+            match request.next(began.elapsed()) {
+                Next::Ask { address, ask, within } => {
+                    let node = if request.is_change() {
+                        timeout(within, self.inquire(&address, group, within)).await.ok().flatten()
+                    } else {
+                        None
+                    };
+                    let answer = match node.map_or(Ok(()), |node| request.check(&node)) {
+                        Ok(()) => self.ask_node(&address, group, within, ask).await,
+                        Err(failure) => Err(failure),
+                    };
+                    request.hear(answer);
+                }
+                Next::Wait(pause) => sleep(pause).await,
+                Next::Done(outcome) => return outcome,
+            }
+        }
+    }
+
+    /// Asks a node who it is. `None` if it does not answer, or its program does not know the question.
+    async fn inquire(
+        &self,
+        address: &str,
+        group: GroupId,
+        within: Duration,
+    ) -> Option<Description> {
+        let until = Instant::now().checked_add(within)?;
+        let mut stream = connect(address, group, until, self.identity.as_ref()).await.ok()?;
+        let greeted = greet(&mut stream, &mut Inbox::default(), group, &FirstFrame::Inquiry).await;
+        let answer: Answer = greeted.ok()?;
+        Some(answer.by)
+    }
+
+    /// Sends one node a request that does not depend on the state machine, such as a status request.
+    async fn ask_node(
+        &self,
+        address: &str,
+        group: GroupId,
+        within: Duration,
+        ask: Ask<(), ()>,
+    ) -> Result<ReplyBody<(), ()>, Failure> {
+        self.exchange(address, group, within, request(group, ask)).await
+    }
+
+    /// Asks one node under one of the numbers in [`trouble`]. `None` if it has no answer.
+    pub async fn answer(
+        &self,
+        address: &str,
+        group: GroupId,
+        within: Duration,
+        number: u64,
+    ) -> Option<String> {
+        let request = diagnostics::request_under(number, group);
+        diagnostics::named_in(self.exchange(address, group, within, request).await.ok()?)
+    }
+
+    /// Sends one node the frame of a request.
+    async fn exchange(
+        &self,
+        address: &str,
+        group: GroupId,
+        within: Duration,
+        request: Result<Vec<u8>, frame::Error>,
+    ) -> Result<ReplyBody<(), ()>, Failure> {
+        let until = Instant::now().checked_add(within);
+        let until = until.ok_or_else(|| Failure::Refused("the timeout is too long".to_owned()))?;
+        let heard = async {
+            let (mut connection, _) =
+                Connection::open(address, group, until, self.identity.as_ref())
+                    .await
+                    .map_err(Heard::NotReached)?;
+            if let Some(known) = &self.known {
+                let answer = connection.identify::<(), ()>(until).await;
+                answer.and_then(|it| known.admit(address, &it)).map_err(Heard::NotReached)?;
+            }
+            let lost = |error| Heard::Lost(Trouble::lost(&error));
+            connection.write(&request.map_err(lost)?, until).await.map_err(lost)?;
+            connection.reply(until).await.map_err(lost)?.map(Heard::Reply).ok_or(Heard::Nothing)
+        };
+        answer_to(heard.await.unwrap_or_else(|heard| heard), address, within)
+    }
+}
+
+/// [`Asker::status`], without TLS.
+///
+/// # Errors
+/// [`Failure`].
+pub async fn status(address: &str, group: GroupId, within: Duration) -> Result<Status, Failure> {
+    Asker::default().status(address, group, within).await
+}
+
+/// [`Asker::answer`], without TLS.
+pub async fn answer(
+    address: &str,
+    group: GroupId,
+    within: Duration,
+    number: u64,
+) -> Option<String> {
+    Asker::default().answer(address, group, within, number).await
+}
+
+/// Runs a function that blocks on the disk in another thread.
+async fn on_disk<T: Send + 'static>(
+    within: Duration,
+    function: impl FnOnce() -> Result<T, NotJoined> + Send + 'static,
+) -> Result<T, NotJoined> {
+    // If the runtime shuts down, the outcome is unknown.
+    spawn_blocking(function).await.unwrap_or_else(|_| Err(Failure::Unknown { within }.into()))
+}

@@ -1,0 +1,160 @@
+//! The connections that a client opens: one to each member, with a task that sends on it.
+
+use crate::client::secure::Stream;
+use crate::client::stream::{read, write_hello, write_steadily};
+use crate::task::boxed;
+use quorate::id::{GroupId, Members, Slot};
+use quorate_host::client::links::{Links, PATIENCE, PAUSE, Waiting, join};
+use quorate_host::config::council::Config;
+use quorate_host::signing::{Hello, Reply};
+use quorate_host::tls::{Identity, any_member};
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::inbox::Inbox;
+use quorate_host::wire::socket::break_when_cut;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{io, iter};
+use tokio::net::{TcpStream, lookup_host};
+use tokio::select;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+use tokio::time::timeout;
+
+/// Makes the signed hello that answers the nonce of a member.
+pub(crate) type Greet = Arc<dyn Fn(Slot, u64) -> Hello + Send + Sync>;
+
+/// Takes the replies of the members, at most so many together: a member that floods the client must not get longer turns than the
+/// others.
+type Replies = (mpsc::Sender<Vec<Reply>>, usize);
+
+/// Runs a future with a timeout.
+async fn within<T>(
+    time: Duration,
+    future: impl Future<Output = Result<T, frame::Error>>,
+) -> Result<T, frame::Error> {
+    timeout(time, future)
+        .await
+        .unwrap_or_else(|_| Err(io::Error::from(io::ErrorKind::TimedOut).into()))
+}
+
+/// Starts a task for each of these members. Returns their queues. The tasks end when either is dropped.
+pub(crate) fn start(
+    config: &Config,
+    identity: Option<&Identity>,
+    to: Members,
+    greet: &Greet,
+    replies: &Replies,
+) -> (Links, JoinSet<()>) {
+    let (mut links, mut sending) = (Links::new(Kind::Request, config.group), JoinSet::new());
+    for to in to.iter() {
+        let Some(address) = config.address(to).map(str::to_owned) else { continue };
+        // The quota of the queue limits how many frames wait.
+        let (frames, waiting) = mpsc::unbounded_channel();
+        let (group, greet, replies) = (config.group, Arc::clone(greet), replies.clone());
+        let (identity, stream, inbox) = (identity.cloned(), None, Inbox::default());
+        let link = Link { address, group, identity, to, greet, replies, stream, inbox };
+        sending.spawn(boxed(link.run(waiting)));
+        links.add(to, Box::new(move |frame| frames.send(frame).is_ok()));
+    }
+    (links, sending)
+}
+
+/// The link to one member.
+struct Link {
+    address: String,
+    group: GroupId,
+    identity: Option<Identity>,
+    to: Slot,
+    greet: Greet,
+    replies: Replies,
+    stream: Option<Stream>,
+    /// What has arrived on the connection and is not decoded yet.
+    inbox: Inbox,
+}
+
+impl Link {
+    /// Sends frames until the queue is dropped, whether the member can be reached or not.
+    async fn run(mut self, mut waiting: mpsc::UnboundedReceiver<Waiting>) {
+        while let Some(first) = self.next(&mut waiting).await {
+            let (frame, _reservations) = join(first, || waiting.try_recv().ok());
+            // If the member has restarted, the old connection is closed. Then the frame goes over a new one.
+            let was_open = self.stream.is_some();
+            if !(self.write(&frame).await || was_open && self.write(&frame).await) {
+                // The frames that waited meanwhile are outdated.
+                sleep(PAUSE).await;
+                while waiting.try_recv().is_ok() {}
+            }
+        }
+    }
+
+    /// Waits for the next frame. Meanwhile receives what the member sends, and notices when it closes the connection.
+    async fn next(&mut self, waiting: &mut mpsc::UnboundedReceiver<Waiting>) -> Option<Waiting> {
+        while let Some(stream) = &mut self.stream {
+            let reply = select! {
+                frame = waiting.recv() => return frame,
+                reply = read::<Reply>(stream, &mut self.inbox, Kind::Reply, self.group) => reply,
+            };
+            let Ok(reply) = reply else { break };
+            // The next read reports an invalid frame.
+            let more = || self.inbox.take(Kind::Reply, self.group).ok().flatten();
+            let arrived = iter::once(reply).chain(iter::from_fn(more)).take(self.replies.1);
+            // A member answers only in its own name.
+            let arrived = arrived.filter(|it| it.from == self.to).collect();
+            self.replies.0.send(arrived).await.ok()?;
+        }
+        self.stream = None;
+        waiting.recv().await
+    }
+
+    async fn write(&mut self, frame: &[u8]) -> bool {
+        if self.stream.is_none() {
+            self.stream = self.connect().await.ok();
+        }
+        let Some(stream) = &mut self.stream else { return false };
+        if write_steadily(stream, frame, PATIENCE).await.is_err() {
+            self.stream = None;
+        }
+        self.stream.is_some()
+    }
+
+    /// Opens a connection, and proves who connects.
+    async fn connect(&mut self) -> Result<Stream, frame::Error> {
+        let mut last = io::Error::from(io::ErrorKind::AddrNotAvailable).into();
+        let found = async { Ok(lookup_host(&self.address).await?.collect::<Vec<_>>()) };
+        for address in within(PATIENCE, found).await? {
+            let open = || within(PATIENCE, async move { Ok(TcpStream::connect(address).await?) });
+            match open().await {
+                Ok(stream) => {
+                    let identity = self.identity.clone();
+                    return match self.greet(stream, identity.as_ref()).await {
+                        // The other member may have no TLS yet.
+                        Err(_) if identity.as_ref().is_some_and(Identity::allows_plain) => {
+                            self.greet(open().await?, None).await
+                        }
+                        greeted => greeted,
+                    };
+                }
+                Err(error) => last = error,
+            }
+        }
+        Err(last)
+    }
+
+    async fn greet(
+        &mut self,
+        stream: TcpStream,
+        identity: Option<&Identity>,
+    ) -> Result<Stream, frame::Error> {
+        stream.set_nodelay(true)?;
+        break_when_cut(&stream);
+        let name = any_member(identity, self.group);
+        let secured = Stream::connect(stream, identity, name);
+        let mut stream = within(PATIENCE, async { Ok(secured.await?) }).await?;
+        self.inbox = Inbox::default();
+        let nonce = read(&mut stream, &mut self.inbox, Kind::Hello, self.group);
+        let hello = (self.greet)(self.to, within(PATIENCE, nonce).await?);
+        within(PATIENCE, write_hello(&mut stream, self.group, &hello)).await?;
+        Ok(stream)
+    }
+}

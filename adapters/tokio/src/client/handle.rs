@@ -1,0 +1,302 @@
+//! The handle with which a service sends requests to its group.
+
+use crate::client::ask::Asker;
+use crate::client::session::Session;
+use quorate::id::{GroupId, NodeId};
+use quorate::lease::holder;
+use quorate::time::Span;
+use quorate_host::client::admin::{self, left_in, members_in};
+use quorate_host::client::degraded::Aged;
+use quorate_host::client::join::NotJoined;
+use quorate_host::client::session::{Failure, KnownGroup, SaidOf, Work, WorkOf};
+use quorate_host::config::Config;
+use quorate_host::service::Service;
+use quorate_host::tls::Identity;
+use quorate_host::wire::protocol::{Member, Status};
+use std::fmt;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout};
+
+/// How many requests a handle and its clones can have in progress at the same time. Further requests wait.
+/// Each request in progress uses a session, and the group keeps some thousands of sessions in all.
+///
+/// Changes that accept an answer without a quorum have as many places of their own, and so have such reads. So they never wait
+/// behind requests that wait for a quorum.
+pub const SESSIONS: usize = 16;
+
+/// The timeout for requests of a node's own handle. It is long enough for several elections.
+pub(crate) const WITHIN: Duration = Duration::from_secs(10);
+
+/// Sends requests to a group, and finds its leader. Clones share sessions and connections, and stay with
+/// [the group that the first of them began with](KnownGroup).
+///
+/// A request takes a session from a pool. A separate task completes the request and returns the session. So
+/// the caller may drop the future at any time. If the request was still waiting for a session, it has no
+/// effect. If not, it takes effect at most once. The session stays usable in both cases.
+pub struct Handle<S: Service> {
+    pool: Arc<Pool<S>>,
+    /// What leases that are held through this handle assume about the clock of this computer.
+    pub(crate) holder: holder::Config,
+    /// The timeout of its calls, if that is not the pool's.
+    within: Option<Duration>,
+}
+
+struct Pool<S: Service> {
+    nodes: Vec<String>,
+    group: GroupId,
+    within: Duration,
+    identity: Option<Identity>,
+    known: KnownGroup,
+    /// The places of requests that need a quorum, of changes that do not, and of reads that do not.
+    turns: [Arc<Semaphore>; 3],
+    /// The sessions that are not in use. The one used last is used next, so that a handle with few requests
+    /// needs only one.
+    idle: Mutex<Vec<Session<S>>>,
+}
+
+impl<S: Service> Clone for Handle<S> {
+    fn clone(&self) -> Self {
+        Self { pool: Arc::clone(&self.pool), holder: self.holder, within: self.within }
+    }
+}
+
+impl<S: Service> fmt::Debug for Handle<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Handle").field("nodes", &self.pool.nodes).finish_non_exhaustive()
+    }
+}
+
+impl<S: Service> Handle<S> {
+    /// A handle for a group that has these nodes, and perhaps others. Each request ends `within` this time,
+    /// counted from when it gets a session. This function sends nothing.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if `nodes` is empty or longer than a group can be, or if `within` is zero.
+    pub fn new(nodes: &[String], group: GroupId, within: Duration) -> Result<Self, Failure> {
+        Self::secured(nodes, group, within, None)
+    }
+
+    /// A handle like [`new`](Self::new) that reaches the nodes over TLS, and shows them this identity. Without one, the
+    /// connections are plain.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn secured(
+        nodes: &[String],
+        group: GroupId,
+        within: Duration,
+        identity: Option<Identity>,
+    ) -> Result<Self, Failure> {
+        Self::sharing(nodes, group, within, identity, KnownGroup::default())
+    }
+
+    /// A handle like [`secured`](Self::secured) that stays with the same group as the other clients that have `known`.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn sharing(
+        nodes: &[String],
+        group: GroupId,
+        within: Duration,
+        identity: Option<Identity>,
+        known: KnownGroup,
+    ) -> Result<Self, Failure> {
+        let first = Session::new(nodes, group, within, identity.clone(), known.clone())?;
+        let turns = [(); 3].map(|()| Arc::new(Semaphore::new(SESSIONS)));
+        let idle = Mutex::new(vec![first]);
+        let pool = Pool { nodes: nodes.to_vec(), group, within, identity, known, turns, idle };
+        Ok(Self { pool: Arc::new(pool), holder: holder::Config::default(), within: None })
+    }
+
+    /// A clone whose calls have a timeout of their own: `handle.within(timeout).read(query).await`. It counts from the call, so
+    /// it includes the wait for a session.
+    #[must_use]
+    pub fn within(&self, timeout: Duration) -> Self {
+        Self { within: Some(timeout), ..self.clone() }
+    }
+
+    fn timeout(&self) -> Duration {
+        self.within.unwrap_or(self.pool.within)
+    }
+
+    fn asker(&self) -> Asker {
+        Asker::new(self.pool.identity.clone()).sharing(self.pool.known.clone())
+    }
+
+    /// What this handle knows of its group.
+    #[must_use]
+    pub fn known_group(&self) -> &KnownGroup {
+        &self.pool.known
+    }
+
+    /// The nodes that were given, and then the other members.
+    fn addresses(&self) -> Vec<String> {
+        self.pool.known.addresses_after(&self.pool.nodes)
+    }
+
+    /// Sends a command, which the group applies at most once, and returns the response.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub async fn propose(&self, command: S::Command) -> Result<S::Response, Failure> {
+        self.ask(Work::Command(command), false).await?.0.response()
+    }
+
+    /// Sends a command under a key. If it is sent again under the same key, through this handle or another one, the group
+    /// applies it once, and all calls return the same response. A group remembers the keys of the last thousands of commands.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub async fn propose_once(
+        &self,
+        key: &[u8],
+        command: S::Command,
+    ) -> Result<S::Response, Failure> {
+        let (_turn, left) = self.turn(&self.pool.turns[0]).await?;
+        // If the future is dropped, so is the session, and the pool makes another.
+        let mut session = self.pool.session()?;
+        let outcome = session.ask_once(key, Work::Command(command), left).await;
+        self.pool.idle.lock().unwrap_or_else(PoisonError::into_inner).push(session);
+        outcome?.0.response()
+    }
+
+    /// Sends a linearizable read: the answer contains everything that was acknowledged before the call.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub async fn read(&self, query: S::Query) -> Result<S::Answer, Failure> {
+        self.ask(Work::Query(query), false).await?.0.answer()
+    }
+
+    /// Sends a command like [`propose`](Self::propose). A node that knows that it has no quorum applies the command at once, if it
+    /// can, and the group merges the change later. Then the second value is how old that node's state is at most.
+    /// If the future is dropped, the command may take effect or not.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub async fn propose_anyway(
+        &self,
+        command: S::Command,
+    ) -> Result<(S::Response, Option<Span>), Failure> {
+        let (said, age) = self.ask(Work::Command(command), true).await?;
+        Ok((said.response()?, age))
+    }
+
+    /// Reads like [`read`](Self::read). A node that knows that it has no quorum answers at once, from an old state. Then the second
+    /// value is how old that state is at most. This works for every state machine.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub async fn read_anyway(&self, query: S::Query) -> Result<(S::Answer, Option<Span>), Failure> {
+        let (said, age) = self.ask(Work::Query(query), true).await?;
+        Ok((said.answer()?, age))
+    }
+
+    /// The status of each node that was given to [`new`](Handle::new), with its address, in that order.
+    pub async fn status(&self) -> Vec<(String, Result<Status, Failure>)> {
+        let (group, within) = (self.pool.group, self.timeout());
+        let mut asked = JoinSet::new();
+        for (place, address) in self.pool.nodes.iter().cloned().enumerate() {
+            let asker = self.asker();
+            asked.spawn(async move {
+                let found = asker.status(&address, group, within).await;
+                (place, (address, found))
+            });
+        }
+        let mut rows = asked.join_all().await;
+        rows.sort_by_key(|(place, _)| *place);
+        rows.into_iter().map(|(_, row)| row).collect()
+    }
+
+    /// The list of members, as the first node that answers knows it.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub async fn members(&self) -> Result<Vec<Member>, Failure> {
+        let asked = admin::members(&self.addresses(), self.timeout());
+        members_in(self.asker().run(asked, self.pool.group).await?)
+    }
+
+    /// Makes a node a member of the group, unless it is one. A node that is no founder must join before it is
+    /// [started](crate::Node::start). The future may be dropped: a node that joins again gets the same slot.
+    ///
+    /// # Errors
+    /// [`NotJoined`].
+    pub async fn join(&self, node: &Config) -> Result<(), NotJoined> {
+        self.asker().join(node, &self.addresses(), self.timeout()).await
+    }
+
+    /// Tells the group to remove a node, and waits until the node has left. On that node
+    /// [`Node::ended`](crate::Node::ended) returns then. If the future is dropped, the node may leave all the
+    /// same.
+    ///
+    /// # Errors
+    /// [`Failure`]. [`Failure::Unknown`] if the group took the request, but the node has not left in time.
+    pub async fn leave(&self, node: NodeId) -> Result<(), Failure> {
+        let leaving = admin::leave(&self.addresses(), node, self.timeout());
+        left_in(&self.asker().run(leaving, self.pool.group).await?)
+    }
+
+    /// Waits for a place. Also returns what is left of the call's own timeout.
+    async fn turn(
+        &self,
+        among: &Arc<Semaphore>,
+    ) -> Result<(Option<OwnedSemaphorePermit>, Option<Duration>), Failure> {
+        let (place, began) = (Arc::clone(among).acquire_owned(), Instant::now());
+        let Some(within) = self.within.filter(|it| !it.is_zero()) else {
+            return Ok((place.await.ok(), self.within));
+        };
+        let place = timeout(within, place).await;
+        let waited = Duration::from_millis(Span::from(began.elapsed()).as_millis());
+        match place {
+            Ok(place) if waited < within => Ok((place.ok(), Some(within - waited))),
+            _ => {
+                let why =
+                    format!("was not asked, because {SESSIONS} other requests were under way");
+                let nodes = self.pool.nodes.iter().map(|it| (it.clone(), why.clone())).collect();
+                Err(Failure::NoAnswer { within, nodes })
+            }
+        }
+    }
+
+    /// `anyway` says that the request accepts an answer without a quorum.
+    async fn ask(&self, work: WorkOf<S>, anyway: bool) -> Result<Aged<SaidOf<S>>, Failure> {
+        let pool = Arc::clone(&self.pool);
+        let [strict, changes, reads] = &self.pool.turns;
+        let among = match work {
+            _ if !anyway => strict,
+            Work::Command(_) => changes,
+            Work::Query(_) => reads,
+        };
+        let (turn, left) = self.turn(among).await?;
+        let asking = tokio::spawn(async move {
+            let mut session = pool.session()?;
+            let outcome = session.ask(work, left, anyway).await;
+            pool.idle.lock().unwrap_or_else(PoisonError::into_inner).push(session);
+            drop(turn);
+            outcome
+        });
+        // If the runtime shuts down, it drops the task, and the outcome is unknown.
+        asking.await.unwrap_or(Err(Failure::Unknown { within: self.timeout() }))
+    }
+}
+
+impl<S: Service> Pool<S> {
+    fn session(&self) -> Result<Session<S>, Failure> {
+        let idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        idle.map_or_else(|| self.new_session(), Ok)
+    }
+
+    fn new_session(&self) -> Result<Session<S>, Failure> {
+        Session::new(
+            &self.nodes,
+            self.group,
+            self.within,
+            self.identity.clone(),
+            self.known.clone(),
+        )
+    }
+}

@@ -1,0 +1,127 @@
+//! A client session on tokio sockets. [`Asking`] decides which node gets a request, and how long to wait for
+//! it.
+
+use crate::client::stream::Connection;
+use quorate::id::GroupId;
+use quorate_host::client::degraded::Aged;
+use quorate_host::client::session::{
+    Asking, Failure, Heard, KnownGroup, Next, ReplyOf, SaidOf, Trouble, WorkOf,
+};
+use quorate_host::clock::Clock;
+use quorate_host::service::Service;
+use quorate_host::tls::Identity;
+use quorate_host::wire::frame;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::{Instant, sleep_until};
+
+/// A session with its connections to nodes, which stay open between requests.
+pub(crate) struct Session<S: Service> {
+    asking: Asking<S>,
+    connections: BTreeMap<u8, Connection>,
+    clock: Clock,
+    identity: Option<Identity>,
+}
+
+impl<S: Service> Session<S> {
+    pub(crate) fn new(
+        nodes: &[String],
+        group: GroupId,
+        within: Duration,
+        identity: Option<Identity>,
+        known: KnownGroup,
+    ) -> Result<Self, Failure> {
+        let asking = Asking::new(nodes, group, within)?.sharing(known);
+        Ok(Self { asking, connections: BTreeMap::new(), clock: Clock::default(), identity })
+    }
+
+    /// Sends a command like [`ask`](Self::ask), in the session that follows from a key.
+    pub(crate) async fn ask_once(
+        &mut self,
+        key: &[u8],
+        work: WorkOf<S>,
+        within: Option<Duration>,
+    ) -> Result<Aged<SaidOf<S>>, Failure> {
+        let own = self.asking.enter_key(key)?;
+        let outcome = self.ask(work, within, false).await;
+        self.asking.leave_key(own);
+        outcome
+    }
+
+    /// Sends a request, and repeats it until the outcome is known or the time is over. `within` is a timeout of its own, and
+    /// `anyway` says that it accepts an answer without a quorum.
+    pub(crate) async fn ask(
+        &mut self,
+        work: WorkOf<S>,
+        within: Option<Duration>,
+        anyway: bool,
+    ) -> Result<Aged<SaidOf<S>>, Failure> {
+        if let Some(within) = within {
+            self.asking.within(within);
+        }
+        let begin = if anyway { Asking::begin_anyway } else { Asking::begin };
+        let mut next = begin(&mut self.asking, self.clock.now(), &work);
+        loop {
+            let (node, heard) = match next {
+                Next::Done(outcome) => return Ok((outcome?, self.asking.age())),
+                Next::Send { node, frame } => (node, self.send(node, &frame).await),
+                Next::Hear { node } => (node, self.hear(node).await),
+            };
+            next = self.asking.hear(self.clock.now(), node, heard);
+        }
+    }
+
+    fn until(&self) -> Instant {
+        self.clock.at(self.asking.deadline()).into()
+    }
+
+    async fn send(&mut self, node: u8, frame: &[u8]) -> Heard<ReplyOf<S>> {
+        let until = self.until();
+        let is_closed = self.connections.get_mut(&node).is_some_and(Connection::is_closed);
+        if is_closed || self.asking.needs_new_connection() {
+            self.connections.remove(&node);
+        }
+        if !self.connections.contains_key(&node) {
+            let (address, group) = (self.asking.address(node), self.asking.group());
+            let until = self.clock.at(self.asking.connect_by(node)).into();
+            match Connection::open(address, group, until, self.identity.as_ref()).await {
+                Ok((connection, id)) => {
+                    self.asking.reached(node, id);
+                    self.connections.insert(node, connection);
+                }
+                Err(trouble) => return Heard::NotReached(trouble),
+            }
+        }
+        let Some(connection) = self.connections.get_mut(&node) else { return Heard::Nothing };
+        if self.asking.must_identify(node)
+            && let Err(trouble) = connection
+                .identify(until)
+                .await
+                .and_then(|answer| self.asking.identified(self.clock.now(), node, &answer))
+        {
+            self.connections.remove(&node);
+            return Heard::NotReached(trouble);
+        }
+        match connection.write(frame, until).await {
+            Ok(()) => self.hear(node).await,
+            Err(error) => self.lose(node, &error),
+        }
+    }
+
+    async fn hear(&mut self, node: u8) -> Heard<ReplyOf<S>> {
+        let until = self.until();
+        let Some(connection) = self.connections.get_mut(&node) else {
+            sleep_until(until).await;
+            return Heard::Nothing;
+        };
+        match connection.reply(until).await {
+            Ok(reply) => reply.map_or(Heard::Nothing, Heard::Reply),
+            Err(error) => self.lose(node, &error),
+        }
+    }
+
+    fn lose<T>(&mut self, node: u8, error: &frame::Error) -> Heard<T> {
+        self.connections.remove(&node);
+        Heard::Lost(Trouble::lost(error))
+    }
+}
