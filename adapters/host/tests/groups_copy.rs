@@ -250,6 +250,23 @@ impl Site {
 }
 
 #[test]
+fn a_leader_that_remembers_what_a_copy_has_acknowledged_makes_way_for_one_that_sends_it_again() {
+    let mut site = Site::new(4);
+    let group = (1..=4).map(GroupId::new).find(|it| site.leader(*it) == Some(FULL)).unwrap();
+    site.save();
+    // The group must not rest, because a leader forgets its followers then. It does not while one of them is behind.
+    site.submit(group, OneOf::Service(7));
+    site.nodes[COPY] = None;
+    fs::remove_dir_all(site.data(COPY)).unwrap();
+    fs::rename(site.folder.path().join("saved"), site.data(COPY)).unwrap();
+    [COPY, BEHIND].into_iter().for_each(|at| site.start(at));
+    site.heal();
+    site.nodes[BEHIND] = None;
+    site.submit(group, OneOf::Service(1));
+    assert_eq!([COPY, FULL].map(|at| site.sum(at, group)), [Some(8); 2]);
+}
+
+#[test]
 fn a_copy_elects_no_leader_that_lacks_what_it_has_acknowledged() {
     let mut site = Site::new(4);
     // It needs no election, so it gets no entry after the copy was made.

@@ -88,15 +88,19 @@ fn a_copy_of_a_running_leader_waits_for_the_entries_that_it_has_forgotten() {
 
 /// Begins three nodes with many groups, with empty data folders, and creates group 1.
 pub(crate) fn begin_many(group: &mut Group) {
-    for node in 1..=3 {
+    begin_many_of(group, 3);
+}
+
+fn begin_many_of(group: &mut Group, nodes: usize) {
+    for node in 1..=nodes {
         group.kill(node);
         fs::remove_dir_all(group.data(node)).unwrap();
         let text = group
             .configuration(node)
-            .replace("[consensus_group]\nreplication_factor = 3", "[groups]");
+            .replace(&format!("[consensus_group]\nreplication_factor = {nodes}"), "[groups]");
         fs::write(group.config(node), text).unwrap();
     }
-    (1..=3).for_each(|node| group.spawn(node));
+    (1..=nodes).for_each(|node| group.spawn(node));
     group.ask("group create 1").done();
 }
 
@@ -180,6 +184,47 @@ fn an_older_copy_that_many_groups_accept_gives_no_lease_twice() {
     await_line(&group, 2, "now has all that the other nodes had");
     group.kill(1);
     assert!(group.ask_without(1, "lease get door").done().contains("ann"));
+}
+
+#[test]
+fn starts_that_fail_do_not_make_an_older_log_among_many_groups_look_newer() {
+    let mut group = Group::start(3, "std");
+    begin_many(&mut group);
+    group.kill(3);
+    group.ask_without(3, "lease acquire db --holder ann --for 1h").done();
+    let log = group.data(2).join("log/0000000000000001.segment");
+    let older = fs::read(&log).unwrap();
+    for scope in ["door", "gate"] {
+        group.ask_without(3, &format!("lease acquire {scope} --holder ann --for 1h")).done();
+    }
+    group.kill(2);
+    // The file keeps its birth time, so only the other nodes can notice this.
+    fs::write(log, older).unwrap();
+    let right = fs::read_to_string(group.config(2)).unwrap();
+    let wrong = format!("{right}\n[[member]]\nid = 4\naddress = \"127.0.0.1:4\"\n");
+    fs::write(group.config(2), wrong).unwrap();
+    for _ in 0..12 {
+        let ran = quorate(&format!("serve --config {}", group.config(2).display()));
+        assert!(ran.err.contains("list exactly these"), "{ran:?}");
+    }
+    fs::write(group.config(2), right).unwrap();
+    group.spawn(2);
+    await_line(&group, 2, "is an older copy");
+}
+
+#[test]
+fn a_copy_among_many_groups_learns_that_another_node_was_replaced() {
+    let mut group = Group::start(5, "std");
+    begin_many_of(&mut group, 5);
+    [2, 3].into_iter().for_each(|node| group.kill(node));
+    put_back(&group.data(2));
+    fs::remove_dir_all(group.data(3)).unwrap();
+    group.spawn(3);
+    group.ask_without(2, "group replace 3").done();
+    group.spawn(2);
+    await_line(&group, 2, "was a copy");
+    [4, 5].into_iter().for_each(|node| group.kill(node));
+    group.ask("lease acquire db --holder ann --for 1h").done();
 }
 
 #[test]

@@ -61,7 +61,7 @@ type Open<S, P> = Box<dyn FnOnce(Choices<S, P>, &P, Now) -> Opened + Send>;
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let (config, settings) = settings::load("node.toml".as_ref())?;
 /// let builder = Builder::raft(config, settings, Beside::new(table())).mergeable();
-/// // Pass it to `quorate_std::Node::run`, to `quorate_tokio::Node::run`, or open it for a runtime of your own:
+/// // Pass it to `quorate_std::node::Node::run`, to `quorate_tokio::Node::run`, or open it for a runtime of your own:
 /// let (server, listeners) = builder.open(quorate_host::clock::Clock::default().now())?;
 /// # Ok(())
 /// # }
@@ -470,8 +470,9 @@ fn cluster<S: Service, P: Platform>(
 ) -> Opened {
     choices.check(false, false)?;
     let (data, me, mut lines) = (&config.node.data, NodeId::new(config.node.id), Vec::new());
-    let opened =
-        start::cluster::open_in(platform, config, now, state, |line| lines.push(Output::Log(line)));
+    let opened = start::cluster::open_in(platform, (config, true), now, state, |line| {
+        lines.push(Output::Log(line))
+    });
     let start::cluster::Opened { driver, log, known, life, folder } =
         opened.map_err(StartError::Open)?;
     let mut disks =

@@ -55,19 +55,20 @@ pub struct Opened<S: Service, D: Disk = RealDisk> {
 /// Opens the data folder of a node. If it is empty, the node begins there. `state` makes the state of each new group.
 ///
 /// # Errors
-/// [`OpenError`]; nothing on the disk was changed.
+/// [`OpenError`]; no group was changed.
 pub fn open<S: Service>(
     config: &Config,
     now: Now,
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S>, OpenError> {
-    open_in(&Os, config, now, state, |line| line.log())
+    open_in(&Os, (config, false), now, state, |line| line.log())
 }
 
-/// Like [`open`], on any platform. `log` takes the lines for the operator.
+/// Like [`open`], on any platform. `log` takes the lines for the operator. `has_admission` says that the caller is certain to use an
+/// [`Admission`](crate::group::cluster::admission::Admission), and to write its record.
 pub(crate) fn open_in<S: Service, P: Platform>(
     platform: &P,
-    config: &Config,
+    (config, has_admission): (&Config, bool),
     now: Now,
     state: impl Fn() -> S + Send + 'static,
     mut log: impl FnMut(Line),
@@ -88,10 +89,18 @@ pub(crate) fn open_in<S: Service, P: Platform>(
     let segment_bytes = platform.segment_bytes(options().segment_bytes);
     let disks = (folder, disk, Options { segment_bytes, salt: platform.random() });
     let chosen = (platform.limits(LIMITS), [platform.random(), platform.random()]);
-    let mut opened = recover(config, disks, chosen, now, state)?;
-    let disk = platform.open(data).map_err(failed)?;
-    if platform.check_copy(data, config.accept_copy) {
-        opened.life.last = copied::last_when_found(&disk, opened.life).map_err(failed)?;
+    let (disk, mut is_copy) = (platform.open(data).map_err(failed)?, false);
+    let told = |starts, last| {
+        is_copy = platform.check_copy(data, config.accept_copy);
+        if is_copy || has_admission {
+            return copied::last_before_starts(&disk, starts, last).map_err(failed);
+        }
+        // Most folders have no such file.
+        let _ = disk.remove(COPIED).and_then(|()| disk.sync_folder());
+        Ok(last)
+    };
+    let mut opened = recover(config, disks, chosen, now, state, told)?;
+    if is_copy {
         let line = format!(
             "{} is a copy, so this node takes part only after every other node has accepted it; {IF_NEWEST}",
             data.display()
@@ -100,9 +109,6 @@ pub(crate) fn open_in<S: Service, P: Platform>(
         opened.known.copy = Some(data.clone());
         let others = opened.driver.frames.keys().copied();
         opened.driver.floors = Some(Floors::new(data.clone(), opened.life.run.number, others));
-    } else {
-        // Most folders have no such file.
-        let _ = disk.remove(COPIED).and_then(|()| disk.sync_folder());
     }
     Ok(opened)
 }
@@ -117,15 +123,17 @@ pub fn open_on<S: Service, D: Disk>(
     now: Now,
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S, D>, OpenError> {
-    recover(config, disks, (LIMITS, [random(), random()]), now, state)
+    recover(config, disks, (LIMITS, [random(), random()]), now, state, |_, last| Ok(last))
 }
 
+/// `told` gets the numbers of this start and of the last record, and returns how much log the node says that it has.
 fn recover<S: Service, D: Disk>(
     config: &Config,
     (mut folder, disk, options): (Folder<D>, D, Options),
     (limits, [seed, run]): (Limits, [u64; 2]),
     now: Now,
     state: impl Fn() -> S + Send + 'static,
+    told: impl FnOnce(u64, u64) -> Result<u64, OpenError>,
 ) -> Result<Opened<S, D>, OpenError> {
     let lost = |error: &dyn fmt::Display| OpenError::Groups(format!("{error}: {REMEDY}"));
     folder.expect_log(&disk).map_err(|error| match error {
@@ -140,6 +148,8 @@ fn recover<S: Service, D: Disk>(
         }
         _ => error,
     })?;
+    // Before anything else that can fail.
+    let last = told(contents.boot, contents.last)?;
     folder.record_log().map_err(OpenError::Folder)?;
     let known = contents.known.map(|bytes| postcard::from_bytes(&bytes));
     let mut known: Known = known.transpose().map_err(|_| OpenError::Record)?.unwrap_or_default();
@@ -178,7 +188,7 @@ fn recover<S: Service, D: Disk>(
         slot,
         incarnation: Incarnation::new(folder.incarnation()),
         run: Run { starts: contents.boot, number: run },
-        last: contents.last,
+        last,
     };
     let mut node = Node::new(node_config(config, life.start()))
         .map_err(|error| OpenError::Groups(error.to_string()))?;

@@ -14,9 +14,8 @@ const PATIENCE: Span = Span::millis(500);
 pub struct Admission {
     /// The nodes that have not answered yet.
     missing: BTreeSet<NodeId>,
+    /// A start with a data folder that is a copy counts as the first.
     is_first: bool,
-    /// Whether the data folder is a copy. Then this start counts as the first.
-    is_copy: bool,
     pub(crate) records: Outbox,
     until: Option<Instant>,
     is_over: bool,
@@ -29,7 +28,7 @@ impl Admission {
         let missing = others.collect();
         let (is_copy, records) = (known.copy.is_some(), known.copy.clone().map(Outbox::Folder));
         let (is_first, records) = (!known.takes_part || is_copy, records.unwrap_or_default());
-        Self { missing, is_first, is_copy, records, until: None, is_over: false }
+        Self { missing, is_first, records, until: None, is_over: false }
     }
 
     /// Another node has accepted this one.
@@ -51,9 +50,9 @@ impl Admission {
     /// Whether the node takes part now.
     pub fn is_over(&mut self, now: Instant) -> bool {
         let until = *self.until.get_or_insert(now.after(PATIENCE));
-        self.is_over |= self.missing.is_empty() || !self.is_first && now >= until;
-        if self.is_over && std::mem::take(&mut self.is_copy) {
-            // The others now remember the records that follow. The folder stays a copy until its groups have reached their floors.
+        if !self.is_over && (self.missing.is_empty() || !self.is_first && now >= until) {
+            self.is_over = true;
+            // The others now remember the records that follow. A copy stays one until its groups have reached their floors.
             let _ = self.records.put(Record::CopyRemembered);
         }
         self.is_over

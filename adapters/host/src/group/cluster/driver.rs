@@ -117,6 +117,8 @@ pub struct Driver<S: Service> {
     pub(super) raising: Raising,
     /// Set while the data folder is a copy.
     pub(crate) floors: Option<Floors>,
+    /// The nodes that have started with a copy of their data folder, each with that start.
+    pub(super) copies: BTreeMap<NodeId, Incarnation>,
     pub(super) now: Now,
 }
 
@@ -147,6 +149,7 @@ impl<S: Service> Driver<S> {
             leaving: None,
             raising,
             floors: None,
+            copies: BTreeMap::new(),
             now: Now::mono(0),
         }
     }
@@ -218,7 +221,7 @@ impl<S: Service> Driver<S> {
                         }
                         Item::Group(NODES, message) => {
                             self.hear_rules((life.slot, from), &message.chunk);
-                            self.hear_ends(from, &message.chunk);
+                            self.hear_ends((from, incarnation), &message.chunk);
                         }
                         Item::Group(group, message) => {
                             self.wait(group, Piece::Message(from, incarnation, message), io);
@@ -371,6 +374,9 @@ impl<S: Service> Driver<S> {
         let header = *header;
         if !self.is_too_early(group, &header.message) {
             self.step(Input::Message { from, incarnation, group, header, entries, chunk }, io);
+        }
+        if self.has_lost_entries((from, incarnation), group, &header.message) {
+            self.step(Input::Group { group, input: replica::Input::StepDown }, io);
         }
     }
 

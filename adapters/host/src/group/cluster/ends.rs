@@ -7,7 +7,7 @@ use super::driver::Driver;
 use super::floors::Floor;
 use super::wire::encode_beside;
 use crate::service::Service;
-use quorate::id::{GroupId, NodeId};
+use quorate::id::{GroupId, Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
 
 /// What the bytes of these messages begin with.
@@ -44,9 +44,10 @@ impl<S: Service> Driver<S> {
     }
 
     /// Handles these bytes of another node, if they are a question or an answer.
-    pub(super) fn hear_ends(&mut self, from: NodeId, bytes: &[u8]) {
+    pub(super) fn hear_ends(&mut self, (from, start): (NodeId, Incarnation), bytes: &[u8]) {
         match bytes.strip_prefix(MARK).and_then(|it| postcard::from_bytes(it).ok()) {
             Some(Message::Question(question)) => {
+                self.copies.insert(from, start);
                 self.send_ends(from, &Message::Answer(self.ends(question)));
             }
             Some(Message::Answer(answer)) => {

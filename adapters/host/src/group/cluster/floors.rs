@@ -8,6 +8,7 @@
 //! 2. Only the directory gets messages until it is applied up to its floor: a group that an answer lacks may have been removed.
 //! 3. A group gets only the messages that its floor [allows](Floor::allows).
 //! 4. The folder stays a copy until each group has [reached](Floor::is_reached) its floor on the disk. Until then each start asks anew.
+//! 5. A leader steps down if a copy lacks entries that the node has acknowledged to it, because it would never send these again.
 
 use super::Io;
 use super::directory::DIRECTORY;
@@ -18,7 +19,7 @@ use crate::disk::origin::IF_NEWEST;
 use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::storage::shared_log::Task;
-use quorate::id::{EntryId, GroupId, NodeId, Term};
+use quorate::id::{EntryId, GroupId, Incarnation, NodeId, Term};
 use quorate::limits::GROUPS;
 use quorate::raft::{Message, Raft};
 use quorate::time::{Instant, Span};
@@ -168,6 +169,22 @@ impl<S: Service> Driver<S> {
                 both.is_some_and(|(floor, it)| !floor.allows(Floor::of(it.raft()), message))
             }
         }
+    }
+
+    /// Whether this message shows that a copy lacks entries which this node, as the leader, counts as acknowledged.
+    pub(super) fn has_lost_entries(
+        &self,
+        (from, start): (NodeId, Incarnation),
+        group: GroupId,
+        message: &Message,
+    ) -> bool {
+        let Message::Conflict { term, rejected, .. } = *message else { return false };
+        let is_sender = |slot| self.settings.place(slot).is_some_and(|it| it.node == from);
+        let raft = self.node.group(group).map(|it| it.raft()).filter(|it| it.term() == term);
+        self.copies.get(&from) == Some(&start)
+            && raft.is_some_and(|it| {
+                it.peers().any(|(slot, peer)| is_sender(slot) && rejected <= peer.matched)
+            })
     }
 
     /// Takes the steps that are due while the data folder is a copy.

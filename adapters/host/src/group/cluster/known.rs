@@ -129,7 +129,7 @@ pub enum Refusal {
 pub enum Meaning {
     /// Try again. The text is for the operator.
     TryAgain(String),
-    /// The node takes the place of one that lost its data: start it again.
+    /// The node has learned of a replacement, usually its own: start it again.
     Moved,
     /// The node must end, and may never start again with its present data folder.
     Over(String),
@@ -225,9 +225,11 @@ impl Known {
     pub fn refused_by(&mut self, nodes: &[NodeId], me: NodeId, refusal: &Refusal) -> Meaning {
         match refusal {
             Refusal::OtherSlot(replaced) if replaced.len() > self.replaced.len() => {
-                if slot_of(nodes, replaced, me) == slot_of(nodes, &self.replaced, me) {
+                let stays = slot_of(nodes, replaced, me) == slot_of(nodes, &self.replaced, me);
+                // A copy cannot learn of the replacement from the directory: it gets no entry until it has accepted the new node.
+                if stays && self.copy.is_none() {
                     Meaning::TryAgain(refusal.explain(me))
-                } else if self.takes_part {
+                } else if !stays && self.takes_part {
                     Meaning::Over(REPLACED.to_owned())
                 } else {
                     self.replaced.clone_from(replaced);

@@ -1,6 +1,6 @@
 //! Many groups in one process, without its threads and sockets.
 //!
-//! A process with a [`node::Node`](quorate::node::Node) has one log on the disk ([`shared_log`]), one failure detector
+//! A process with a [`node::Node`](quorate::node::Node) has one log on the disk ([`shared_log`](crate::storage::shared_log)), one failure detector
 //! and one connection to each other node ([`wire`]) for all of its groups. The [`driver`] feeds the node and replies
 //! to clients. All nodes of the configuration file have all groups.
 //!
@@ -29,7 +29,8 @@ pub mod wire;
 use quorate::id::{NodeId, Slot};
 
 /// Why [`known::Known::refused`] or the directory ends a node that has to be started again: it has got another slot.
-pub const HAS_MOVED: &str = "the node takes the place of one that lost its data, and starts again";
+pub const HAS_MOVED: &str =
+    "the node has learned that it or another one was replaced, and starts again";
 
 /// The slots of the nodes, which are the same in every group: first those of all nodes in the order of the list, then one
 /// for each replacement. No node gets the former slots of a replaced one.

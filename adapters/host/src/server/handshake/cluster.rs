@@ -20,7 +20,7 @@ use crate::wire::introduction::FirstFrame;
 use crate::wire::protocol::Welcome;
 use quorate::id::{GroupId, NodeId};
 use quorate::time::Span;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The pause after another node has refused this one.
 const REFUSED: Span = Span::millis(250);
@@ -46,6 +46,8 @@ pub(in crate::server) struct Nodes {
     needed: u64,
     /// The newest meeting with each node in each direction.
     meetings: BTreeMap<(NodeId, bool), (u64, Meeting)>,
+    /// The nodes that know of fewer replacements than this one. The answer to their next hello lists them.
+    behind: BTreeSet<NodeId>,
     /// The nodes that have accepted this one, until the node takes them.
     pub(in crate::server) accepted_by: Vec<NodeId>,
     /// Why the node must end.
@@ -74,6 +76,7 @@ impl Nodes {
             durable: 0,
             needed: 0,
             meetings,
+            behind: BTreeSet::new(),
             accepted_by: Vec::new(),
             end: None,
         }
@@ -129,6 +132,9 @@ impl Nodes {
             First::Node(hello) => {
                 let checked = self.hello(self.me).check(&hello);
                 match checked.and_then(|()| {
+                    if self.behind.remove(&hello.from) {
+                        return Err(Refusal::OtherSlot(self.known.replaced.clone()));
+                    }
                     self.meet(io, (hello.from, hello.life), Meeting::Accepted(id, hello.life))
                 }) {
                     Ok(()) => return,
@@ -168,6 +174,11 @@ impl Nodes {
             Greeting::Frame(body) => frame::decode(body),
             Greeting::Broke(error) => Err(error),
         };
+        if let Ok(Answer::Refused(Refusal::OtherSlot(theirs))) = &answer
+            && theirs.len() < self.known.replaced.len()
+        {
+            self.behind.insert(to);
+        }
         Verdict::Next(match answer {
             Ok(Answer::Accepted(life)) => match self.meet(io, (to, life), Meeting::Dialed(attempt))
             {
