@@ -13,7 +13,7 @@ use quorate_host::clock::Pulse;
 use quorate_host::config::Config;
 use quorate_host::config::settings::{self, Settings};
 use quorate_host::disk::folder::StateLimits;
-use quorate_host::group::hybrid::{self};
+use quorate_host::group::hybrid;
 use quorate_host::group::{Stopped, cluster};
 use quorate_host::observer::recording::file::recorder;
 use quorate_host::server::Builder;

@@ -20,6 +20,8 @@ const BATCHES: [usize; 2] = [512, 64];
 /// The most connections that are accepted before the server decides about them.
 const NEWCOMERS: usize = 16;
 
+type Channel<T> = (Sender<T>, Receiver<T>);
+
 pub(crate) struct EventLoop {
     server: Server,
     clock: Clock,
@@ -28,7 +30,7 @@ pub(crate) struct EventLoop {
     orders: BTreeMap<ConnectionId, UnboundedSender<Order>>,
     /// Dropping them closes the connections.
     tasks: JoinSet<ConnectionId>,
-    from_streams: [(Sender<Vec<Input>>, Receiver<Vec<Input>>); 2],
+    from_streams: [Channel<Vec<Input>>; 2],
     /// The results of jobs, and the inputs of the node's owner.
     mailbox: (UnboundedSender<Input>, UnboundedReceiver<Input>),
     inputs: Vec<Input>,

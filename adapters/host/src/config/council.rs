@@ -168,7 +168,9 @@ impl Config {
         let in_node = |what: String| (Part::Node, what);
         if slots.len() != self.members.len() {
             let before = |place| self.members.iter().take(place).map(|it| Slot::new(it.slot));
-            let is_wrong = |place: &usize| before(*place + 1).collect::<Members>().len() <= *place;
+            let is_wrong = |place: &usize| {
+                before(place.saturating_add(1)).collect::<Members>().len() <= *place
+            };
             let place = (0..self.members.len()).find(is_wrong).unwrap_or_default();
             let what = "two members have one slot, or one is beyond 31; give each its own";
             return Err((Part::Member(place), what.to_owned()));

@@ -172,7 +172,7 @@ impl std::error::Error for Error {}
 
 impl Config {
     /// Reads a configuration file. A file with `[tls]`, `sessions` or `leases` is refused, because a `Config` has none of
-    /// them: use [`settings::load`](crate::config::settings::load).
+    /// them: use [`settings::load`].
     ///
     /// # Errors
     /// [`Error`], whose text is one line: the place, what is wrong, and what to do.

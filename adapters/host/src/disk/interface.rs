@@ -20,6 +20,11 @@ pub trait Disk {
     /// Later syncs are cheaper then, because overwriting the zeros changes no metadata.
     fn create(&self, name: &str, length: u64) -> Result<Self::File, Error>;
 
+    /// Creates an empty file that is never read through the result, replacing a file of this name.
+    fn create_to_write(&self, name: &str) -> Result<Self::File, Error> {
+        self.create(name, 0)
+    }
+
     /// Opens a file to read and write it.
     fn open(&self, name: &str) -> Result<Self::File, Error>;
 

@@ -79,6 +79,10 @@ impl Disk for RealDisk {
         Ok(file)
     }
 
+    fn create_to_write(&self, name: &str) -> Result<RealFile, Error> {
+        self.open_with(name, OpenOptions::new().write(true).create(true).truncate(true))
+    }
+
     fn open(&self, name: &str) -> Result<RealFile, Error> {
         self.open_with(name, OpenOptions::new().read(true).write(true))
     }

@@ -132,7 +132,7 @@ pub struct ServerContext {
 
 impl ServerContext {
     /// The context of a node that has no connections yet, for a host that uses [`receive`](Self::receive) and
-    /// [`linked`]. Such a host does not notice members of other groups with the same number.
+    /// `linked`. Such a host does not notice members of other groups with the same number.
     #[must_use]
     pub fn new(group: GroupId, book: Book) -> Self {
         let record = GroupRecord::unused(book.me(), book.slot());
@@ -239,7 +239,7 @@ impl ServerContext {
         self.book.record().hear(&book, ends, answer)
     }
 
-    /// What a member's answer to the old hello means. Other than [`linked`], this does not end the node because
+    /// What a member's answer to the old hello means. Other than `linked`, this does not end the node because
     /// of a single peer.
     ///
     /// # Errors

@@ -1,6 +1,6 @@
 //! A thread pool that checks signatures in batches, for a member that runs without a server.
 
-use crate::signing::queues::{self};
+use crate::signing::queues;
 use std::fmt;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};

@@ -137,7 +137,7 @@ pub(super) struct Disks {
     writes_promise: bool,
     /// Whether a job has panicked, so that its files never come back.
     has_lost_job: bool,
-    prepare_at: Instant,
+    prepare_at: Option<Instant>,
     /// How long the writes to the log take, and those to the council's.
     syncs: [Arc<Durations>; 2],
 }
@@ -236,13 +236,14 @@ impl Disks {
     }
 
     pub(super) fn write_logs(&mut self, now: Instant, out: &mut Vec<Output>) {
-        let has_grown =
-            self.log.flush(now, out, Written::Log) | self.shared.flush(now, out, Written::Shared);
+        self.log.flush(now, out, Written::Log);
+        self.shared.flush(now, out, Written::Shared);
         self.council.flush(now, out, Written::Council);
         self.divergence.flush(now, out, Written::Divergence);
         self.probe.flush(now, out, Written::Probe);
-        if has_grown && now >= self.prepare_at {
-            (self.prepare_at, self.ahead.waiting) = (now.after(PREPARE), vec![()]);
+        // This is no deadline: a node that takes no step writes nothing either.
+        if now >= *self.prepare_at.get_or_insert(now.after(PREPARE)) {
+            (self.prepare_at, self.ahead.waiting) = (Some(now.after(PREPARE)), vec![()]);
             self.ahead.flush(now, out, Written::Ahead);
         }
     }

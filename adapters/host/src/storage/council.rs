@@ -109,7 +109,7 @@ pub enum OpenError {
     State(snapshot::Error),
     /// A record or a state is undamaged but cannot be decoded: another program wrote it.
     Record,
-    /// This folder is a copy, and [`Settings::accept_copy`] is not set.
+    /// This folder is a copy, and `Settings::accept_copy` is not set.
     Copied(PathBuf),
 }
 

@@ -5,9 +5,9 @@
 //! 1. The host passes [`Task`]s to [`Store::perform`], in the order in which the replica output them.
 //! 2. `perform` returns a [`Done`] for what has become durable, and the host passes that to the replica.
 //!
-//! One thread does this (see [`writing`](crate::legacy::writing)). Tasks that wait together become durable with one
-//! sync. The same thread saves snapshots, and log writes wait for that: a write after a snapshot may depend
-//! on it, and there is only one in tens of thousands of entries. Another thread fills the log's next file
+//! One job of the server does this at a time. Tasks that wait together become durable with one
+//! sync. The same jobs save snapshots, and log writes wait for that: a write after a snapshot may depend
+//! on it, and there is only one in tens of thousands of entries. Another job fills the log's next file
 //! with zeros, through [`Store::ahead`], because that would delay writes more often.
 
 use super::backup::positions;

@@ -20,6 +20,7 @@ pub(crate) const GROUP: GroupId = GroupId::new(1);
 pub(crate) const LONG: Duration = Duration::from_secs(20);
 
 /// A node on tokio or on threads.
+#[allow(clippy::large_enum_variant, reason = "a test has few nodes")]
 enum Host<S: Service> {
     Tokio(Runtime, Node<S>),
     Threads(quorate_std::node::Node),

@@ -1,17 +1,17 @@
 //! A member of a Byzantine group without its sockets: the PBFT machine with its keys, its signatures and its
 //! disk.
 //!
-//! A runtime uses it in this order:
+//! The [server](crate::server) uses it in this order:
 //!
-//! 1. [`open`] recovers the member from its data folder, and [`Member::wake`] starts it.
+//! 1. [`open`](crate::start::council::open) recovers the member from its data folder, and [`Member::wake`] starts it.
 //! 2. A [`Packet`] that arrives goes to [`Member::sift`], which drops what the machine does not want.
 //!    [`check`] verifies the signatures of the rest, on any thread. [`Member::hear`] passes the result to the
 //!    machine.
 //! 3. At its [deadline](Member::deadline) the member needs [`Member::tick`].
-//! 4. Each of these calls returns [`Effect`]s, which the runtime performs: send, reply, write.
-//!    [`Store::perform`] does the tasks for the disk in order, and [`Member::done`] takes its reports.
+//! 4. Each of these calls returns [`Effect`]s, which the server performs: send, reply, write.
+//!    [`Store::perform`](crate::storage::council::Store::perform) does the tasks for the disk in order, and [`Member::done`] takes its reports.
 //!
-//! [`Caller`] is the client. [`runtime`] contains what all runtimes need beside these.
+//! [`Caller`](crate::client::signed::Caller) is the client.
 //!
 //! The [`signing`](crate::signing) module describes in which order signatures are checked, stored and used.
 

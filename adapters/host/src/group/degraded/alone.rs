@@ -61,12 +61,14 @@ pub(crate) struct Alone<S: Service + Mergeable> {
     repair_at: Instant,
 }
 
+type Stored<S> = Document<<S as Mergeable>::Place, <S as Mergeable>::Data>;
+
 impl<S: Service + Mergeable> Alone<S> {
     /// For a node that starts, with what was on its disk. `seed` must be random.
     pub(crate) fn new(
         replica: &Replica<S>,
         config: Config,
-        (disk, document): (Divergence, Option<Document<S::Place, S::Data>>),
+        (disk, document): (Divergence, Option<Stored<S>>),
         seed: u64,
     ) -> Self {
         let mut rng = Rng::new(seed);

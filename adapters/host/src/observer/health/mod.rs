@@ -1,6 +1,6 @@
 //! Whether a node is alive, and whether it is ready.
 //!
-//! A node is *alive* while its event loop takes turns: see [`Pulse`]. It is *ready* while it can store and its group takes
+//! A node is *alive* while its event loop takes turns: see [`Pulse`](crate::clock::Pulse). It is *ready* while it can store and its group takes
 //! writes: see [`Readiness`]. A quiet node knows neither whether its disk works nor whether the others answer. So it finds
 //! out when it is asked, and its first answer may be [`Readiness::Checking`].
 

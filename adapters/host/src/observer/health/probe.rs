@@ -90,7 +90,7 @@ fn checking() -> Readiness {
 /// Writes and syncs the file.
 pub(crate) fn probe(disk: &impl Disk) -> Probed {
     let write = || {
-        let file = disk.create(NAME, 0)?;
+        let file = disk.create_to_write(NAME)?;
         disk.remove(NAME)?;
         disk.write_at(&file, 0, NAME.as_bytes())?;
         disk.sync(&file)

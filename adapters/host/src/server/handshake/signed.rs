@@ -38,6 +38,8 @@ pub(in crate::server) struct Signed<S: Service> {
     /// The packets of this step, with their lengths.
     arrived: Vec<((ConnectionId, Speaker), Packet, usize)>,
     pub(in crate::server) verification: Verification<S>,
+    /// For the log. They call members by their slots.
+    pub(in crate::server) lines: Vec<String>,
 }
 
 impl<S: Service> Signed<S> {
@@ -67,6 +69,7 @@ impl<S: Service> Signed<S> {
             connections: BTreeSet::new(),
             sharers: BTreeMap::new(),
             arrived: Vec::new(),
+            lines: Vec::new(),
         }
     }
 
@@ -132,10 +135,10 @@ impl<S: Service> Signed<S> {
                 return io.identify(id, Peer::Signed(hello.who, permit)).then_some(());
             }
             (_, Speaker::Member(_)) if !self.is_reported(io, hello.who) => {}
-            (true, Speaker::Member(from)) => io.warn(format!(
+            (true, Speaker::Member(from)) => self.lines.push(format!(
                 "member {from} is refused: its certificate is not that of a node; give it one that `quorate keys --nodes` has made"
             )),
-            (false, Speaker::Member(from)) => io.warn(self.explain(from, hello, nonce)),
+            (false, Speaker::Member(from)) => self.lines.push(self.explain(from, hello, nonce)),
         }
         None
     }
@@ -171,7 +174,7 @@ impl<S: Service> Signed<S> {
         let Some(needed) = permit.lacks(request) else { return self.share(id, client) };
         if self.is_reported(io, Speaker::Client(client)) {
             let role = needed.word();
-            io.warn(format!("a command of client {client} is refused: it needs a certificate with the role `{role}`"));
+            self.lines.push(format!("a command of client {client} is refused: it needs a certificate with the role `{role}`"));
         }
         None
     }

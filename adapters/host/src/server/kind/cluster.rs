@@ -2,11 +2,11 @@
 
 use super::{Event, Node};
 use crate::group::Stopped;
+use crate::group::cluster;
 use crate::group::cluster::admission::Admission;
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::driver::{self, Driver};
 use crate::group::cluster::wire::{Item, batch_of, first_in, request_in};
-use crate::group::cluster::{self};
 use crate::logging::{Level, Line};
 use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};

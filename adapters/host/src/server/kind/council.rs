@@ -57,10 +57,10 @@ impl CouncilLog {
         io.disks.records.waiting.extend(evidence.map(|it| Record::Evidence(Box::new(it), liar)));
     }
 
-    /// Logs what the links have to say.
-    pub(super) fn follow(&mut self, io: &mut Io, links: &mut SignedLinks) {
+    /// Logs what the port and the links have to say.
+    pub(super) fn follow(&mut self, io: &mut Io, port: &mut Vec<String>, links: &mut SignedLinks) {
         links.follow(io.now.mono);
-        links.lines.drain(..).for_each(|it| self.translate(io, &it));
+        port.drain(..).chain(links.lines.drain(..)).for_each(|it| self.translate(io, &it));
     }
 }
 
@@ -99,7 +99,7 @@ impl<S: Service> CouncilNode<S> {
     fn hear_valid(&mut self, io: &Io) {
         let valid = self.port.verification.take_valid();
         if !valid.is_empty() {
-            self.member.hear_all(io.now, valid.into_iter(), &mut self.effects);
+            self.member.hear_all(io.now, valid, &mut self.effects);
         }
     }
 
@@ -174,7 +174,7 @@ impl<S: Service> Node for CouncilNode<S> {
             self.member.tick(io.now, &mut self.effects);
         }
         self.perform(io);
-        self.log.follow(io, &mut self.links);
+        self.log.follow(io, &mut self.port.lines, &mut self.links);
         if self.member.has_lost_disk() {
             return Err(Stopped(LOST_DISK.to_owned()));
         }

@@ -177,7 +177,7 @@ impl<S: Service<Command: Codec>> Node for HybridNode<S> {
         if speaks {
             self.perform_council(io);
         }
-        self.log.follow(io, &mut self.links);
+        self.log.follow(io, &mut self.port.lines, &mut self.links);
         io.disks.records.waiting.extend(self.member.council.records().take());
         if self.member.council.probe().is_some_and(|it| it.is_wanted()) {
             io.disks.probe.waiting.push(());

@@ -9,7 +9,7 @@
 
 use super::file::Backup;
 use crate::service::Service;
-use crate::wire::protocol::{self};
+use crate::wire::protocol;
 use quorate::replica::Replica;
 use quorate::time::{Instant, Span};
 use serde::{Deserialize, Serialize};

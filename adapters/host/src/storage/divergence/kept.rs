@@ -4,8 +4,8 @@ use crate::disk::{self, Disk as _};
 use crate::storage::platform::{Platform, replace_file};
 use quorate::codec::{Codec, decode_all};
 use std::collections::VecDeque;
-use std::fs::{self};
-use std::io::{self};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 /// The most such files. Only forged merges fill them all, and those must not fill the disk.

@@ -13,7 +13,7 @@
 //!
 //! **Founding.** A founder whose log is empty has promised nothing yet. It first asks the other founders, and
 //! takes no part in elections until all of them have accepted it, or a majority has and the others were silent
-//! for [`PATIENCE`]. If a member of an existing group refuses it, the node ends and founds nothing.
+//! for `PATIENCE`. If a member of an existing group refuses it, the node ends and founds nothing.
 //!
 //! **Runs.** A node remembers the greatest run of each peer, and the last entry that the peer is known to
 //! have stored. It refuses a peer that comes back with less. That peer ends as soon as one member with the
@@ -23,7 +23,7 @@
 //! **Ends.** Other words of peers end a node with a log only if they come from a majority of the other
 //! members, or if the node's own log says that it is leaving.
 //!
-//! A node also waits if its data folder is a [`copy`], or if it was restored and may have [`rivals`].
+//! A node also waits if its data folder is a copy (`copy.rs`), or if it was restored and may have rivals (`rivals.rs`).
 //!
 //! The record is kept in the file `group` of the data folder. If it is lost, the node learns it again.
 
