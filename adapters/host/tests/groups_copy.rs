@@ -208,6 +208,10 @@ impl Site {
     /// Waits until a leader has applied a command.
     fn submit(&mut self, group: GroupId, command: CommandOf<Service>) {
         self.run(1_000);
+        self.submit_at_once(group, command);
+    }
+
+    fn submit_at_once(&mut self, group: GroupId, command: CommandOf<Service>) {
         self.until("there is a leader", |site| site.leader(group).is_some());
         let leader = self.leader(group).unwrap();
         let end = self.raft(leader, group).unwrap().log().last().index.plus(2);
@@ -254,13 +258,19 @@ fn a_leader_that_remembers_what_a_copy_has_acknowledged_makes_way_for_one_that_s
     let mut site = Site::new(4);
     let group = (1..=4).map(GroupId::new).find(|it| site.leader(*it) == Some(FULL)).unwrap();
     site.save();
-    // The group must not rest, because a leader forgets its followers then. It does not while one of them is behind.
+    site.start(BEHIND);
+    site.run(1_000);
+    // A leader forgets what its followers have when its group rests. It does not rest while one of them is behind.
+    site.loses = |_, to, group| to == BEHIND && group != NODES && group != DIRECTORY;
     site.submit(group, OneOf::Service(7));
     site.nodes[COPY] = None;
+    site.loses = |_, _, _| false;
+    site.submit_at_once(group, OneOf::Service(0));
+    assert_eq!(site.leader(group), Some(FULL));
     fs::remove_dir_all(site.data(COPY)).unwrap();
     fs::rename(site.folder.path().join("saved"), site.data(COPY)).unwrap();
-    [COPY, BEHIND].into_iter().for_each(|at| site.start(at));
-    site.heal();
+    site.start(COPY);
+    site.until("the copy has the entry", |site| site.sum(COPY, group) == Some(7));
     site.nodes[BEHIND] = None;
     site.submit(group, OneOf::Service(1));
     assert_eq!([COPY, FULL].map(|at| site.sum(at, group)), [Some(8); 2]);
