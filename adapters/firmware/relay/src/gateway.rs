@@ -1,8 +1,10 @@
 //! Makes each board a member beside an ordinary node. The node connects to an address of this program, which introduces the board
 //! and translates between the node's frames and those of the serial line.
 //!
-//! What a member must remember about the others, such as their incarnations, is in a [`ServerContext`], as in every node. It is
+//! What a member must remember about the others, such as their incarnations, is in a [`ServerContext`]. It is
 //! kept in a file for each board. So a board that comes back with an empty flash is refused.
+
+#![allow(deprecated, reason = "a board has no server, so the gateway does its handshakes with `ServerContext`")]
 
 use crate::line::Answer;
 use crate::translation::{Asked, Command, Outcome, answer_of, message_of};
