@@ -2,10 +2,11 @@
 //! clients. The same load runs in turns on Quorate, on three members of etcd if the program `etcd` is installed, and on a
 //! [bare] group that does only the IO. Then one node is measured with a quorum and [alone].
 //!
-//! `cargo bench -p quorate-cli --bench servers -- [--ours] [--alone] [--seconds N] [--row NAME] [--program FILE]...`
+//! `cargo bench -p quorate-cli --bench servers -- [--ours] [--alone] [--count] [--seconds N] [--row NAME] [--program FILE]...`
 
 mod alone;
 mod bare;
+mod count;
 mod etcd;
 mod figures;
 mod ours;
@@ -67,12 +68,13 @@ const HEADING: &str = "work   clients  connections  group   |   a second   media
 fn main() -> ExitCode {
     let mut words = std::env::args().skip(1).filter(|word| word != "--bench");
     let (mut with_etcd, mut seconds, mut row) = (true, 3, None);
-    let (mut programs, mut only_alone) = (Vec::new(), false);
+    let (mut programs, mut only_alone, mut counts) = (Vec::new(), false, false);
     while let Some(word) = words.next() {
         let count = |word: Option<String>| word?.parse().ok().filter(|count| *count > 0);
         match word.as_str() {
             "--ours" => with_etcd = false,
             "--alone" => only_alone = true,
+            "--count" => counts = true,
             "--seconds" => match count(words.next()) {
                 Some(count) => seconds = count,
                 None => return usage(),
@@ -94,6 +96,9 @@ fn main() -> ExitCode {
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let measure = async {
+        if counts {
+            return count::run(&programs, Path::new(env!("CARGO_TARGET_TMPDIR"))).await;
+        }
         if !only_alone {
             run(&programs, with_etcd, seconds, row).await?;
         }
@@ -113,9 +118,10 @@ fn main() -> ExitCode {
 
 fn usage() -> ExitCode {
     eprintln!(
-        "usage: [--ours] [--alone] [--seconds N] [--row NAME] [--program FILE]...\n\
+        "usage: [--ours] [--alone] [--count] [--seconds N] [--row NAME] [--program FILE]...\n\
          --ours     without etcd\n\
          --alone    only the rows of a node without a quorum\n\
+         --count    instead of rates, the instructions and system calls of a command; needs valgrind\n\
          --seconds  how long each row is measured, at least 1\n\
          --row      only this row, by its work, clients and connections: lease,256,8\n\
          --program  another `quorate` than the one of this build; several take turns, each with a line of its own"

@@ -45,6 +45,11 @@ pub(crate) struct Group {
 impl Group {
     /// Starts the nodes, and waits for a leader.
     pub(crate) async fn start(program: &str, folder: &Path) -> Result<Self, Failed> {
+        Self::start_as(&[program], folder).await
+    }
+
+    /// The same with a command that ends with the program.
+    pub(crate) async fn start_as(command: &[&str], folder: &Path) -> Result<Self, Failed> {
         let addresses = free_ports::<3>()?.map(|port| format!("127.0.0.1:{port}"));
         let members = (1..).zip(&addresses);
         let members: String = members
@@ -57,7 +62,8 @@ impl Group {
             let config = folder.join(format!("quorate{id}.toml"));
             fs::write(&config, node + &members)?;
             let log = File::create(folder.join(format!("quorate{id}.log")))?;
-            let mut program = Program::new(program);
+            let mut program = Program::new(command[0]);
+            program.args(&command[1..]);
             nodes.spawn(program.arg("serve").arg("--config").arg(config).stderr(log))?;
         }
         let begun = Instant::now();
@@ -85,6 +91,38 @@ impl Group {
                 return Err("the node does not notice that it has no quorum".into());
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn processes(&self) -> impl Iterator<Item = u32> {
+        self.nodes.ids()
+    }
+
+    /// Sends a command of each client at once and waits for all answers, `rounds` times. Calls `begin` when the sessions are open.
+    pub(crate) async fn repeat(
+        &self,
+        clients: usize,
+        rounds: usize,
+        begin: impl Fn() -> Result<(), Failed>,
+    ) -> Result<(), Failed> {
+        let mut clients: Vec<_> = (0..clients).map(|it| Client::new(it, Work::Lease)).collect();
+        let unused = Latencies::within(Window::after(Duration::ZERO, Duration::ZERO));
+        let (mut stream, mut inbox) = open(&self.leader).await?;
+        for round in 0..=rounds {
+            let requests = (0..).zip(&mut clients).map(|(number, it)| it.ask(number));
+            stream.write_all(&requests.collect::<Result<Vec<_>, _>>()?.concat()).await?;
+            let mut waiting = clients.len();
+            while waiting > 0 {
+                receive(&mut stream, &mut inbox).await?;
+                while let Some(reply) = inbox.take::<ReplyOf<State>>(Kind::Reply, GROUP)? {
+                    addressee(&mut clients, reply.number)?.hear(reply.body, &unused)?;
+                    waiting -= 1;
+                }
+            }
+            if round == 0 {
+                begin()?;
+            }
         }
         Ok(())
     }
@@ -201,8 +239,7 @@ async fn connect(
         requests.clear();
         receive(&mut stream, &mut inbox).await?;
         while let Some(reply) = inbox.take::<ReplyOf<State>>(Kind::Reply, GROUP)? {
-            let client = usize::try_from(reply.number).ok().and_then(|at| clients.get_mut(at));
-            let client = client.ok_or("a node of Quorate answered a request that nobody sent")?;
+            let client = addressee(&mut clients, reply.number)?;
             client.hear(reply.body, latencies)?;
             if latencies.window().is_over() && client.lease.is_none() {
                 waiting -= 1;
@@ -212,6 +249,11 @@ async fn connect(
         }
     }
     Ok(())
+}
+
+fn addressee(clients: &mut [Client], number: u64) -> Result<&mut Client, Failed> {
+    let client = usize::try_from(number).ok().and_then(|at| clients.get_mut(at));
+    Ok(client.ok_or("a node of Quorate answered a request that nobody sent")?)
 }
 
 pub(crate) async fn receive(stream: &mut TcpStream, inbox: &mut Inbox) -> Result<(), Failed> {

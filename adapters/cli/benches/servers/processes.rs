@@ -14,6 +14,10 @@ impl Processes {
         Ok(())
     }
 
+    pub(crate) fn ids(&self) -> impl Iterator<Item = u32> {
+        self.0.iter().map(Child::id)
+    }
+
     /// Kills all but the process that was started at this place.
     pub(crate) fn keep_only(&mut self, place: usize) {
         let kept = self.0.swap_remove(place);
