@@ -39,7 +39,7 @@ const FIRST_BYTE: Span = Span::millis(500);
 /// How long a client without a key may be idle: its machine may have lost power.
 const IDLE: Span = Span::secs(600);
 /// How long a node that ends lets its peers read what waits.
-const FAREWELL: Span = Span::secs(1);
+pub(super) const FAREWELL: Span = Span::secs(1);
 /// The pause after a listener has failed, and how long the log says nothing more about that.
 const PAUSE: Span = Span::millis(50);
 const SILENCE: Span = Span::secs(60);
@@ -187,6 +187,21 @@ impl Connections {
         self.open.get(&id).is_none_or(|it| it.is_full)
     }
 
+    /// The connections on the same port that give way to a new one, the oldest first. With signatures, those that the server has
+    /// closed are among them, because no other limit counts for these.
+    fn strangers(&self, id: ConnectionId, is_signed: bool) -> impl Iterator<Item = ConnectionId> {
+        let is_meant =
+            move |it| matches!((it, is_signed), (Peer::Stranger, _) | (Peer::Leaving, true));
+        self.beside(id).filter(move |it| is_meant(it.1)).map(|it| it.0)
+    }
+
+    /// How many more connections the port of this one takes.
+    pub(super) fn room(&self, id: ConnectionId) -> usize {
+        let Some(port) = id.port().and_then(|it| self.ports.get(it)) else { return 0 };
+        let taken = if port.is_signed { self.strangers(id, true).count() } else { port.open };
+        port.most.saturating_sub(taken)
+    }
+
     fn port(&mut self, id: ConnectionId) -> Option<&mut Port> {
         self.ports.get_mut(id.port()?)
     }
@@ -247,19 +262,15 @@ impl Io {
     /// Adds a connection, if there is room. If not, the one that has waited longest for its hello is closed. So strangers keep no
     /// member out.
     fn enter(&mut self, id: ConnectionId, remote: SocketAddr) {
-        let (strangers, oldest) = {
-            let mut all = self.connections.of(id, Peer::Stranger);
-            (all.clone().count(), all.next())
-        };
-        let is_closed = self.connections.is_closed;
+        let (is_full, is_closed) = (self.connections.room(id) == 0, self.connections.is_closed);
         let Some(port) = self.connections.port(id).filter(|_| !is_closed) else {
             return self.tell(id, Told::Abort);
         };
-        let is_full = (if port.is_signed { strangers } else { port.open }) >= port.most;
         let Port { group, is_signed, has_tls, allows_plain, .. } = *port;
         let patience = port.patience();
         if is_full {
             port.refusals.count(Reason::Full);
+            let oldest = self.connections.strangers(id, is_signed).next();
             oldest.into_iter().for_each(|it| self.abort(it));
         }
         if is_full && !is_signed {

@@ -35,11 +35,13 @@ pub(super) struct Writer<T, D> {
     pub(super) waiting: Vec<T>,
     /// When the job began, if there is one.
     began: Option<Instant>,
+    /// Whether a node that ends waits for the job.
+    is_awaited: bool,
 }
 
 impl<T, D> Default for Writer<T, D> {
     fn default() -> Self {
-        Self { perform: None, waiting: Vec::new(), began: None }
+        Self { perform: None, waiting: Vec::new(), began: None, is_awaited: true }
     }
 }
 
@@ -60,10 +62,12 @@ impl<T: Send + 'static, D: Send + 'static> Writer<T, D> {
         };
         let tasks = mem::take(&mut self.waiting);
         self.began = Some(now);
-        out.push(Output::Run(Job::new(move || {
+        let mut job = Job::new(move || {
             let done = perform(tasks);
             Happened::Written(wrap(perform, done))
-        })));
+        });
+        job.is_awaited = self.is_awaited;
+        out.push(Output::Run(job));
         true
     }
 
@@ -73,8 +77,9 @@ impl<T: Send + 'static, D: Send + 'static> Writer<T, D> {
         self.began.take().map_or(Span::ZERO, |it| now.since(it))
     }
 
-    const fn is_idle(&self) -> bool {
-        self.began.is_none()
+    /// How many jobs a node that ends must wait for.
+    const fn awaited(&self) -> usize {
+        (self.is_awaited && self.began.is_some()) as usize
     }
 }
 
@@ -135,8 +140,8 @@ pub(super) struct Disks {
     pub(super) shared: Writer<shared_log::Task, Logged<Shared>>,
     /// Whether the job for the records has a promise.
     writes_promise: bool,
-    /// Whether a job has panicked, so that its files never come back.
-    has_lost_job: bool,
+    /// How many of the awaited jobs have panicked, so that their files never come back.
+    pub(super) lost: usize,
     prepare_at: Option<Instant>,
     /// How long the writes to the log take, and those to the council's.
     syncs: [Arc<Durations>; 2],
@@ -156,7 +161,8 @@ impl Disks {
         };
         Ok(Self {
             records: Writer::strict(write),
-            probe: Writer::new(move |_| probe(&probed)),
+            // A probe that hangs changes nothing.
+            probe: Writer { is_awaited: false, ..Writer::new(move |_| probe(&probed)) },
             ..Self::default()
         })
     }
@@ -248,16 +254,16 @@ impl Disks {
         }
     }
 
-    /// Whether no job uses the data folder. A probe that hangs does not count: it changes nothing.
+    /// Whether no job uses the data folder.
     pub(super) fn is_idle(&self) -> bool {
-        let logs = self.log.is_idle() && self.council.is_idle() && self.shared.is_idle();
-        self.has_lost_job
-            || logs && self.divergence.is_idle() && self.records.is_idle() && self.ahead.is_idle()
+        let logs = self.log.awaited() + self.council.awaited() + self.shared.awaited();
+        logs + self.divergence.awaited() + self.records.awaited() + self.ahead.awaited()
+            <= self.lost
     }
 
     /// Drops the tasks that wait.
-    pub(super) fn give_up(&mut self, has_lost_job: bool) {
-        (self.writes_promise, self.has_lost_job) = (false, self.has_lost_job || has_lost_job);
+    pub(super) fn give_up(&mut self) {
+        self.writes_promise = false;
         self.records.waiting.clear();
         self.divergence.waiting.clear();
         self.log.waiting.clear();

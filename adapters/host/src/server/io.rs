@@ -65,7 +65,10 @@ pub(crate) enum Happened {
     /// A report of a disk whose writer is back already.
     Durable(Durable),
     Verified(Box<dyn Any + Send>),
-    Panicked,
+    /// A job has panicked. `was_awaited` if it was one for which a node that ends would wait.
+    Panicked {
+        was_awaited: bool,
+    },
     Nothing,
     Status(TakeStatus),
     Stop,
@@ -223,17 +226,22 @@ pub(crate) enum Lane {
 }
 
 /// Work that blocks or takes long: writing to a disk, resolving a name, checking signatures.
-pub struct Job(Box<dyn FnOnce() -> Happened + Send>);
+pub struct Job {
+    work: Box<dyn FnOnce() -> Happened + Send>,
+    /// Whether a node that ends waits for it.
+    pub(super) is_awaited: bool,
+}
 
 impl Job {
     pub(super) fn new(work: impl FnOnce() -> Happened + Send + 'static) -> Self {
-        Self(Box::new(work))
+        Self { work: Box::new(work), is_awaited: false }
     }
 
     /// Does the work, on any thread. A job that panics stops the node.
     #[must_use = "the server waits for the result"]
     pub fn run(self) -> Input {
-        Input(catch_unwind(AssertUnwindSafe(self.0)).unwrap_or(Happened::Panicked))
+        let panicked = Happened::Panicked { was_awaited: self.is_awaited };
+        Input(catch_unwind(AssertUnwindSafe(self.work)).unwrap_or(panicked))
     }
 }
 

@@ -28,7 +28,7 @@ pub use crate::legacy::exports::server::*;
 use crate::clock::Pulse;
 use crate::group::Stopped;
 use crate::logging::{Level, Line};
-use connections::Connections;
+use connections::{Connections, FAREWELL};
 use dialer::Links;
 use disks::Disks;
 use io::{Bytes, Happened, Lane, Report, Told};
@@ -38,7 +38,7 @@ use std::{fmt, mem};
 
 /// The longest time between two looks at the connections.
 const LOOK: Span = Span::secs(1);
-/// How many bytes of inputs may wait while a promise is written. Beyond that, a connection that sends something is closed.
+/// How many bytes of inputs may wait while a promise is written. Beyond that, a connection that reports something is closed.
 const DEFERRED: usize = 64 << 20;
 /// How many bytes the shortest of them counts as.
 const LEAST: usize = 1 << 10;
@@ -76,11 +76,22 @@ pub struct Server {
     node: Box<dyn Node>,
     io: Io,
     phase: Phase,
-    /// Set while a promise is on its way to the disk: the inputs that wait, and their weight. The outputs wait too. So a node says
-    /// nothing that a restart could make it forget.
-    deferred: Option<(Vec<Happened>, usize)>,
+    /// Set while a promise is on its way to the disk. The inputs wait, and the outputs too. So a node says nothing that a restart
+    /// could make it forget.
+    deferred: Option<Deferred>,
     pulse: Option<(Pulse, Instant)>,
     contact: Contact,
+}
+
+/// The inputs that wait for a promise.
+#[derive(Default)]
+struct Deferred {
+    waiting: Vec<Happened>,
+    /// How many bytes they count as, and how many of them are new connections.
+    weight: usize,
+    newcomers: usize,
+    /// The connections whose reports were dropped in this step. Aborting them says nothing, so only these orders do not wait.
+    dropped: Vec<ConnectionId>,
 }
 
 enum Phase {
@@ -149,6 +160,9 @@ impl Server {
         inputs: impl IntoIterator<Item = Input>,
         out: &mut Vec<Output>,
     ) {
+        if matches!(self.phase, Phase::Over) {
+            return;
+        }
         self.io.now = now;
         inputs.into_iter().for_each(|input| self.take(input.0));
         self.settle(out);
@@ -183,8 +197,9 @@ impl Server {
     fn take(&mut self, happened: Happened) {
         let event = match happened {
             Happened::Written(written) => return self.take_written(written),
-            Happened::Panicked => {
-                return self.abandon(Stopped("the node has panicked".to_owned()), true);
+            Happened::Panicked { was_awaited } => {
+                self.io.disks.lost += usize::from(was_awaited);
+                return self.abandon(Stopped("the node has panicked".to_owned()));
             }
             Happened::Nothing => return,
             _ if self.deferred.is_some() => return self.defer(happened),
@@ -209,29 +224,41 @@ impl Server {
     fn take_written(&mut self, written: disks::Written) {
         match self.io.written(written) {
             Ok(durable) => durable.into_iter().for_each(|it| self.take(Happened::Durable(it))),
-            Err(failed) => self.abandon(failed.into(), false),
+            Err(failed) => self.abandon(failed.into()),
         }
         if !self.io.disks.has_promise() {
-            self.deferred.take().into_iter().flat_map(|it| it.0).for_each(|it| self.take(it));
+            self.resume();
         }
     }
 
-    fn defer(&mut self, happened: Happened) {
-        let Some((waiting, weight)) = &mut self.deferred else { return };
-        match &happened {
-            Happened::Stream(id, report) if *weight > DEFERRED => {
-                self.io.outputs.extend(
-                    matches!(report, Report::Accepted(_) | Report::Frames(_))
-                        .then_some(Output::Order(*id, Order(Told::Abort))),
-                );
-                if !matches!(report, Report::Gone) || !self.io.knows(*id) {
-                    return;
-                }
-            }
-            Happened::Stream(_, Report::Frames(frames)) => *weight += frames.0.len().max(LEAST),
-            _ => *weight += LEAST,
+    /// Takes the inputs that have waited.
+    fn resume(&mut self) {
+        let Some(Deferred { waiting, dropped, .. }) = self.deferred.take() else { return };
+        dropped.into_iter().for_each(|id| self.io.tell(id, Told::Abort));
+        if matches!(self.phase, Phase::Ends(_)) {
+            // The last replies leave only now, so the time to read them begins now.
+            self.io.look_at = self.io.now.mono.after(FAREWELL);
         }
-        waiting.push(happened);
+        waiting.into_iter().for_each(|it| self.take(it));
+    }
+
+    fn defer(&mut self, happened: Happened) {
+        let Some(it) = &mut self.deferred else { return };
+        it.weight += match &happened {
+            // Without this report the server would keep the connection.
+            Happened::Stream(id, Report::Gone) if self.io.knows(*id) => 0,
+            Happened::Stream(id, _) if it.weight > DEFERRED => return it.dropped.push(*id),
+            Happened::Stream(id, Report::Accepted(_)) => {
+                if it.newcomers >= self.io.connections.room(*id) {
+                    return it.dropped.push(*id);
+                }
+                it.newcomers += 1;
+                LEAST
+            }
+            Happened::Stream(_, Report::Frames(frames)) => frames.0.len().max(LEAST),
+            _ => LEAST,
+        };
+        it.waiting.push(happened);
     }
 
     fn settle(&mut self, out: &mut Vec<Output>) {
@@ -248,10 +275,8 @@ impl Server {
         }
         self.io.disks.write_records(self.io.now.mono, out);
         if self.io.disks.has_promise() {
-            self.deferred.get_or_insert_default();
-            // These say nothing.
-            let is_abort = |it: &mut Output| matches!(it, Output::Order(_, Order(Told::Abort)));
-            return out.extend(self.io.outputs.extract_if(.., is_abort));
+            let dropped = self.deferred.get_or_insert_default().dropped.drain(..);
+            return out.extend(dropped.map(|id| Output::Order(id, Order(Told::Abort))));
         }
         self.io.disks.write_logs(self.io.now.mono, out);
         out.append(&mut self.io.outputs);
@@ -290,15 +315,12 @@ impl Server {
     }
 
     /// Ends the node without another word: what it was about to say may rest on a record that was not written.
-    fn abandon(&mut self, why: Stopped, has_lost_job: bool) {
-        if matches!(self.phase, Phase::Over) {
-            return;
-        }
+    fn abandon(&mut self, why: Stopped) {
         self.io.outputs.retain(|it| !matches!(it, Output::Order(_, Order(Told::Send(..)))));
-        self.io.disks.give_up(has_lost_job);
+        self.io.disks.give_up();
         self.phase = Phase::Ends(Err(why));
         self.io.close_links();
         self.io.close_connections();
-        self.deferred.take().into_iter().flat_map(|it| it.0).for_each(|it| self.take(it));
+        self.resume();
     }
 }

@@ -88,8 +88,12 @@ impl Nodes {
 
     /// Writes down what is remembered. It becomes durable before whatever is written afterwards.
     pub(in crate::server) fn save(&mut self, io: &mut Io) {
-        self.written += 1;
-        io.disks.shared.waiting.push(Task::Known(self.known.encode()));
+        let waiting = &mut io.disks.shared.waiting;
+        // A record replaces the one just before it, so hellos make the queue of a slow disk no longer.
+        if waiting.pop_if(|it| matches!(it, Task::Known(_))).is_none() {
+            self.written += 1;
+        }
+        waiting.push(Task::Known(self.known.encode()));
     }
 
     /// Checks another node. The meeting goes on when it is durable.

@@ -6,7 +6,7 @@ use crate::group::cluster;
 use crate::group::cluster::admission::Admission;
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::driver::{self, Driver};
-use crate::group::cluster::wire::{Item, batch_of, first_in, request_in};
+use crate::group::cluster::wire::{Item, NODES, batch_of, first_in, request_in};
 use crate::logging::{Level, Line};
 use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
@@ -98,6 +98,7 @@ impl<S: Service> ClusterNode<S> {
     ) -> Result<(), frame::Error> {
         let takes_part = self.admission.is_none();
         match peer {
+            Peer::Node(..) if group != NODES => return Err(frame::Error::Group { theirs: group }),
             Peer::Node(from, life) => {
                 let batch = batch_of::<S>(body)?;
                 if let Some(Item::Last(last)) = batch.last() {

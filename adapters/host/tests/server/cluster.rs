@@ -1,0 +1,175 @@
+//! Nodes with many groups: a meeting is durable before the first message.
+
+use crate::harness::peers::{introduction, status};
+use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
+use quorate::id::NodeId;
+use quorate_host::group::cluster::known::{Answer, Hello, Refusal};
+use quorate_host::group::cluster::wire::{Item, NODES};
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::introduction::FirstFrame;
+use quorate_host::wire::protocol::{self, Reply, ReplyBody, Welcome};
+
+const KIND: Of = Of::Cluster(2);
+
+fn alone(elsewhere: Elsewhere) -> World {
+    let mut world = World::of(KIND, [1], elsewhere);
+    world.settle();
+    world
+}
+
+/// What node 2 says to node 1.
+fn hello() -> Hello {
+    frame::value_of(&introduction(KIND, 2, 1), Kind::Hello, NODES).unwrap()
+}
+
+fn encoded(hello: &Hello) -> Vec<u8> {
+    frame::encode(Kind::Hello, NODES, hello).unwrap()
+}
+
+#[test]
+fn a_node_is_accepted_only_when_the_meeting_is_durable_also_on_its_second_connection() {
+    let mut world = alone(Elsewhere::Hangs);
+    world[1].holds = |_| true;
+    let [first, second] = [(); 2].map(|()| world.say(7_001, &encoded(&hello())));
+    world.pass(1_000);
+    assert_eq!((first.count(), second.count()), (0, 0));
+    world[1].release();
+    world.settle();
+    assert!(matches!(second.take(Kind::Hello, NODES), Answer::Accepted(_)));
+
+    let computer = world.crash(1);
+    world.start(KIND, 1, computer);
+    let mut other = hello();
+    other.life.incarnation = quorate::id::Incarnation::new(7);
+    let end = world.say(7_001, &encoded(&other));
+    assert!(matches!(end.take(Kind::Hello, NODES), Answer::Refused(Refusal::Lost(_))));
+    assert!(end.is_closed());
+}
+
+#[test]
+fn a_node_sends_only_when_the_meeting_is_durable() {
+    let mut world = alone(Elsewhere::Answers);
+    world[1].holds = |_| true;
+    let end = world.answer(7_002);
+    end.send(Kind::Hello, NODES, &Answer::Accepted(hello().life));
+    world.pass(1_000);
+    assert_eq!(end.count(), 1, "only the hello");
+    world[1].release();
+    world.pass(1_000);
+    assert!(end.count() > 0);
+}
+
+#[test]
+fn a_meeting_that_is_not_written_is_not_answered() {
+    let mut world = alone(Elsewhere::Hangs);
+    world[1].computer.state().fails = Some("/log/");
+    assert_eq!(world.say(7_001, &encoded(&hello())).count(), 0);
+    assert!(world[1].failure().contains("it is broken"));
+}
+
+#[test]
+fn meetings_that_wait_for_the_disk_share_one_record() {
+    let written = |meetings| {
+        let (mut world, mut hello) = (alone(Elsewhere::Hangs), hello());
+        world[1].holds = |_| true;
+        let all = Vec::from_iter((0..meetings).map(|_| {
+            hello.life.run.starts += 1;
+            world.say(7_001, &encoded(&hello))
+        }));
+        world[1].release();
+        world.settle();
+        assert!(matches!(all[meetings - 1].take(Kind::Hello, NODES), Answer::Accepted(_)));
+        world[1].computer.state().written
+    };
+    assert_eq!(written(100), written(2));
+}
+
+#[test]
+fn a_node_that_waits_for_the_others_says_so_once_and_sends_clients_away() {
+    let mut world = alone(Elsewhere::Refuses);
+    for (pause, lines) in [(1_999, 0), (1, 1), (5_000, 1)] {
+        world.pass(pause);
+        assert_eq!(world[1].said("the first start needs all nodes; waits for 2"), lines);
+    }
+    let client = world.client(7_001);
+    client.put(&status());
+    world.settle();
+    let reply: Reply<(), ()> = client.take(Kind::Reply, GROUP);
+    assert_eq!(reply.body, ReplyBody::NotLeader { leader: None });
+}
+
+#[test]
+fn each_reason_for_a_refusal_is_logged_once_and_makes_the_pause_250_ms() {
+    let mut world = alone(Elsewhere::Answers);
+    for refusal in [Refusal::Format(9), Refusal::Format(9), Refusal::OtherNode(NodeId::new(5))] {
+        let end = world.answer(7_002);
+        end.send(Kind::Hello, NODES, &Answer::Refused(refusal));
+        world.pass(250);
+    }
+    assert_eq!(world.attempts_on(7_002), [0, 250, 500, 750]);
+    assert_eq!((world[1].said("different versions"), world[1].said("node 5 has")), (1, 1));
+}
+
+#[test]
+fn a_node_that_is_told_that_it_is_outdated_ends_and_remembers_that() {
+    let mut world = World::running(KIND);
+    world.crash(2);
+    world.elsewhere = Elsewhere::Answers;
+    world.pass(50);
+    let end = world.answer(7_002);
+    end.send(Kind::Hello, NODES, &Answer::Refused(Refusal::Outdated));
+    world[1].holds = |_| true;
+    world.pass(2_000);
+    assert_eq!(world[1].stopped, None, "the refusal is not durable yet");
+    world[1].release();
+    world.settle();
+    assert!(world[1].failure().ends_with("a restart alone does not help"));
+}
+
+#[test]
+fn a_node_with_an_empty_folder_is_refused_and_takes_no_part() {
+    let mut world = World::running(KIND);
+    world.crash(2);
+    world.start(KIND, 2, Computer::new(9));
+    world.pass(3_000);
+    assert_eq!(world[2].said("node 1 at 127.0.0.1:7001: node 2 had another data folder"), 1);
+    assert_eq!(world[2].server.raft().unwrap().log().last().index.number(), 0);
+}
+
+#[test]
+fn a_member_of_a_single_group_and_an_inquiry_are_sent_away() {
+    let mut world = alone(Elsewhere::Hangs);
+    let first = frame::value_of(&introduction(Of::Raft(2), 2, 1), Kind::Hello, GROUP);
+    let Ok(FirstFrame::Introduction(old, _)) = first else { panic!("{first:?}") };
+    let member =
+        world.say(7_001, &frame::encode::<protocol::Hello>(Kind::Hello, GROUP, &old).unwrap());
+    assert_eq!((member.take(Kind::Hello, GROUP), member.is_closed()), (Welcome::NotAMember, true));
+    let asks = world.say(7_001, &frame::encode(Kind::Hello, GROUP, &FirstFrame::Inquiry).unwrap());
+    assert_eq!((asks.count(), asks.is_closed()), (0, true));
+}
+
+#[test]
+fn a_batch_must_name_the_group_of_the_nodes() {
+    for (group, is_closed) in [(NODES, false), (GROUP, true)] {
+        let mut world = alone(Elsewhere::Hangs);
+        let end = world.say(7_001, &encoded(&hello()));
+        end.send(Kind::Member, group, &Item::<()>::Last(1));
+        world.settle();
+        assert_eq!(end.is_closed(), is_closed);
+    }
+}
+
+#[test]
+fn two_turns_are_a_millisecond_apart() {
+    let mut world = World::running(Of::Cluster(1));
+    let (client, ask) = (world.client(7_001), protocol::Ask::<(), ()>::Status);
+    let request = protocol::Request { number: 1, ask };
+    let mut ask = |pause| {
+        client.send(Kind::Request, quorate::id::GroupId::ZERO, &request);
+        world.pass(pause);
+        client.count()
+    };
+    assert_eq!(ask(1), 1);
+    let at_once = ask(0);
+    assert_eq!((ask(0), at_once + ask(1)), (0, 3));
+}

@@ -1,0 +1,187 @@
+//! A platform in memory whose disks fail or panic on demand.
+
+use quorate::rng::Rng;
+use quorate_host::disk::folder::{self, Folder, Identity};
+use quorate_host::disk::{Disk, Error};
+use quorate_host::signing::{Keys, KeysError};
+use quorate_host::storage::platform::Platform;
+use quorate_sim::disk::{SimDisk, SimFile};
+use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard};
+
+#[derive(Clone)]
+pub(crate) struct Computer(Arc<Mutex<State>>);
+
+pub(crate) struct State {
+    id: u8,
+    rng: Rng,
+    folders: BTreeMap<PathBuf, SimDisk>,
+    /// Each open folder has a clone.
+    handles: Arc<()>,
+    pub(crate) connections: usize,
+    pub(crate) names: BTreeMap<String, Vec<SocketAddr>>,
+    /// Writes to paths that contain this fail, or panic.
+    pub(crate) fails: Option<&'static str>,
+    pub(crate) panics: Option<&'static str>,
+    /// The paths that the present job has written, or the name that it has resolved.
+    pub(crate) touched: String,
+    /// How many bytes were written in all.
+    pub(crate) written: usize,
+}
+
+/// The keys of a node or of a client.
+pub(crate) fn keys(id: u8) -> Keys {
+    Keys::from_seed(&[id; 32])
+}
+
+impl Computer {
+    pub(crate) fn new(id: u8) -> Self {
+        Self(Arc::new(Mutex::new(State {
+            id,
+            rng: Rng::new(id.into()),
+            folders: BTreeMap::new(),
+            handles: Arc::default(),
+            connections: usize::MAX,
+            names: BTreeMap::new(),
+            fails: None,
+            panics: None,
+            touched: String::new(),
+            written: 0,
+        })))
+    }
+
+    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap()
+    }
+
+    /// Whether anything can still write to the disk.
+    pub(crate) fn is_in_use(&self) -> bool {
+        Arc::strong_count(&self.state().handles) > 1
+    }
+
+    /// Loses all that is not synced.
+    pub(crate) fn lose_power(&self) {
+        self.state().folders.values().for_each(SimDisk::crash_losing_all);
+    }
+
+    /// Notes what a job uses, and fails or panics if it should.
+    fn touch(&self, what: &str) -> io::Result<()> {
+        let mut state = self.state();
+        state.touched += what;
+        let [fails, panics] =
+            [state.fails, state.panics].map(|it| it.is_some_and(|it| what.contains(it)));
+        drop(state);
+        if panics {
+            // Without a message, and without the hook by which a fuzzer ends the process.
+            std::panic::resume_unwind(Box::new(()));
+        }
+        if fails { Err(io::Error::other("it is broken")) } else { Ok(()) }
+    }
+}
+
+impl Platform for Computer {
+    type Disk = Watched;
+
+    fn open(&self, folder: &Path) -> Result<Watched, Error> {
+        let mut state = self.state();
+        let disk = state.folders.entry(folder.to_owned()).or_default().clone();
+        let (path, _handle) = (folder.display().to_string(), Arc::clone(&state.handles));
+        Ok(Watched { disk, path, computer: self.clone(), _handle })
+    }
+
+    fn has(&self, folder: &Path) -> Result<bool, Error> {
+        Ok(self.state().folders.keys().any(|it| it.starts_with(folder)))
+    }
+
+    fn data_folder(&self, path: &Path, of: Identity) -> Result<Folder<Watched>, folder::Error> {
+        Folder::open_on(self.open(path)?, of, self.random() >> 16)
+    }
+
+    fn keys(&self, _: &Path) -> Result<Keys, KeysError> {
+        Ok(keys(self.state().id))
+    }
+
+    fn resolve(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
+        self.touch(address)?;
+        self.state().names.get(address).cloned().ok_or(io::Error::other("no such name"))
+    }
+
+    fn random(&self) -> u64 {
+        self.state().rng.draw()
+    }
+
+    fn connections(&self) -> usize {
+        self.state().connections
+    }
+
+    fn segment_bytes(&self, _: u64) -> u64 {
+        64 << 10
+    }
+}
+
+/// An open folder.
+pub(crate) struct Watched {
+    disk: SimDisk,
+    path: String,
+    computer: Computer,
+    _handle: Arc<()>,
+}
+
+impl Watched {
+    fn touch(&self, name: &str) -> Result<(), Error> {
+        let path = format!("{}/{name}", self.path);
+        self.computer.touch(&path).map_err(|error| Error::new("write", name, error))
+    }
+}
+
+impl Disk for Watched {
+    type File = (SimFile, String);
+
+    fn list(&self) -> Result<Vec<String>, Error> {
+        self.disk.list()
+    }
+
+    fn create(&self, name: &str, length: u64) -> Result<Self::File, Error> {
+        self.touch(name)?;
+        Ok((self.disk.create(name, length)?, name.to_owned()))
+    }
+
+    fn open(&self, name: &str) -> Result<Self::File, Error> {
+        Ok((self.disk.open(name)?, name.to_owned()))
+    }
+
+    fn length(&self, file: &Self::File) -> Result<u64, Error> {
+        self.disk.length(&file.0)
+    }
+
+    fn read_at(&self, file: &Self::File, offset: u64, into: &mut [u8]) -> Result<(), Error> {
+        self.disk.read_at(&file.0, offset, into)
+    }
+
+    fn write_at(&self, file: &Self::File, offset: u64, bytes: &[u8]) -> Result<(), Error> {
+        self.touch(&file.1)?;
+        self.computer.state().written += bytes.len();
+        self.disk.write_at(&file.0, offset, bytes)
+    }
+
+    fn sync(&self, file: &Self::File) -> Result<(), Error> {
+        self.touch(&file.1)?;
+        self.disk.sync(&file.0)
+    }
+
+    fn rename(&self, from: &str, to: &str) -> Result<(), Error> {
+        self.disk.rename(from, to)
+    }
+
+    fn remove(&self, name: &str) -> Result<(), Error> {
+        self.touch(name)?;
+        self.disk.remove(name)
+    }
+
+    fn sync_folder(&self) -> Result<(), Error> {
+        self.disk.sync_folder()
+    }
+}

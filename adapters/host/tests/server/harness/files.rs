@@ -1,0 +1,96 @@
+//! The configuration of each kind of node. Node N listens on port 7000 + N, and a hybrid one also on 7100 + N.
+
+use super::computer::{Computer, keys};
+use quorate::time::Now;
+use quorate_host::config::settings::Settings;
+use quorate_host::config::{Config, cluster, council, hybrid};
+use quorate_host::server::{Builder, Listener, Server};
+use quorate_host::service::{data::Beside, lease};
+use std::path::Path;
+use std::sync::LazyLock;
+
+/// A kind of node, with the number of members. Groups that tolerate liars have four.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Of {
+    Raft(u8),
+    Cluster(u8),
+    Council,
+    Hybrid,
+}
+
+/// The clients with keys. From the second one on they have the key [`SHARED`].
+pub(crate) const CLIENTS: std::ops::RangeInclusive<u8> = 11..=80;
+pub(crate) const SHARED: u8 = 12;
+
+fn clients() -> String {
+    let keys = [*CLIENTS.start(), SHARED].map(|it| keys(it).public());
+    let table =
+        |id| format!("[[client]]\nid = {id}\nkey = '{}'\n", keys[usize::from(id >= SHARED)]);
+    CLIENTS.map(table).collect()
+}
+
+/// The file of a Raft node.
+pub(crate) fn raft_file(id: u8, members: u8) -> String {
+    let member = |id| format!("[[member]]\nid = {id}\naddress = '127.0.0.1:700{id}'\n");
+    let members: String = (1..=members).map(member).collect();
+    format!("[node]\nid = {id}\nlisten = '127.0.0.1:700{id}'\ndata = 'data'\n{members}")
+}
+
+pub(crate) fn raft_config(file: &str) -> Config {
+    Config::parse("node.toml", file, Path::new("/memory")).unwrap()
+}
+
+/// Node N has the slot N - 1.
+pub(crate) fn council_config(id: u8) -> council::Config {
+    let member = |id| {
+        let (slot, key) = (id - 1, keys(id).public());
+        format!("[[member]]\nslot = {slot}\naddress = '127.0.0.1:700{id}'\nkey = '{key}'\n")
+    };
+    let node = format!("[node]\nslot = {}\nlisten = '127.0.0.1:700{id}'\ndata = 'data'\n", id - 1);
+    let file = node + &(1..=4).map(member).collect::<String>() + &clients();
+    council::Config::parse(&file, Path::new("/memory")).unwrap()
+}
+
+pub(crate) fn hybrid_config(id: u8) -> hybrid::Config {
+    static ALL: LazyLock<[hybrid::Config; 4]> = LazyLock::new(|| [1, 2, 3, 4].map(load_hybrid));
+    ALL[usize::from(id) - 1].clone()
+}
+
+fn load_hybrid(id: u8) -> hybrid::Config {
+    let member = |id| {
+        let addresses = format!("address = '127.0.0.1:700{id}'\ncouncil = '127.0.0.1:710{id}'");
+        format!("[[member]]\nid = {id}\n{addresses}\nkey = '{}'\n", keys(id).public())
+    };
+    let group = "[consensus_group]\ntolerates = 'byzantine'\n";
+    let file = raft_file(id, 0) + group + &(1..=4).map(member).collect::<String>() + &clients();
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("node.toml"), file).unwrap();
+    hybrid::Config::load(&folder.path().join("node.toml")).unwrap().unwrap()
+}
+
+pub(crate) fn open(
+    (kind, id): (Of, u8),
+    settings: Settings,
+    computer: &Computer,
+    now: Now,
+) -> (Server, Vec<Listener>) {
+    let opened = match kind {
+        Of::Raft(members) => {
+            let config = raft_config(&raft_file(id, members));
+            Builder::raft(config, settings, lease::table()).open_on(computer, now)
+        }
+        Of::Cluster(members) => {
+            let file = raft_file(id, members) + "[groups]\n";
+            let config = cluster::Config::parse("node.toml", &file, Path::new("/memory"));
+            Builder::cluster(config.unwrap().unwrap(), lease::table).open_on(computer, now)
+        }
+        Of::Council => {
+            Builder::council(council_config(id), settings, lease::table()).open_on(computer, now)
+        }
+        Of::Hybrid => {
+            let state = Beside::new(lease::custody([]).unwrap());
+            Builder::hybrid(hybrid_config(id), settings, state).mergeable().open_on(computer, now)
+        }
+    };
+    opened.unwrap()
+}

@@ -1,0 +1,297 @@
+//! A runtime in memory, with a clock that the test sets. It checks in every step what a server promises to each runtime.
+
+pub(crate) mod computer;
+pub(crate) mod files;
+pub(crate) mod peers;
+pub(crate) mod pipe;
+
+pub(crate) use computer::Computer;
+pub(crate) use files::Of;
+pub(crate) use pipe::End;
+
+use quorate::id::GroupId;
+use quorate::time::{Instant, Now, Wall};
+use quorate_host::config::settings::Settings;
+use quorate_host::group::Stopped;
+use quorate_host::server::{ConnectionId, Input, Listener, Output, Server};
+use quorate_host::stream::Stream;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+
+pub(crate) const GROUP: GroupId = GroupId::new(1);
+const REMOTE: ([u8; 4], u16) = ([127, 0, 0, 1], 50_000);
+
+pub(crate) struct Node {
+    pub(crate) server: Server,
+    pub(crate) computer: Computer,
+    listeners: Vec<Listener>,
+    streams: BTreeMap<ConnectionId, (Stream, End)>,
+    /// The connections for which an order has come while they did not exist.
+    missed: BTreeSet<ConnectionId>,
+    pub(crate) inputs: Vec<Input>,
+    /// Says by what a job has [touched](computer::State::touched) whether its result is held back.
+    pub(crate) holds: fn(&str) -> bool,
+    pub(crate) held: Vec<Input>,
+    pub(crate) log: Vec<String>,
+    /// How often the server has said that the listeners go on.
+    pub(crate) accepts: usize,
+    pub(crate) stopped: Option<Result<(), Stopped>>,
+}
+
+impl Node {
+    /// Passes on the results that were held back, and holds no more.
+    pub(crate) fn release(&mut self) {
+        self.holds = |_| false;
+        self.inputs.append(&mut self.held);
+    }
+
+    /// How many lines of the log contain this.
+    pub(crate) fn said(&self, part: &str) -> usize {
+        self.log.iter().filter(|it| it.contains(part)).count()
+    }
+
+    pub(crate) fn sockets(&self) -> usize {
+        self.streams.len()
+    }
+
+    /// Why the node has stopped by itself.
+    #[track_caller]
+    pub(crate) fn failure(&self) -> String {
+        self.stopped.clone().expect("it has stopped").unwrap_err().0
+    }
+
+    /// Returns whether anything has moved.
+    fn exchange(&mut self) -> bool {
+        let mut has_moved = false;
+        self.streams.retain(|_, (stream, end)| {
+            let before = end.moved;
+            has_moved |= stream.exchange(end, &mut self.inputs) || end.moved != before;
+            !stream.is_over()
+        });
+        has_moved
+    }
+}
+
+/// What becomes of a connection to an address at which no node runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Elsewhere {
+    Refuses,
+    Hangs,
+    /// The test gets the other end.
+    Answers,
+}
+
+pub(crate) struct World {
+    /// The time in microseconds.
+    micros: u64,
+    nodes: BTreeMap<u8, Node>,
+    pub(crate) elsewhere: Elsewhere,
+    /// The time in milliseconds and the port of each attempt to connect.
+    pub(crate) attempts: Vec<(u64, u16)>,
+    /// The other ends of connections that the test answers, or that hang.
+    pub(crate) dialed: Vec<(u16, End)>,
+}
+
+impl std::ops::Index<u8> for World {
+    type Output = Node;
+
+    fn index(&self, id: u8) -> &Node {
+        &self.nodes[&id]
+    }
+}
+
+impl std::ops::IndexMut<u8> for World {
+    fn index_mut(&mut self, id: u8) -> &mut Node {
+        self.nodes.get_mut(&id).unwrap()
+    }
+}
+
+impl World {
+    pub(crate) fn new(elsewhere: Elsewhere) -> Self {
+        let (nodes, attempts, dialed) = Default::default();
+        Self { micros: 0, nodes, elsewhere, attempts, dialed }
+    }
+
+    /// These nodes, which have not taken a step yet.
+    pub(crate) fn of(kind: Of, ids: impl IntoIterator<Item = u8>, elsewhere: Elsewhere) -> Self {
+        let mut it = Self::new(elsewhere);
+        ids.into_iter().for_each(|id| it.start(kind, id, Computer::new(id)));
+        it
+    }
+
+    /// A group whose nodes have run for long enough to have a leader.
+    pub(crate) fn running(kind: Of) -> Self {
+        let count = if let Of::Raft(count) | Of::Cluster(count) = kind { count } else { 4 };
+        let mut it = Self::of(kind, 1..=count, Elsewhere::Refuses);
+        it.pass(3_000);
+        it
+    }
+
+    pub(crate) fn now(&self) -> Now {
+        let wall = Wall::from_micros(1_800_000_000_000_000 + self.micros);
+        Now::both(Instant::from_micros(1_000_000 + self.micros), wall)
+    }
+
+    pub(crate) const fn millis(&self) -> u64 {
+        self.micros / 1_000
+    }
+
+    pub(crate) fn start(&mut self, kind: Of, id: u8, computer: Computer) {
+        self.start_with(kind, id, Settings::default(), computer);
+    }
+
+    pub(crate) fn start_with(&mut self, kind: Of, id: u8, settings: Settings, computer: Computer) {
+        self.add(id, files::open((kind, id), settings, &computer, self.now()), computer);
+    }
+
+    pub(crate) fn add(&mut self, id: u8, opened: (Server, Vec<Listener>), computer: Computer) {
+        let node = Node {
+            server: opened.0,
+            computer,
+            listeners: opened.1,
+            streams: BTreeMap::new(),
+            missed: BTreeSet::new(),
+            inputs: Vec::new(),
+            holds: |_| false,
+            held: Vec::new(),
+            log: Vec::new(),
+            accepts: 0,
+            stopped: None,
+        };
+        self.nodes.insert(id, node);
+    }
+
+    /// Cuts the power of a node.
+    pub(crate) fn crash(&mut self, id: u8) -> Computer {
+        let computer = self.nodes.remove(&id).unwrap().computer;
+        computer.lose_power();
+        computer
+    }
+
+    pub(crate) fn stop(&mut self, id: u8) {
+        self[id].inputs.push(Input::stop());
+        self.settle();
+    }
+
+    pub(crate) fn leader(&self) -> u8 {
+        let leads = |it: &Node| it.stopped.is_none() && it.server.raft().unwrap().leads();
+        *self.nodes.iter().find(|it| leads(it.1)).expect("there is a leader").0
+    }
+
+    /// Connects to a port, if a node listens there. The node has not taken a step since.
+    pub(crate) fn try_connect(&mut self, port: u16) -> Option<End> {
+        let node = self.nodes.get_mut(&((port % 100) as u8)).filter(|it| it.stopped.is_none())?;
+        let suffix = format!(":{port}");
+        let listener = node.listeners.iter_mut().find(|it| it.address().ends_with(&suffix))?;
+        let stream = Stream::accepted(listener, REMOTE.into(), &mut node.inputs);
+        let (near, far) = pipe::pipe();
+        node.streams.insert(stream.id(), (stream, far));
+        Some(near)
+    }
+
+    pub(crate) fn connect(&mut self, port: u16) -> End {
+        let end = self.try_connect(port).expect("a node listens");
+        self.settle();
+        end
+    }
+
+    /// The other end of the newest connection to this port.
+    #[track_caller]
+    pub(crate) fn answer(&mut self, port: u16) -> End {
+        let newest = self.dialed.iter().rposition(|it| it.0 == port);
+        self.dialed.remove(newest.expect("the node has connected")).1
+    }
+
+    /// When nodes have tried to connect to this port.
+    pub(crate) fn attempts_on(&self, port: u16) -> Vec<u64> {
+        self.attempts.iter().filter(|it| it.1 == port).map(|it| it.0).collect()
+    }
+
+    /// Lets time pass, and steps each server only when it has inputs or at its deadline.
+    pub(crate) fn pass(&mut self, millis: u64) {
+        let until = self.micros + millis * 1_000;
+        self.settle();
+        while self.micros < until {
+            let running = self.nodes.values().filter(|it| it.stopped.is_none());
+            let next = running.filter_map(|it| it.server.deadline()).min();
+            let wait = next.map_or(u64::MAX, |at| at.since(self.now().mono).as_micros());
+            self.micros += wait.min(until - self.micros);
+            self.settle();
+        }
+    }
+
+    /// Lets time pass without a step, as if the process were suspended.
+    pub(crate) const fn jump(&mut self, millis: u64) {
+        self.micros += millis * 1_000;
+    }
+
+    /// Runs until nothing is left to do at this time.
+    pub(crate) fn settle(&mut self) {
+        let ids = Vec::from_iter(self.nodes.keys().copied());
+        for _ in 0..20_000 {
+            if ids.iter().filter(|id| self.turn(**id)).count() == 0 {
+                return;
+            }
+        }
+        panic!("a server spins at {} ms", self.millis());
+    }
+
+    /// Moves the bytes of a node, and steps it once if it has a reason. Returns whether anything has happened.
+    pub(crate) fn turn(&mut self, id: u8) -> bool {
+        let (now, node, mut outputs) = (self.now(), &mut self[id], Vec::new());
+        if node.stopped.is_some() {
+            return false;
+        }
+        let has_moved = node.exchange();
+        if node.inputs.is_empty() && node.server.deadline().is_none_or(|at| at > now.mono) {
+            return has_moved;
+        }
+        node.server.step(now, node.inputs.drain(..), &mut outputs);
+        outputs.into_iter().for_each(|it| self.perform(id, it));
+        true
+    }
+
+    fn perform(&mut self, id: u8, output: Output) {
+        let node = &mut self[id];
+        assert!(node.stopped.is_none(), "{output:?} follows the last output");
+        match output {
+            Output::Connect(dial) => self.dial(id, dial.address(), Stream::dialed(*dial)),
+            Output::Order(connection, order) => match node.streams.get_mut(&connection) {
+                Some((stream, _)) => stream.obey(order),
+                None => drop(node.missed.insert(connection)),
+            },
+            Output::Run(job) => {
+                node.computer.state().touched.clear();
+                let result = job.run();
+                let is_held = (node.holds)(&node.computer.state().touched);
+                (if is_held { &mut node.held } else { &mut node.inputs }).push(result);
+            }
+            Output::Accept => node.accepts += 1,
+            Output::Log(line) => node.log.push(line.text),
+            Output::Stopped(how) => {
+                node.stopped = Some(how);
+                node.streams.clear();
+            }
+            _ => panic!("{output:?} is unknown"),
+        }
+    }
+
+    fn dial(&mut self, id: u8, address: SocketAddr, mut stream: Stream) {
+        assert!(!self[id].missed.contains(&stream.id()), "an order has overtaken its connection");
+        self.attempts.push((self.millis(), address.port()));
+        let (end, outcome) = match (self.try_connect(address.port()), self.elsewhere) {
+            (Some(end), _) => (end, Some(Ok(REMOTE.into()))),
+            (None, Elsewhere::Refuses) => {
+                (pipe::pipe().0, Some(Err(ErrorKind::ConnectionRefused.into())))
+            }
+            (None, how) => {
+                let (near, far) = pipe::pipe();
+                self.dialed.push((address.port(), far));
+                (near, (how == Elsewhere::Answers).then(|| Ok(REMOTE.into())))
+            }
+        };
+        outcome.into_iter().for_each(|it| stream.connected(it, &mut self[id].inputs));
+        self[id].streams.insert(stream.id(), (stream, end));
+    }
+}

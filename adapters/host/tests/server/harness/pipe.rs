@@ -1,0 +1,116 @@
+//! A connection in memory.
+
+use quorate::id::GroupId;
+use quorate_host::wire::frame::{self, Kind};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::io::{self, ErrorKind, Read, Write};
+use std::rc::Rc;
+
+/// One direction.
+#[derive(Default)]
+struct Way {
+    bytes: VecDeque<u8>,
+    /// How many more bytes it takes. `None`: any number.
+    room: Option<usize>,
+    is_shut: bool,
+}
+
+/// One end, which never blocks. Dropping it closes the connection.
+pub(crate) struct End {
+    incoming: Rc<RefCell<Way>>,
+    outgoing: Rc<RefCell<Way>>,
+    /// How many bytes this end has read and written.
+    pub(crate) moved: usize,
+}
+
+pub(crate) fn pipe() -> (End, End) {
+    let (one, other) = (Rc::<RefCell<Way>>::default(), Rc::<RefCell<Way>>::default());
+    let near = End { incoming: Rc::clone(&one), outgoing: Rc::clone(&other), moved: 0 };
+    (near, End { incoming: other, outgoing: one, moved: 0 })
+}
+
+impl End {
+    /// Whether the other end is dropped.
+    pub(crate) fn is_closed(&self) -> bool {
+        Rc::strong_count(&self.incoming) == 1
+    }
+
+    /// Sends nothing more, and still reads.
+    pub(crate) fn shut(&self) {
+        self.outgoing.borrow_mut().is_shut = true;
+    }
+
+    /// Lets the other end write only so many more bytes.
+    pub(crate) fn allow(&self, room: Option<usize>) {
+        self.incoming.borrow_mut().room = room;
+    }
+
+    /// How many of the bytes that were sent the other end has not read.
+    pub(crate) fn unread(&self) -> usize {
+        self.outgoing.borrow().bytes.len()
+    }
+
+    pub(crate) fn put(&self, bytes: &[u8]) {
+        self.outgoing.borrow_mut().bytes.extend(bytes);
+    }
+
+    pub(crate) fn send(&self, kind: Kind, group: GroupId, value: &impl Serialize) {
+        self.put(&frame::encode(kind, group, value).unwrap());
+    }
+
+    /// Takes all bytes that have arrived.
+    pub(crate) fn arrived(&self) -> Vec<u8> {
+        std::mem::take(&mut self.incoming.borrow_mut().bytes).into()
+    }
+
+    /// Takes the next frame, if it is whole.
+    pub(crate) fn frame(&self) -> Option<Vec<u8>> {
+        let bytes = &mut self.incoming.borrow_mut().bytes;
+        let length = u32::from_le_bytes(*bytes.make_contiguous().first_chunk()?) as usize + 20;
+        (length <= bytes.len()).then(|| bytes.drain(..length).collect())
+    }
+
+    /// Takes the next frame, which must have such a value.
+    #[track_caller]
+    pub(crate) fn take<T: DeserializeOwned>(&self, kind: Kind, group: GroupId) -> T {
+        frame::value_of(&self.frame().expect("a frame has arrived"), kind, group).unwrap()
+    }
+
+    /// Takes all whole frames, and counts them.
+    pub(crate) fn count(&self) -> usize {
+        std::iter::from_fn(|| self.frame()).count()
+    }
+}
+
+impl Read for End {
+    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+        let mut way = self.incoming.borrow_mut();
+        if way.bytes.is_empty() && !way.is_shut && !self.is_closed() {
+            return Err(ErrorKind::WouldBlock.into());
+        }
+        way.bytes.read(to).inspect(|count| self.moved += count)
+    }
+}
+
+impl Write for End {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let mut way = self.outgoing.borrow_mut();
+        let count = way.room.map_or(bytes.len(), |room| room.min(bytes.len()));
+        if self.is_closed() {
+            return Err(ErrorKind::BrokenPipe.into());
+        } else if count == 0 {
+            return Err(ErrorKind::WouldBlock.into());
+        }
+        way.room = way.room.map(|room| room - count);
+        way.bytes.extend(&bytes[..count]);
+        self.moved += count;
+        Ok(count)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,188 @@
+//! The connections that a Raft node opens.
+
+use crate::harness::files::{raft_config, raft_file};
+use crate::harness::peers::introduction;
+use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
+use quorate::id::NodeId;
+use quorate_host::config::settings::Settings;
+use quorate_host::server::Builder;
+use quorate_host::service::lease::table;
+use quorate_host::wire::frame::Kind;
+use quorate_host::wire::introduction::FirstFrame;
+use quorate_host::wire::protocol::Welcome;
+
+fn alone(elsewhere: Elsewhere) -> World {
+    let mut world = World::of(Of::Raft(2), [1], elsewhere);
+    world.settle();
+    world
+}
+
+/// Node 1, whose file has a name for node 2.
+fn with_name(ports: &[u16], elsewhere: Elsewhere) -> World {
+    let (mut world, computer) = (World::new(elsewhere), Computer::new(1));
+    let addresses = Vec::from_iter(ports.iter().map(|it| ([127, 0, 0, 1], *it).into()));
+    computer.state().names.extend((!ports.is_empty()).then(|| ("two:7002".to_owned(), addresses)));
+    let config = raft_config(&raft_file(1, 2).replace("127.0.0.1:7002", "two:7002"));
+    let builder = Builder::raft(config, Settings::default(), table());
+    world.add(1, builder.open_on(&computer, world.now()).unwrap(), computer);
+    world
+}
+
+fn is_old(end: &End) -> bool {
+    matches!(end.take(Kind::Hello, GROUP), FirstFrame::Member { .. })
+}
+
+/// Hangs up twice, as a program does that knows no introduction. Returns the next connection.
+fn as_old_program(world: &mut World) -> End {
+    assert!(!is_old(&world.answer(7_002)));
+    world.pass(50);
+    assert!(!is_old(&world.answer(7_002)));
+    world.settle();
+    let end = world.answer(7_002);
+    assert!(is_old(&end));
+    end
+}
+
+fn linked() -> (World, End) {
+    let mut world = alone(Elsewhere::Answers);
+    let end = as_old_program(&mut world);
+    end.send(Kind::Hello, GROUP, &Welcome::Here { node: NodeId::new(2) });
+    world.settle();
+    (world, end)
+}
+
+#[test]
+fn an_attempt_has_two_seconds_and_an_answer_five_and_the_pause_is_50_ms() {
+    use Elsewhere::{Answers, Hangs, Refuses};
+    for (elsewhere, period) in [(Refuses, 50), (Hangs, 2_050), (Answers, 5_050)] {
+        let mut world = alone(elsewhere);
+        world.pass(2 * period);
+        assert_eq!(world.attempts_on(7_002), [0, period, 2 * period]);
+        assert!(world[1].sockets() <= 1);
+    }
+}
+
+#[test]
+fn the_log_says_when_a_member_is_away_and_when_it_is_back() {
+    let mut world = alone(Elsewhere::Refuses);
+    world.pass(4_999);
+    assert_eq!(world[1].said("no connection to node 2"), 0);
+    world.pass(3_000);
+    assert_eq!(world[1].said("no connection to node 2"), 1);
+    world.start(Of::Raft(2), 2, Computer::new(2));
+    world.pass(2_000);
+    assert_eq!(world[1].said("is back"), 1);
+    world.crash(2);
+    world.settle();
+    assert_eq!(world[1].said("is lost: the other end has closed it"), 1);
+}
+
+#[test]
+fn a_member_that_hangs_up_twice_gets_the_old_hello_for_a_minute() {
+    let mut world = alone(Elsewhere::Answers);
+    drop(as_old_program(&mut world));
+    world.settle();
+    world.jump(59_999);
+    world.settle();
+    assert!(is_old(&world.answer(7_002)));
+    world.pass(50);
+    assert!(!is_old(&world.answer(7_002)));
+}
+
+#[test]
+fn a_member_that_takes_no_bytes_for_two_seconds_is_connected_anew() {
+    let (mut world, end) = linked();
+    end.allow(Some(0));
+    world.pass(1_900);
+    end.allow(Some(1));
+    world.closes_after(&end, 2_000);
+    assert_eq!(world[1].said("it takes no more data"), 1);
+    world.pass(50);
+    assert!(!world.answer(7_002).is_closed());
+}
+
+#[test]
+fn a_member_that_reads_again_keeps_its_connection_but_not_one_that_talks() {
+    let (mut world, end) = linked();
+    end.allow(Some(0));
+    world.pass(1_900);
+    end.allow(None);
+    world.pass(3_000);
+    assert!(end.count() > 0 && !end.is_closed());
+    end.send(Kind::Hello, GROUP, &Welcome::Full);
+    world.settle();
+    assert!(end.is_closed());
+}
+
+#[test]
+fn a_lasting_refusal_is_logged_once() {
+    for (group, line) in [(1, "it has no room"), (2, "the frame is for group 2")] {
+        let mut world = alone(Elsewhere::Answers);
+        for _ in 0..3 {
+            let end = world.answer(7_002);
+            end.send(Kind::Hello, quorate::id::GroupId::new(group), &Welcome::Full);
+            world.pass(50);
+            assert!(end.is_closed());
+        }
+        assert_eq!(world[1].said(&format!("node 2 at 127.0.0.1:7002: {line}")), 1);
+    }
+}
+
+#[test]
+fn each_address_of_a_name_is_tried_and_an_unknown_name_is_logged_once() {
+    let mut world = with_name(&[8_008, 8_009], Elsewhere::Refuses);
+    world.pass(50);
+    assert_eq!(world.attempts, [(0, 8_008), (0, 8_009), (50, 8_008), (50, 8_009)]);
+    let mut world = with_name(&[], Elsewhere::Refuses);
+    world.pass(500);
+    assert_eq!(world[1].said("node 2 at two:7002: no such name"), 1);
+}
+
+#[test]
+fn a_member_is_reached_at_the_address_that_it_has_given() {
+    let mut world = with_name(&[8_008], Elsewhere::Refuses);
+    world.start(Of::Raft(2), 2, Computer::new(2));
+    world.pass(3_000);
+    assert_eq!(world[1].said("node 2 is reached at 127.0.0.1:7002, no longer at two:7002"), 1);
+    world.leader();
+}
+
+#[test]
+fn a_name_server_that_hangs_has_one_question_and_does_not_keep_the_node_running() {
+    let mut world = with_name(&[8_008], Elsewhere::Refuses);
+    world[1].holds = |it| it.contains("two:");
+    world.pass(10_000);
+    assert_eq!(world[1].held.len(), 1);
+    world.stop(1);
+    world.pass(5_000);
+    assert_eq!(world[1].stopped, Some(Ok(())));
+}
+
+// One of the two takes the identity of the other, writes that down, and connects anew.
+#[test]
+fn a_connection_that_is_given_up_in_the_step_of_a_promise_is_closed() {
+    for (me, other) in [(1, 2), (2, 1)] {
+        let mut world = World::of(Of::Raft(3), [me], Elsewhere::Refuses);
+        let member = world.connect(7_000 + u16::from(me));
+        member.put(&introduction(Of::Raft(3), other, me));
+        world.elsewhere = Elsewhere::Hangs;
+        world.jump(50);
+        world.settle();
+        assert_eq!(world[me].sockets(), 3, "one for each link, and that of the member");
+    }
+}
+
+#[test]
+fn a_hybrid_node_asks_another_one_for_the_members_every_five_seconds() {
+    let searches = |world: &World| {
+        Vec::from_iter(world.attempts.iter().filter(|it| it.1 < 7_100).map(|it| it.0))
+    };
+    let mut world = World::of(Of::Hybrid, [1], Elsewhere::Answers);
+    world.pass(12_000);
+    assert_eq!(searches(&world), [5_000, 12_000], "a node has 2 s for its answer");
+    let mut world = World::running(Of::Hybrid);
+    let sockets = world[1].sockets();
+    world.pass(7_000);
+    assert_eq!(searches(&world), [[5_000; 4], [10_000; 4]].concat());
+    assert_eq!(world[1].sockets(), sockets);
+}

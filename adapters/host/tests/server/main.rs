@@ -1,0 +1,24 @@
+//! The server through its public API, without sockets, threads or sleeps.
+#![cfg(feature = "node")]
+
+mod any_input;
+mod cluster;
+mod connections;
+mod harness;
+mod links;
+mod promises;
+mod signed;
+mod stopping;
+mod streams;
+mod tls;
+
+#[test]
+fn a_server_of_each_kind_takes_any_input() {
+    let seeds = std::env::var("SEEDS").map_or(24, |it| it.parse().unwrap());
+    for seed in 0..seeds {
+        println!("seed {seed}");
+        let mut rng = quorate::rng::Rng::new(seed);
+        let rest = (0..600).map(|_| rng.draw() as u8);
+        any_input::run(&Vec::from_iter([seed as u8].into_iter().chain(rest)));
+    }
+}
