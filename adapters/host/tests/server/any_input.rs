@@ -3,7 +3,7 @@
 //! The server must not panic or spin, must close every connection whose peer has gone, and must stop and free its folder when asked.
 
 use crate::harness::peers::{self, introduction, keys_of, open_and_acquire, scope, signed_request};
-use crate::harness::{Elsewhere, End, GROUP, Of, World};
+use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
 use quorate::id::{GroupId, Slot};
 use quorate_host::group::cluster::wire::NODES;
 use quorate_host::server::Input;
@@ -25,7 +25,7 @@ struct Driver<'a> {
     overheard: Vec<u8>,
 }
 
-/// Runs node 1 of a group. The first byte says of which kind, and whether enough others run to make a quorum.
+/// Runs node 1 of a group. The first byte says of which kind, whether the others run, and whether it may open few files.
 pub(crate) fn run(bytes: &[u8]) {
     let Some((first, bytes)) = bytes.split_first() else { return };
     let kind = [Of::Raft(3), Of::Cluster(3), Of::Council, Of::Hybrid][usize::from(first % 4)];
@@ -35,7 +35,12 @@ pub(crate) fn run(bytes: &[u8]) {
         (_, Of::Raft(_) | Of::Cluster(_)) => &[1, 2, 3],
         _ => &[1, 2, 3, 4],
     };
-    let mut world = World::of(kind, ids.iter().copied(), Elsewhere::Answers);
+    let mut world = World::new(Elsewhere::Answers);
+    for id in ids {
+        let computer = Computer::new(*id);
+        computer.state().connections = if first / 8 % 2 == 0 { 1_000 } else { 32 };
+        world.start(kind, *id, computer);
+    }
     if ids.len() > 1 {
         world.pass(1_000);
         world.crash(2);
@@ -150,7 +155,7 @@ impl Driver<'_> {
     /// Takes a connection that a node has opened. A council gets a nonce, and then sends its packets.
     fn answer(&mut self, how: u8) {
         let Some((_, end)) = self.world.dialed.pop() else { return };
-        if how % 2 == 0 && matches!(self.kind, Of::Council | Of::Hybrid) {
+        if how.is_multiple_of(2) && matches!(self.kind, Of::Council | Of::Hybrid) {
             end.send(Kind::Hello, GROUP, &7_u64);
         }
         self.keep(

@@ -173,3 +173,36 @@ fn two_turns_are_a_millisecond_apart() {
     let at_once = ask(0);
     assert_eq!((ask(0), at_once + ask(1)), (0, 3));
 }
+
+#[test]
+fn a_node_remembers_how_much_log_another_one_had() {
+    let (mut world, mut hello) = (alone(Elsewhere::Answers), hello());
+    let link = world.answer(7_002);
+    link.send(Kind::Hello, NODES, &Answer::Accepted(hello.life));
+    let end = world.say(7_001, &encoded(&hello));
+    for last in [50, 100] {
+        end.send(Kind::Member, NODES, &Item::<()>::Last(last));
+        world.pass(2);
+    }
+    world.pass(500);
+    let computer = world.crash(1);
+    world.start(KIND, 1, computer);
+    hello.life.run.starts += 1;
+    for (last, is_refused) in [(99, true), (100, false)] {
+        hello.life.last = last;
+        assert_eq!(world.say(7_001, &encoded(&hello)).is_closed(), is_refused);
+    }
+}
+
+#[test]
+fn a_new_node_that_takes_the_place_of_another_one_stops_in_order_to_start_again() {
+    let mut world = alone(Elsewhere::Answers);
+    let end = world.answer(7_002);
+    end.send(Kind::Hello, NODES, &Answer::Refused(Refusal::OtherSlot(vec![NodeId::new(1)])));
+    world.settle();
+    assert_eq!(world[1].failure(), quorate_host::group::cluster::HAS_MOVED);
+    let computer = world.crash(1);
+    world.start(KIND, 1, computer);
+    world.settle();
+    assert_eq!(world.answer(7_002).take::<Hello>(Kind::Hello, NODES).life.slot.number(), 2);
+}

@@ -9,7 +9,7 @@ use quorate_host::server::Builder;
 use quorate_host::service::lease::table;
 use quorate_host::wire::frame::Kind;
 use quorate_host::wire::introduction::FirstFrame;
-use quorate_host::wire::protocol::Welcome;
+use quorate_host::wire::protocol::{Ask, Request, Welcome};
 
 fn alone(elsewhere: Elsewhere) -> World {
     let mut world = World::of(Of::Raft(2), [1], elsewhere);
@@ -185,4 +185,20 @@ fn a_hybrid_node_asks_another_one_for_the_members_every_five_seconds() {
     world.pass(7_000);
     assert_eq!(searches(&world), [[5_000; 4], [10_000; 4]].concat());
     assert_eq!(world[1].sockets(), sockets);
+}
+
+#[test]
+fn the_connections_of_a_member_that_has_left_are_closed() {
+    let mut world = World::running(Of::Raft(3));
+    let leader = world.leader();
+    let (leaves, client) = (leader % 3 + 1, world.client(7_000 + u16::from(leader)));
+    // It keeps its connections open, and says nothing more.
+    world.suspended = Some(leaves);
+    let ask = Ask::<(), ()>::Leave { node: NodeId::new(leaves.into()) };
+    client.send(Kind::Request, GROUP, &Request { number: 1, ask });
+    world.pass(10_000);
+    assert_eq!(world[leader].sockets(), 3, "two of the other member, and that of the client");
+    world.suspended = None;
+    world.pass(3_000);
+    assert_eq!(world[leaves].stopped, Some(Ok(())));
 }

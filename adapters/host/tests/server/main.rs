@@ -7,6 +7,7 @@ mod connections;
 mod harness;
 mod links;
 mod promises;
+mod queues;
 mod signed;
 mod stopping;
 mod streams;

@@ -82,6 +82,9 @@ fn a_member_has_one_connection_and_a_client_eight() {
 fn of_too_many_clients_the_one_with_the_most_connections_loses_one() {
     let mut world = alone(16, Elsewhere::Hangs);
     assert_eq!(closed(&[11, 12, 12, 13, 14].map(|it| world.prove(KIND, client(it)))), [1]);
+    let mut world = alone(usize::MAX, Elsewhere::Hangs);
+    let ids = (0..=256_u16).map(|it| SHARED + (it % 64) as u8);
+    assert_eq!(closed(&Vec::from_iter(ids.map(|it| world.prove(KIND, client(it))))), [0]);
 }
 
 #[test]

@@ -87,6 +87,8 @@ pub(crate) struct World {
     micros: u64,
     nodes: BTreeMap<u8, Node>,
     pub(crate) elsewhere: Elsewhere,
+    /// A node that does nothing for now.
+    pub(crate) suspended: Option<u8>,
     /// The time in milliseconds and the port of each attempt to connect.
     pub(crate) attempts: Vec<(u64, u16)>,
     /// The other ends of connections that the test answers, or that hang.
@@ -110,7 +112,7 @@ impl std::ops::IndexMut<u8> for World {
 impl World {
     pub(crate) fn new(elsewhere: Elsewhere) -> Self {
         let (nodes, attempts, dialed) = Default::default();
-        Self { micros: 0, nodes, elsewhere, attempts, dialed }
+        Self { micros: 0, nodes, elsewhere, suspended: None, attempts, dialed }
     }
 
     /// These nodes, which have not taken a step yet.
@@ -213,8 +215,8 @@ impl World {
         let until = self.micros + millis * 1_000;
         self.settle();
         while self.micros < until {
-            let running = self.nodes.values().filter(|it| it.stopped.is_none());
-            let next = running.filter_map(|it| it.server.deadline()).min();
+            let running = self.nodes.iter().filter(|it| self.suspended != Some(*it.0));
+            let next = running.filter_map(|it| it.1.server.deadline()).min();
             let wait = next.map_or(u64::MAX, |at| at.since(self.now().mono).as_micros());
             self.micros += wait.min(until - self.micros);
             self.settle();
@@ -228,7 +230,8 @@ impl World {
 
     /// Runs until nothing is left to do at this time.
     pub(crate) fn settle(&mut self) {
-        let ids = Vec::from_iter(self.nodes.keys().copied());
+        let ids =
+            Vec::from_iter(self.nodes.keys().copied().filter(|it| self.suspended != Some(*it)));
         for _ in 0..20_000 {
             if ids.iter().filter(|id| self.turn(**id)).count() == 0 {
                 return;

@@ -104,9 +104,13 @@ impl World {
 
     /// Connects to the council's port of node 1, and proves who connects.
     pub(crate) fn prove(&mut self, kind: Of, who: Speaker) -> End {
-        let end = self.connect(if kind == Of::Hybrid { 7_101 } else { 7_001 });
+        self.prove_to(kind, 1, who)
+    }
+
+    pub(crate) fn prove_to(&mut self, kind: Of, id: u8, who: Speaker) -> End {
+        let end = self.connect(u16::from(id) + if kind == Of::Hybrid { 7_100 } else { 7_000 });
         let nonce = end.take(Kind::Hello, GROUP);
-        let hello = signing::Hello::sign(&keys_of(who), scope(kind), who, Slot::new(0), nonce);
+        let hello = signing::Hello::sign(&keys_of(who), scope(kind), who, Slot::new(id - 1), nonce);
         end.send(Kind::Hello, GROUP, &hello);
         self.settle();
         end
