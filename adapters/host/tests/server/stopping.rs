@@ -215,3 +215,18 @@ fn a_node_goes_on_if_the_next_file_of_its_log_cannot_be_prepared() {
     world.settle();
     assert_eq!((world[1].said("no longer prepared ahead"), client.count()), (1, 3));
 }
+
+// A second sync may report success for bytes that the first one lost.
+#[test]
+fn nothing_is_written_to_a_log_after_its_first_failure() {
+    let (mut world, client) = acquiring();
+    world[1].holds = is_log;
+    world[1].computer.state().fails = Some("/log/");
+    world.settle();
+    client.put(&open_and_acquire(8)[0]);
+    world.settle();
+    world[1].computer.state().fails = None;
+    world[1].inputs = std::mem::take(&mut world[1].held);
+    world.settle();
+    assert!(world[1].held.is_empty() && world[1].failure().contains("it is broken"));
+}
