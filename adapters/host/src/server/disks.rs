@@ -128,6 +128,16 @@ pub(crate) enum Durable {
     Probed(Probed),
 }
 
+impl Durable {
+    /// Why a log was not written, if that is what this says.
+    pub(super) fn failure(self) -> Option<DiskFailed> {
+        match self {
+            Self::Log(Err(why)) | Self::Council(Err(why)) | Self::Shared(Err(why)) => Some(why),
+            _ => None,
+        }
+    }
+}
+
 /// The writers of a node. The fields are dropped in this order: the first ones use the data folder, and the logs hold its lock.
 #[derive(Default)]
 pub(super) struct Disks {

@@ -216,8 +216,12 @@ impl Server {
             Happened::Status(take) => Some(Event::Status(take)),
             Happened::Stop => Some(Event::Stop),
         };
-        if let (Some(event), Phase::Runs) = (event, &self.phase) {
-            self.node.take(&mut self.io, event);
+        match (event, &self.phase) {
+            (Some(event), Phase::Runs) => self.node.take(&mut self.io, event),
+            (Some(Event::Durable(durable)), Phase::Ends(Ok(()))) => {
+                durable.failure().into_iter().for_each(|it| self.io.warn(Stopped::from(it).0));
+            }
+            _ => {}
         }
     }
 

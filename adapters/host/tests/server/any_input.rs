@@ -49,7 +49,7 @@ pub(crate) fn run(bytes: &[u8]) {
         Driver { bytes: bytes.iter(), kind, world, peers: Vec::new(), overheard: Vec::new() };
     while it.bytes.len() > 0 && it.world[1].stopped.is_none() {
         it.act();
-        if it.byte() % 4 > 0 {
+        if it.byte() >= 64 {
             it.world.settle();
         }
     }

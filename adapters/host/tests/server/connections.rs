@@ -209,7 +209,7 @@ fn a_listener_that_fails_pauses_for_50_ms_and_is_logged_once_a_minute() {
 fn a_node_shows_its_pulse_each_second() {
     let (mut world, mut settings) = (World::new(Elsewhere::Hangs), Settings::default());
     let pulse = settings.pulse.insert(Pulse::default()).clone();
-    world.start_with(Of::Raft(3), 1, settings, Computer::new(1));
+    world.start_with(Of::Council, 1, settings, Computer::new(1));
     world[1].holds = str::is_empty;
     world.pass(2_999);
     assert_eq!((world[1].held.len(), pulse.silence().is_some()), (3, true));

@@ -230,3 +230,17 @@ fn nothing_is_written_to_a_log_after_its_first_failure() {
     world.settle();
     assert!(world[1].held.is_empty() && world[1].failure().contains("it is broken"));
 }
+
+#[test]
+fn the_log_says_if_the_last_write_of_a_node_that_was_asked_to_stop_fails() {
+    let (mut world, _client) = acquiring();
+    world[1].holds = is_log;
+    world[1].computer.state().fails = Some("/log/");
+    world.settle();
+    world.stop(1);
+    world.pass(5_000);
+    world[1].release();
+    world.settle();
+    assert!(world[1].said("it is broken; the node stops") > 0);
+    assert_eq!(world[1].stopped, Some(Ok(())));
+}
