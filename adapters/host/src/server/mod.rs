@@ -42,6 +42,8 @@ const LOOK: Span = Span::secs(1);
 const DEFERRED: usize = 64 << 20;
 /// How many bytes the shortest of them counts as.
 const LEAST: usize = 1 << 10;
+/// How long a promise takes before the log says that the node waits for it.
+const STALL: Span = Span::secs(5);
 
 /// A node of any kind, without its sockets, threads and clock.
 ///
@@ -92,6 +94,8 @@ struct Deferred {
     newcomers: usize,
     /// The connections whose reports were dropped in this step. Aborting them says nothing, so only these orders do not wait.
     dropped: Vec<ConnectionId>,
+    /// When to log that the node waits. `None` once that is done.
+    warn_at: Option<Instant>,
 }
 
 enum Phase {
@@ -172,8 +176,10 @@ impl Server {
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
         let own = self.io.look_at;
+        if let Some(deferred) = &self.deferred {
+            return deferred.warn_at;
+        }
         match self.phase {
-            _ if self.deferred.is_some() => None,
             Phase::Runs => Some(self.node.deadline().map_or(own, |at| at.min(own))),
             Phase::Ends(_) => Some(own),
             Phase::Over => None,
@@ -279,8 +285,7 @@ impl Server {
         }
         self.io.disks.write_records(self.io.now.mono, out);
         if self.io.disks.has_promise() {
-            let dropped = self.deferred.get_or_insert_default().dropped.drain(..);
-            return out.extend(dropped.map(|id| Output::Order(id, Order(Told::Abort))));
+            return self.await_promise(out);
         }
         self.io.disks.write_logs(self.io.now.mono, out);
         out.append(&mut self.io.outputs);
@@ -290,6 +295,18 @@ impl Server {
         {
             self.io.disks = Disks::default();
             out.push(Output::Stopped(how));
+        }
+    }
+
+    #[cold]
+    fn await_promise(&mut self, out: &mut Vec<Output>) {
+        let now = self.io.now.mono;
+        let new = || Deferred { warn_at: Some(now.after(STALL)), ..Deferred::default() };
+        let it = self.deferred.get_or_insert_with(new);
+        out.extend(it.dropped.drain(..).map(|id| Output::Order(id, Order(Told::Abort))));
+        if it.warn_at.take_if(|at| *at <= now).is_some() {
+            let line = "the node answers nobody until its disk has finished a write in the data folder; check the disk";
+            out.push(Output::Log(Line::new(Level::Warn, line)));
         }
     }
 

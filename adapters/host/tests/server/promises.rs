@@ -39,7 +39,7 @@ fn answers_wait_for_the_record_however_long_it_takes() {
     let attempts = world.attempts.len();
     world.pass(60_000);
     assert_eq!((member.count(), client.count(), world.attempts.len()), (0, 0, attempts));
-    assert_eq!(world[1].server.deadline(), None);
+    assert_eq!((world[1].server.deadline(), world[1].said("answers nobody")), (None, 1));
     world[1].release();
     world.settle();
     assert_eq!(member.take::<Answer>(Kind::Hello, GROUP).refusal, None);
