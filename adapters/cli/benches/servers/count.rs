@@ -1,12 +1,13 @@
-//! Counts the instructions and system calls that a command costs three whole nodes, with valgrind's callgrind.
+//! Counts what a command costs three whole nodes: instructions with valgrind, and system calls with `perf`.
 //!
 //! Heartbeats and wake-ups depend on timing, so the figures differ between runs by a few per cent.
 
 use crate::ours::Group;
 use crate::{Failed, START};
 use std::fs;
+use std::io::{Read as _, Write as _};
 use std::path::Path;
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 
 /// How many commands arrive together, and how often.
 const ROWS: [(usize, usize); 2] = [(1, 2_000), (64, 300)];
@@ -14,25 +15,35 @@ const ROWS: [(usize, usize); 2] = [(1, 2_000), (64, 300)];
 pub(crate) async fn run(programs: &[String], home: &Path) -> Result<(), Failed> {
     println!("commands at once | instructions  system calls, for each command | program");
     for program in programs {
-        let folder = tempfile::tempdir_in(home)?;
-        let file = format!("--callgrind-out-file={}/counts.%p", folder.path().display());
-        let command = ["valgrind", "--tool=callgrind", "--collect-systime=yes", &file, program];
-        let group = Group::start_as(&command, folder.path()).await?;
-        tokio::time::sleep(START).await;
-        for (part, (clients, rounds)) in (1..).zip(ROWS) {
-            let tell_all = |word| group.processes().try_for_each(|it| tell(it, word));
-            group.repeat(clients, rounds, || tell_all("zero")).await?;
-            tell_all("dump")?;
-            let mut sums = [0.0; 2];
-            for process in group.processes() {
-                let counts = read(&folder.path().join(format!("counts.{process}.{part}")))?;
-                sums = [sums[0] + counts[0], sums[1] + counts[1]];
-            }
-            let [instructions, calls] = sums.map(|it| it / (clients * rounds) as f64);
+        let both = instructions(program, home).await?.into_iter().zip(calls(program, home).await?);
+        for ((clients, rounds), (instructions, calls)) in ROWS.into_iter().zip(both) {
+            let [instructions, calls] =
+                [instructions, calls].map(|it| it / (clients * rounds) as f64);
             println!("{clients:>16} | {instructions:>12.0}  {calls:>12.2} {:>17} | {program}", "");
         }
     }
     Ok(())
+}
+
+/// The sum for each row.
+async fn instructions(program: &str, home: &Path) -> Result<Vec<f64>, Failed> {
+    let (folder, mut sums) = (tempfile::tempdir_in(home)?, Vec::new());
+    let files = format!("--callgrind-out-file={}/counts.%p", folder.path().display());
+    let group =
+        Group::start_as(&["valgrind", "--tool=callgrind", &files, program], folder.path()).await?;
+    tokio::time::sleep(START).await;
+    for (part, (clients, rounds)) in (1..).zip(ROWS) {
+        let tell_all = |word| group.processes().try_for_each(|it| tell(it, word));
+        group.repeat(clients, rounds, || tell_all("zero")).await?;
+        tell_all("dump")?;
+        let total = |process| -> Result<f64, Failed> {
+            let text = fs::read_to_string(folder.path().join(format!("counts.{process}.{part}")))?;
+            let total = text.lines().find_map(|it| it.strip_prefix("totals:"));
+            Ok(total.ok_or("callgrind has written no total")?.trim().parse()?)
+        };
+        sums.push(group.processes().map(total).sum::<Result<_, _>>()?);
+    }
+    Ok(sums)
 }
 
 /// Gives callgrind a command.
@@ -41,11 +52,30 @@ fn tell(process: u32, word: &str) -> Result<(), Failed> {
     if done.status.success() { Ok(()) } else { Err(String::from_utf8_lossy(&done.stderr).into()) }
 }
 
-/// The instructions and the system calls in a file of callgrind.
-fn read(file: &Path) -> Result<[f64; 2], Failed> {
-    let text = fs::read_to_string(file)?;
-    let totals = text.lines().find_map(|it| it.strip_prefix("totals:")).ok_or("no totals")?;
-    let mut numbers = totals.split_whitespace().map(str::parse::<f64>);
-    let mut next = || Ok::<_, Failed>(numbers.next().ok_or("too few totals")??);
-    Ok([next()?, next()?])
+/// The sum for each row. Valgrind would add a call for each look at a clock.
+async fn calls(program: &str, home: &Path) -> Result<Vec<f64>, Failed> {
+    let (folder, mut sums) = (tempfile::tempdir_in(home)?, Vec::new());
+    let group = Group::start(program, folder.path()).await?;
+    tokio::time::sleep(START).await;
+    for (clients, rounds) in ROWS {
+        let perf = group.repeat(clients, rounds, || attach(&group)).await?;
+        let text = String::from_utf8(perf.wait_with_output()?.stderr)?;
+        let count = text.lines().find_map(|it| it.split(',').next()?.parse().ok());
+        sums.push(count.ok_or(text)?);
+    }
+    Ok(sums)
+}
+
+/// Starts `perf`. It counts while `cat` runs, which shows by its echo that it has begun, and ends with its input.
+fn attach(group: &Group) -> Result<Child, Failed> {
+    let processes = group.processes().map(|it| it.to_string()).collect::<Vec<_>>().join(",");
+    let mut perf = Command::new("perf");
+    perf.args(["stat", "-x,", "-e", "raw_syscalls:sys_enter", "-p", &processes, "--", "cat"]);
+    let mut perf =
+        perf.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+    if let (Some(input), Some(output)) = (&mut perf.stdin, &mut perf.stdout) {
+        // If this fails, the output of `perf` says why.
+        let _ = input.write_all(b"\n").and_then(|()| output.read_exact(&mut [0]));
+    }
+    Ok(perf)
 }

@@ -99,13 +99,15 @@ impl Group {
         self.nodes.ids()
     }
 
-    /// Sends a command of each client at once and waits for all answers, `rounds` times. Calls `begin` when the sessions are open.
-    pub(crate) async fn repeat(
+    /// Sends a command of each client at once and waits for all answers, `rounds` times. Calls `begin` when the sessions are open, and
+    /// returns its result.
+    pub(crate) async fn repeat<T>(
         &self,
         clients: usize,
         rounds: usize,
-        begin: impl Fn() -> Result<(), Failed>,
-    ) -> Result<(), Failed> {
+        begin: impl Fn() -> Result<T, Failed>,
+    ) -> Result<T, Failed> {
+        let mut begun = None;
         let mut clients: Vec<_> = (0..clients).map(|it| Client::new(it, Work::Lease)).collect();
         let unused = Latencies::within(Window::after(Duration::ZERO, Duration::ZERO));
         let (mut stream, mut inbox) = open(&self.leader).await?;
@@ -121,10 +123,10 @@ impl Group {
                 }
             }
             if round == 0 {
-                begin()?;
+                begun = Some(begin()?);
             }
         }
-        Ok(())
+        Ok(begun.expect("there is a first round"))
     }
 
     /// Runs a load, and returns the latency of each request.
