@@ -2,6 +2,9 @@
 
 use crate::group::Group;
 use crate::program::{await_some, quorate};
+use quorate::id::GroupId;
+use quorate_host::disk::RealDisk;
+use quorate_host::storage::shared_log::{SharedLog, Task, options};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -149,12 +152,11 @@ fn an_older_copy_that_many_groups_accept_gives_no_lease_twice() {
     (1..=2).for_each(|node| group.kill(node));
     fs::remove_dir_all(&data).unwrap();
     fs::rename(saved, &data).unwrap();
-    // The copy claims enough records, as if node 1 had crashed before it wrote down the last ones.
-    group.spawn(2);
-    await_line(&group, 2, "is a copy");
-    group.kill(2);
-    let starts = fs::read(data.join("copied")).unwrap()[..8].to_vec();
-    fs::write(data.join("copied"), [starts, 1_000_u64.to_le_bytes().to_vec()].concat()).unwrap();
+    // The copy gets enough records, as if node 1 had crashed before it wrote down the last ones.
+    let disk = RealDisk::open(data.join("log")).unwrap();
+    let (mut log, _) = SharedLog::open(disk, options()).unwrap();
+    log.perform((0..1_000).map(|_| Task::Remove(GroupId::new(999)))).unwrap();
+    drop(log);
     let starts = |group: &Group| group.log(1).matches(" listens on ").count();
     let before = starts(&group);
     group.spawn(1);
@@ -198,8 +200,9 @@ fn starts_that_fail_do_not_make_an_older_log_among_many_groups_look_newer() {
         group.ask_without(3, &format!("lease acquire {scope} --holder ann --for 1h")).done();
     }
     group.kill(2);
+    let newest = fs::read(&log).unwrap();
     // The file keeps its birth time, so only the other nodes can notice this.
-    fs::write(log, older).unwrap();
+    fs::write(&log, older).unwrap();
     let right = fs::read_to_string(group.config(2)).unwrap();
     let wrong = format!("{right}\n[[member]]\nid = 4\naddress = \"127.0.0.1:4\"\n");
     fs::write(group.config(2), wrong).unwrap();
@@ -210,6 +213,12 @@ fn starts_that_fail_do_not_make_an_older_log_among_many_groups_look_newer() {
     fs::write(group.config(2), right).unwrap();
     group.spawn(2);
     await_line(&group, 2, "is an older copy");
+
+    // The message advises this.
+    group.kill(2);
+    fs::write(&log, newest).unwrap();
+    group.spawn(2);
+    group.ask_without(3, "lease acquire window --holder ann --for 1h").done();
 }
 
 #[test]
@@ -224,6 +233,22 @@ fn a_copy_among_many_groups_learns_that_another_node_was_replaced() {
     group.spawn(2);
     await_line(&group, 2, "was a copy");
     [4, 5].into_iter().for_each(|node| group.kill(node));
+    group.ask("lease acquire db --holder ann --for 1h").done();
+}
+
+#[test]
+fn two_of_five_nodes_with_many_groups_lose_their_disks_and_are_replaced() {
+    let mut group = Group::start(5, "std");
+    begin_many_of(&mut group, 5);
+    for node in [2, 3] {
+        group.kill(node);
+        fs::remove_dir_all(group.data(node)).unwrap();
+    }
+    [2, 3].into_iter().for_each(|node| group.spawn(node));
+    for node in [2, 3] {
+        let replace = format!("group replace {node}");
+        await_some("a replacement", || (group.ask(&replace).code == Some(0)).then_some(()));
+    }
     group.ask("lease acquire db --holder ann --for 1h").done();
 }
 

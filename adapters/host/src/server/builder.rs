@@ -470,9 +470,8 @@ fn cluster<S: Service, P: Platform>(
 ) -> Opened {
     choices.check(false, false)?;
     let (data, me, mut lines) = (&config.node.data, NodeId::new(config.node.id), Vec::new());
-    let opened = start::cluster::open_in(platform, (config, true), now, state, |line| {
-        lines.push(Output::Log(line))
-    });
+    let opened =
+        start::cluster::open_in(platform, config, now, state, |line| lines.push(Output::Log(line)));
     let start::cluster::Opened { driver, log, known, life, folder } =
         opened.map_err(StartError::Open)?;
     let mut disks =
@@ -482,9 +481,8 @@ fn cluster<S: Service, P: Platform>(
     let mut io =
         io(platform, now, None, vec![Port::unsigned(None, None, platform.connections())], disks);
     io.outputs = lines;
-    let mut admission =
+    let admission =
         Admission::new(&known, config.nodes.iter().map(|it| it.node).filter(|it| *it != me));
-    admission.records = Outbox::Queue(Vec::new());
     let node =
         ClusterNode::new(now.mono, driver, Nodes::open(&mut io, config, known, life), admission);
     let mut nodes = config.nodes.clone();

@@ -2,7 +2,6 @@
 
 pub use crate::group::cluster::settings::{LIMITS, Settings};
 
-use super::copied;
 use crate::clock::random;
 use crate::config::cluster::Config;
 use crate::disk::folder::{self, Folder, Identity};
@@ -18,7 +17,6 @@ use crate::group::cluster::state::State;
 use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::storage::platform::{Os, Platform};
-use crate::storage::records::COPIED;
 use crate::storage::shared_log::{SharedLog, options};
 use crate::storage::store::{OpenError, in_log};
 use crate::wire::introduction::Run;
@@ -61,14 +59,13 @@ pub fn open<S: Service>(
     now: Now,
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S>, OpenError> {
-    open_in(&Os, (config, false), now, state, |line| line.log())
+    open_in(&Os, config, now, state, |line| line.log())
 }
 
-/// Like [`open`], on any platform. `log` takes the lines for the operator. `has_admission` says that the caller is certain to use an
-/// [`Admission`](crate::group::cluster::admission::Admission), and to write its record.
+/// Like [`open`], on any platform. `log` takes the lines for the operator.
 pub(crate) fn open_in<S: Service, P: Platform>(
     platform: &P,
-    (config, has_admission): (&Config, bool),
+    config: &Config,
     now: Now,
     state: impl Fn() -> S + Send + 'static,
     mut log: impl FnMut(Line),
@@ -89,18 +86,8 @@ pub(crate) fn open_in<S: Service, P: Platform>(
     let segment_bytes = platform.segment_bytes(options().segment_bytes);
     let disks = (folder, disk, Options { segment_bytes, salt: platform.random() });
     let chosen = (platform.limits(LIMITS), [platform.random(), platform.random()]);
-    let (disk, mut is_copy) = (platform.open(data).map_err(failed)?, false);
-    let told = |starts, last| {
-        is_copy = platform.check_copy(data, config.accept_copy);
-        if is_copy || has_admission {
-            return copied::last_before_starts(&disk, starts, last).map_err(failed);
-        }
-        // Most folders have no such file.
-        let _ = disk.remove(COPIED).and_then(|()| disk.sync_folder());
-        Ok(last)
-    };
-    let mut opened = recover(config, disks, chosen, now, state, told)?;
-    if is_copy {
+    let mut opened = recover(config, disks, chosen, now, state)?;
+    if platform.check_copy(data, config.accept_copy) {
         let line = format!(
             "{} is a copy, so this node takes part only after every other node has accepted it; {IF_NEWEST}",
             data.display()
@@ -123,17 +110,15 @@ pub fn open_on<S: Service, D: Disk>(
     now: Now,
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S, D>, OpenError> {
-    recover(config, disks, (LIMITS, [random(), random()]), now, state, |_, last| Ok(last))
+    recover(config, disks, (LIMITS, [random(), random()]), now, state)
 }
 
-/// `told` gets the numbers of this start and of the last record, and returns how much log the node says that it has.
 fn recover<S: Service, D: Disk>(
     config: &Config,
     (mut folder, disk, options): (Folder<D>, D, Options),
     (limits, [seed, run]): (Limits, [u64; 2]),
     now: Now,
     state: impl Fn() -> S + Send + 'static,
-    told: impl FnOnce(u64, u64) -> Result<u64, OpenError>,
 ) -> Result<Opened<S, D>, OpenError> {
     let lost = |error: &dyn fmt::Display| OpenError::Groups(format!("{error}: {REMEDY}"));
     folder.expect_log(&disk).map_err(|error| match error {
@@ -148,8 +133,6 @@ fn recover<S: Service, D: Disk>(
         }
         _ => error,
     })?;
-    // Before anything else that can fail.
-    let last = told(contents.boot, contents.last)?;
     folder.record_log().map_err(OpenError::Folder)?;
     let known = contents.known.map(|bytes| postcard::from_bytes(&bytes));
     let mut known: Known = known.transpose().map_err(|_| OpenError::Record)?.unwrap_or_default();
@@ -188,7 +171,7 @@ fn recover<S: Service, D: Disk>(
         slot,
         incarnation: Incarnation::new(folder.incarnation()),
         run: Run { starts: contents.boot, number: run },
-        last,
+        last: contents.length,
     };
     let mut node = Node::new(node_config(config, life.start()))
         .map_err(|error| OpenError::Groups(error.to_string()))?;
@@ -198,7 +181,7 @@ fn recover<S: Service, D: Disk>(
         settings.open(&mut node, group, Some(image))?;
     }
     check_clock(&node, now)?;
-    let driver = Driver::new(node, settings, contents.last, Raising::new(slot, config.rules));
+    let driver = Driver::new(node, settings, life.last, Raising::new(slot, config.rules));
     Ok(Opened { driver, log, known, life, folder })
 }
 

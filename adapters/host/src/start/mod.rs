@@ -1,7 +1,6 @@
 //! Recovers the member of a group from a data folder, and says why that has failed.
 
 pub mod cluster;
-mod copied;
 pub mod council;
 mod error;
 pub mod hybrid;

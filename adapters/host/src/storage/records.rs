@@ -16,8 +16,6 @@ use std::path::PathBuf;
 /// logs cannot say that: a node signs its status before either log is durable, and the council's log begins anew with each change of
 /// the members.
 pub(crate) const NEW: &str = "new";
-/// The file that says how much log a node with many groups had before its attempts to start.
-pub(crate) const COPIED: &str = "copied";
 /// The subfolder with one signed message of each other member. The name of a file is the member's slot.
 pub(crate) const SEEN: &str = "seen";
 
@@ -30,8 +28,6 @@ pub(crate) enum Record {
     Progress(Vec<u8>),
     /// The data folder is no copy any more.
     CopyAccepted,
-    /// Removes the file [`COPIED`].
-    CopyRemembered,
     /// Removes the file [`NEW`].
     Joined,
     /// A message that another member has signed.
@@ -71,11 +67,6 @@ impl<P: Platform> Records<P> {
         match record {
             Record::Group(bytes) | Record::Progress(bytes) => group_file::write(disk, &bytes),
             Record::CopyAccepted => platform.accept_copy(folder),
-            // If the file stayed, the others would refuse the node at its next start.
-            Record::CopyRemembered => match remove(COPIED) {
-                Ok(()) | Err(disk::Error::Missing { .. }) => {}
-                Err(error) => return Err(DiskFailed(error.to_string())),
-            },
             Record::Joined => remove(NEW).map_err(|error| DiskFailed(error.to_string()))?,
             // After a failure the member gets another message when one of the two starts again.
             Record::Seen(from, bytes) => {

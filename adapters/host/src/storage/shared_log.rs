@@ -74,6 +74,9 @@ pub struct Contents {
     pub boot: u64,
     /// The number of its last record. It rises with each record, also across restarts.
     pub last: u64,
+    /// How much log the node says that it has. Starts in which no group has written anything do not raise it, because they would make
+    /// an older copy look newer.
+    pub(crate) length: u64,
     /// What the node remembers of other nodes.
     pub known: Option<Vec<u8>>,
     /// The groups that were not removed.
@@ -155,9 +158,11 @@ impl<D: Disk> SharedLog<D> {
     pub fn open(disk: D, options: Options) -> Result<(Self, Contents), OpenError> {
         let mut index = Index::default();
         let mut is_understood = true;
-        let (log, _) = Log::open_located(disk, options, |segment, record| {
+        let (log, length) = Log::open_measuring(disk, options, |segment, record| {
             let (Record::Base(bytes) | Record::Batch(bytes)) = record;
-            is_understood &= index.take(segment, bytes).is_some();
+            let is_of_group = index.take(segment, bytes);
+            is_understood &= is_of_group.is_some();
+            is_of_group == Some(true)
         })
         .map_err(OpenError::Log)?;
         if !is_understood {
@@ -165,8 +170,13 @@ impl<D: Disk> SharedLog<D> {
         }
         let Index { needs, groups, known, oldest } = index;
         let last = log.last();
-        let contents =
-            Contents { boot: log.boots(), last, known: known.clone().map(|it| it.1), groups };
+        let contents = Contents {
+            boot: log.boots(),
+            last,
+            length,
+            known: known.clone().map(|it| it.1),
+            groups,
+        };
         let needed = needs.values().map(Needs::bytes).sum();
         let here = log.segment();
         let (known, oldest) = (known.unwrap_or((here, Vec::new())), oldest.unwrap_or(here));
@@ -335,19 +345,19 @@ struct Index {
 }
 
 impl Index {
-    /// Takes the next record. `None` if it is not understood.
-    fn take(&mut self, segment: u64, record: &[u8]) -> Option<()> {
+    /// Takes the next record, and returns whether it belongs to a group. `None` if it is not understood.
+    fn take(&mut self, segment: u64, record: &[u8]) -> Option<bool> {
         self.oldest.get_or_insert(segment);
         let (head, rest) = postcard::take_from_bytes::<Head>(record).ok()?;
         let group = match head {
             Head::Known => {
                 self.known = Some((segment, rest.to_vec()));
-                return Some(());
+                return Some(false);
             }
             Head::Remove(group) => {
                 self.needs.remove(&group);
                 self.groups.remove(&group);
-                return Some(());
+                return Some(true);
             }
             Head::Write(group)
             | Head::Base(group)
@@ -371,6 +381,6 @@ impl Index {
             _ => image.records.push(rest.to_vec()),
         }
         update(needs, head, segment, record.len() as u64);
-        Some(())
+        Some(true)
     }
 }

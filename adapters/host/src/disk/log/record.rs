@@ -30,7 +30,7 @@ pub(super) enum Kind {
     Batch,
     /// A full image of the caller's state.
     Base,
-    /// Written when the log is opened, to record the boot number.
+    /// Written when the log is opened, to record the boot number. Its payload is empty, or the log's length in eight bytes.
     Boot,
     /// An empty record whose header records what is synced.
     Mark,

@@ -53,15 +53,27 @@ impl<D: Disk> Log<D> {
         options: Options,
         mut replay: impl FnMut(u64, Record<'_>),
     ) -> Result<(Self, Recovered), Error> {
-        Self::recover(disk, options, &mut replay)
+        let mut replay = |segment, record: Record<'_>| (replay(segment, record), true).1;
+        Self::recover(disk, options, &mut replay, false).map(|(log, found, _)| (log, found))
+    }
+
+    /// Like [`open_located`](Self::open_located). `replay` says whether a record *counts*. Also returns the log's *length*: the number of
+    /// its last record before the first opening since a record that counts. So opening a log does not make it longer.
+    pub(crate) fn open_measuring(
+        disk: D,
+        options: Options,
+        mut replay: impl FnMut(u64, Record<'_>) -> bool,
+    ) -> Result<(Self, u64), Error> {
+        Self::recover(disk, options, &mut replay, true).map(|(log, _, length)| (log, length))
     }
 
     /// Takes a trait object, so that recovery is compiled once for each kind of disk.
     fn recover(
         disk: D,
         options: Options,
-        mut replay: &mut dyn FnMut(u64, Record<'_>),
-    ) -> Result<(Self, Recovered), Error> {
+        mut replay: &mut dyn FnMut(u64, Record<'_>) -> bool,
+        notes_length: bool,
+    ) -> Result<(Self, Recovered, u64), Error> {
         // The names of existing segments may not be durable yet, and everything that follows depends on them.
         disk.sync_folder()?;
         match segment::absence(&disk)? {
@@ -99,11 +111,13 @@ impl<D: Disk> Log<D> {
         };
         // The mark makes damage to the boot record detectable. Otherwise this boot number could be given out
         // again.
-        log.add(Kind::Boot, &[])?;
+        let length = reader.length.unwrap_or(synced);
+        let note = length.to_le_bytes();
+        log.add(Kind::Boot, if notes_length { &note } else { &[] })?;
         log.make_durable()?;
         log.mark()?;
         log.make_durable()?;
-        Ok((log, reader.recovered))
+        Ok((log, reader.recovered, length))
     }
 }
 
@@ -184,7 +198,7 @@ impl<F> Tail<F> {
 fn read<D: Disk>(
     disk: &D,
     Chain { first, later, unless_trimmed }: Chain<D::File>,
-    replay: &mut impl FnMut(u64, Record<'_>),
+    replay: &mut impl FnMut(u64, Record<'_>) -> bool,
 ) -> Result<Tail<D::File>, Error> {
     let oldest = first.1.identity;
     let reader = Reader::at(&first.1);
@@ -219,7 +233,7 @@ fn read_segment<D: Disk>(
     disk: &D,
     (file, header): Segment<D::File>,
     mut reader: Reader,
-    replay: &mut impl FnMut(u64, Record<'_>),
+    replay: &mut impl FnMut(u64, Record<'_>) -> bool,
 ) -> Result<Tail<D::File>, Error> {
     let Ok(length) = usize::try_from(header.length) else {
         let why = "the file is larger than this machine's memory";
@@ -270,6 +284,8 @@ struct Reader {
     continues: bool,
     /// The first segment that the caller needs, if it has trimmed the log.
     needed: u64,
+    /// The length that the last boot record notes, unless a record that counts follows it.
+    length: Option<u64>,
     recovered: Recovered,
 }
 
@@ -284,6 +300,7 @@ impl Reader {
             unsynced: VecDeque::new(),
             continues: false,
             needed: 0,
+            length: None,
             recovered: Recovered { batches: 0, base: false, dropped: 0 },
         }
     }
@@ -297,7 +314,7 @@ impl Reader {
         &mut self,
         bytes: &[u8],
         segment: &segment::Header,
-        replay: &mut impl FnMut(u64, Record<'_>),
+        replay: &mut impl FnMut(u64, Record<'_>) -> bool,
     ) {
         let seed = segment.seed();
         self.synced = self.synced.max(segment.synced);
@@ -313,7 +330,12 @@ impl Reader {
         }
     }
 
-    fn take(&mut self, segment: u64, found: &Found<'_>, replay: &mut impl FnMut(u64, Record<'_>)) {
+    fn take(
+        &mut self,
+        segment: u64,
+        found: &Found<'_>,
+        replay: &mut impl FnMut(u64, Record<'_>) -> bool,
+    ) {
         let header = found.header;
         self.boot = self.boot.max(header.boot);
         self.synced = self.synced.max(header.synced);
@@ -323,18 +345,24 @@ impl Reader {
         }
         match header.kind {
             Kind::Batch => {
-                replay(segment, Record::Batch(found.payload));
+                let counts = replay(segment, Record::Batch(found.payload));
+                self.length = self.length.filter(|_| !counts);
                 self.recovered.batches = self.recovered.batches.saturating_add(1);
             }
             Kind::Base => {
                 replay(segment, Record::Base(found.payload));
+                self.length = None;
                 self.recovered.base = true;
             }
             Kind::Trim => {
                 let needed = found.payload.first_chunk().map_or(0, |it| u64::from_le_bytes(*it));
                 self.needed = self.needed.max(needed);
             }
-            Kind::Boot | Kind::Mark | Kind::Next => {}
+            // A program that notes no length may have told others a greater one, so its record resets it.
+            Kind::Boot => {
+                self.length = found.payload.first_chunk().map(|it| u64::from_le_bytes(*it))
+            }
+            Kind::Mark | Kind::Next => {}
         }
         self.offset = self.offset.saturating_add(record::size(found.payload.len()));
         self.sequence = self.sequence.saturating_add(1);
@@ -379,8 +407,27 @@ mod tests {
             let mut bytes = segment.encode();
             record::Header { sequence, ..record }.encode(segment.seed(), b"batch", &mut bytes);
             let mut reader = Reader::at(&segment);
-            reader.read(&bytes, &segment, &mut |_, _| {});
+            reader.read(&bytes, &segment, &mut |_, _| true);
             assert_eq!(reader.recovered.batches, taken, "number {sequence}");
         }
+    }
+
+    #[test]
+    fn only_a_record_that_counts_or_an_older_program_makes_a_log_longer() {
+        let folder = tempfile::tempdir().unwrap();
+        let options = Options { segment_bytes: 1 << 16, ..Options::default() };
+        let disk = || crate::disk::RealDisk::open(folder.path()).unwrap();
+        let start = |batch: &[u8]| {
+            let counts = |_, record: Record<'_>| record == Record::Batch(b"counts");
+            let (mut log, length) = Log::open_measuring(disk(), options, counts).unwrap();
+            log.append(batch).and_then(|()| log.sync()).unwrap();
+            (length, log.last())
+        };
+        let (_, written) = start(b"counts");
+        assert_eq!([b"other"; 3].map(|it| start(it).0), [written; 3]);
+        let (length, later) = start(b"counts");
+        assert_eq!((length, start(b"other").0), (written, later));
+        let told = Log::open(disk(), options, |_| {}).unwrap().0.last();
+        assert_eq!(start(b"other").0, told);
     }
 }

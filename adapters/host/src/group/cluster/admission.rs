@@ -1,7 +1,6 @@
 //! When a node that starts may take part in its groups: see [`known`](super::known).
 
 use super::known::Known;
-use crate::storage::records::{Outbox, Record};
 use quorate::id::NodeId;
 use quorate::time::{Instant, Span};
 use std::collections::BTreeSet;
@@ -16,7 +15,6 @@ pub struct Admission {
     missing: BTreeSet<NodeId>,
     /// A start with a data folder that is a copy counts as the first.
     is_first: bool,
-    pub(crate) records: Outbox,
     until: Option<Instant>,
     is_over: bool,
 }
@@ -25,10 +23,8 @@ impl Admission {
     /// For a node that starts, with these other nodes.
     #[must_use]
     pub fn new(known: &Known, others: impl Iterator<Item = NodeId>) -> Self {
-        let missing = others.collect();
-        let (is_copy, records) = (known.copy.is_some(), known.copy.clone().map(Outbox::Folder));
-        let (is_first, records) = (!known.takes_part || is_copy, records.unwrap_or_default());
-        Self { missing, is_first, records, until: None, is_over: false }
+        let is_first = !known.takes_part || known.copy.is_some();
+        Self { missing: others.collect(), is_first, until: None, is_over: false }
     }
 
     /// Another node has accepted this one.
@@ -50,11 +46,7 @@ impl Admission {
     /// Whether the node takes part now.
     pub fn is_over(&mut self, now: Instant) -> bool {
         let until = *self.until.get_or_insert(now.after(PATIENCE));
-        if !self.is_over && (self.missing.is_empty() || !self.is_first && now >= until) {
-            self.is_over = true;
-            // The others now remember the records that follow. A copy stays one until its groups have reached their floors.
-            let _ = self.records.put(Record::CopyRemembered);
-        }
+        self.is_over |= self.missing.is_empty() || !self.is_first && now >= until;
         self.is_over
     }
 }

@@ -226,8 +226,8 @@ impl Known {
         match refusal {
             Refusal::OtherSlot(replaced) if replaced.len() > self.replaced.len() => {
                 let stays = slot_of(nodes, replaced, me) == slot_of(nodes, &self.replaced, me);
-                // A copy cannot learn of the replacement from the directory: it gets no entry until it has accepted the new node.
-                if stays && self.copy.is_none() {
+                // A node that waits for all others cannot learn of it from the directory: it gets no entry until it has met the new node.
+                if stays && self.takes_part && self.copy.is_none() {
                     Meaning::TryAgain(refusal.explain(me))
                 } else if !stays && self.takes_part {
                     Meaning::Over(REPLACED.to_owned())

@@ -137,7 +137,6 @@ impl<S: Service> ClusterNode<S> {
         let Some(admission) = &mut self.admission else { return };
         accepted.for_each(|it| admission.accepted_by(it));
         if admission.is_over(io.now.mono) {
-            io.disks.records.waiting.extend(admission.records.take());
             (self.admission, self.nodes.known.takes_part) = (None, true);
             self.nodes.save(io);
         } else if self.silent_until.take_if(|at| *at <= io.now.mono).is_some() {
