@@ -69,11 +69,19 @@ impl Config {
     /// [`Error`], as [`config::Config::load`].
     pub fn load(path: &Path) -> Result<Option<Self>, Error> {
         let (file, text) = read_file(path)?;
-        let folder = path.parent().unwrap_or(Path::new(""));
-        let node = config::Config::parse(&file, &text, folder)?;
-        let tables = parse_file(&text).map_err(|wrong| wrong.located(&file, &text))?;
-        let source = Source::new(&file, &text, folder);
-        read(node, &tables, source).map_err(|wrong| wrong.located(&file, &text))
+        Self::parse(&file, &text, path.parent().unwrap_or(Path::new("")))
+    }
+
+    /// Reads a configuration from `text`, as [`config::Config::parse`] does.
+    ///
+    /// # Errors
+    /// As [`load`](Self::load).
+    pub fn parse(file: &str, text: &str, folder: &Path) -> Result<Option<Self>, Error> {
+        let node = config::Config::parse(file, text, folder)?;
+        let text = crate::text::tidy(text);
+        let tables = parse_file(&text).map_err(|wrong| wrong.located(file, &text))?;
+        let source = Source::new(file, &text, folder);
+        read(node, &tables, source).map_err(|wrong| wrong.located(file, &text))
     }
 
     /// The same configuration for a node that takes no changes without a quorum. It names the keys that have no effect then.

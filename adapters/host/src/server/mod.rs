@@ -200,6 +200,13 @@ impl Server {
         self.node.raft()
     }
 
+    /// The replica of a Raft node whose state is an `S`, for simulators and tests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn replica<S: crate::service::Service>(&self) -> Option<&quorate::replica::Replica<S>> {
+        self.node.replica()?.downcast_ref()
+    }
+
     fn take(&mut self, happened: Happened) {
         let event = match happened {
             Happened::Written(written) => return self.take_written(written),

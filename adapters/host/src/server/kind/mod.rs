@@ -58,4 +58,9 @@ pub(super) trait Node: Send {
 
     /// As [`Server::raft`](super::Server::raft).
     fn raft(&self) -> Option<&Raft>;
+
+    /// As [`Server::replica`](super::Server::replica).
+    fn replica(&self) -> Option<&dyn Any> {
+        None
+    }
 }

@@ -163,4 +163,8 @@ impl<S: Service> Node for RaftNode<S> {
     fn raft(&self) -> Option<&Raft> {
         Some(self.member.driver.replica().raft())
     }
+
+    fn replica(&self) -> Option<&dyn std::any::Any> {
+        Some(self.member.driver.replica())
+    }
 }
