@@ -13,7 +13,7 @@ const TIMEOUTS: [u64; 3] = [SECOND / 10, SECOND, 2 * SECOND];
 
 /// The habits of the liars of one run. Shares are in sixteenths.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Habits {
+pub(crate) struct Habits {
     /// The share of their own packets that they change.
     changed: u64,
     /// The share of their own packets that they hold back, and of the requests that they receive.
@@ -24,7 +24,7 @@ pub(super) struct Habits {
 
 /// What a liar does with a packet of its own machine.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Treatment {
+pub(crate) enum Treatment {
     True,
     Changed,
     /// It sends the packet after this time.
@@ -47,7 +47,7 @@ pub(super) fn settings(seed: u64, liars: Option<usize>) -> (Options, Option<Habi
 }
 
 impl Habits {
-    pub(super) fn draw(rng: &mut Choices) -> Self {
+    pub(crate) fn draw(rng: &mut Choices) -> Self {
         let mut one_of = |choices: [u64; 4]| choices[rng.below(4) as usize];
         Self {
             changed: one_of([1, 1, 4, 8]),
@@ -56,7 +56,7 @@ impl Habits {
         }
     }
 
-    pub(super) fn treat(self, rng: &mut Choices) -> Treatment {
+    pub(crate) fn treat(self, rng: &mut Choices) -> Treatment {
         if rng.below(16) < self.changed {
             Treatment::Changed
         } else if rng.below(16) < self.late {
@@ -72,7 +72,7 @@ impl Habits {
     }
 
     /// How many packets a liar invents in this turn.
-    pub(super) fn inventions(self, rng: &mut Choices) -> u64 {
+    pub(crate) fn inventions(self, rng: &mut Choices) -> u64 {
         rng.below(self.invented + 1)
     }
 }
@@ -83,7 +83,7 @@ pub(super) fn almost_a_timeout(rng: &mut Choices) -> u64 {
 }
 
 /// The receivers of a lie: all of these members, or any of them.
-pub(super) fn receivers(of: Members, rng: &mut Choices) -> Members {
+pub(crate) fn receivers(of: Members, rng: &mut Choices) -> Members {
     if rng.below(2) == 0 { of } else { of.shared(Members::from_bits(rng.draw() as u32)) }
 }
 

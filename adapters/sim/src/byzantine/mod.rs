@@ -21,7 +21,7 @@
 //! | [`twins`] | all partitions of a group in which one member runs twice |
 
 mod group;
-mod habits;
+pub(crate) mod habits;
 pub mod hosted;
 mod liar;
 pub mod marks;

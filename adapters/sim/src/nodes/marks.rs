@@ -50,13 +50,63 @@ const WORDS: [&str; 20] = [
     "runs in which all groups worked in the end",
 ];
 
+/// A situation that only servers on simulated sockets and disks meet.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "`SERVER_WORDS` describes each")]
+pub enum ServerMark {
+    StoppedInOrder,
+    Frozen,
+    Absent,
+    Outage,
+    Fetched,
+    JobHung,
+    DiskWasFull,
+    Reset,
+    TimedOut,
+    Blocked,
+    SlowReaderDropped,
+    NoticedCopy,
+    CopyAccepted,
+    ChangedAlone,
+    Signed,
+    Lied,
+    Convicted,
+    DirectoryChanged,
+    TookPlace,
+}
+
+const SERVER_WORDS: [&str; 19] = [
+    "nodes that stopped when they were asked to",
+    "processes that took no step for seconds",
+    "nodes that stayed away for seconds",
+    "times at which all nodes were off for hours",
+    "nodes that caught up from a snapshot",
+    "jobs that hung",
+    "nodes that ended or did not start because their disk was full",
+    "connections reset by the network",
+    "connections that broke in a partition",
+    "writes that found a connection full",
+    "clients that read nothing and were disconnected",
+    "copies put back that the platform noticed",
+    "such copies that all members accepted",
+    "changes taken without a quorum",
+    "signed requests answered",
+    "packets that a liar changed, delayed or invented",
+    "lies that a member proved",
+    "changes of the directory of a cluster",
+    "nodes of a cluster that took the place of one that lost its data",
+];
+
+const COUNT: usize = WORDS.len() + SERVER_WORDS.len();
+
 /// How often each situation occurred.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Marks([u64; WORDS.len()]);
+pub struct Marks([u64; COUNT]);
 
 impl Default for Marks {
     fn default() -> Self {
-        Self([0; WORDS.len()])
+        Self([0; COUNT])
     }
 }
 
@@ -71,6 +121,19 @@ impl Marks {
         self.0[mark as usize]
     }
 
+    pub(super) fn note(&mut self, mark: ServerMark) {
+        self.note_times(mark, 1);
+    }
+
+    pub(super) fn note_times(&mut self, mark: ServerMark, times: u64) {
+        self.0[WORDS.len() + mark as usize] += times;
+    }
+
+    /// How often a situation of servers occurred.
+    pub fn count_of(&self, mark: ServerMark) -> u64 {
+        self.0[WORDS.len() + mark as usize]
+    }
+
     /// Adds the counts of another run.
     pub fn add(&mut self, other: &Self) {
         self.0.iter_mut().zip(other.0).for_each(|(all, of)| *all += of);
@@ -79,8 +142,8 @@ impl Marks {
     /// One line for each situation.
     pub fn lines(&self) -> String {
         let hit = self.0.iter().filter(|count| **count > 0).count();
-        let lines = WORDS.iter().zip(self.0);
+        let lines = WORDS.iter().chain(&SERVER_WORDS).zip(self.0);
         let lines = lines.map(|(words, count)| format!("\n  {count:>10}  {words}"));
-        format!("marks       {hit} hit of {}{}", WORDS.len(), lines.collect::<String>())
+        format!("marks       {hit} hit of {COUNT}{}", lines.collect::<String>())
     }
 }

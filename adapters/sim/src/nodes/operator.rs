@@ -1,8 +1,11 @@
 //! The operator: replaces nodes whose data folder is damaged, with the requests of `quorate replace`.
 
-use super::caller::OPERATOR;
+use super::Kind;
+use super::files::GROUP;
+use super::lines::Who;
 use super::marks::Mark;
-use super::node::{DataFolder, Node};
+use super::node::Node;
+use super::platform::{DATA, DataFolder, resolved};
 use super::site::{Site, self_name};
 use crate::disk::SimDisk;
 use crate::swarm::oracle::Verdict;
@@ -10,9 +13,11 @@ use quorate::id::Incarnation;
 use quorate_host::client::admin::{self, AdminRequest, Next};
 use quorate_host::client::join::Joining;
 use quorate_host::client::session::Failure;
-use quorate_host::server::FirstAnswer;
-use quorate_host::wire::introduction::{Description, FirstFrame};
-use quorate_host::wire::protocol::{Reply, ReplyBody, Request};
+use quorate_host::disk::folder::Identity;
+use quorate_host::storage::platform::Platform as _;
+use quorate_host::wire::introduction::Answer;
+use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
+use std::path::Path;
 use std::time::Duration;
 
 /// How long the operator lets a request run.
@@ -23,7 +28,9 @@ const PATIENCE: Duration = Duration::from_secs(20);
 pub(super) struct Operator {
     task: Option<Task>,
     /// The answer to the request that was sent last. `None` inside, if the node was not reached.
-    pub(super) answer: Option<Option<Reply<(), ()>>>,
+    answer: Option<Option<Reply<(), ()>>>,
+    /// The request that is sent once the node has said who it is.
+    next: Option<Ask<(), ()>>,
 }
 
 struct Task {
@@ -42,11 +49,20 @@ impl Operator {
     pub(super) fn works_on(&self, at: usize) -> bool {
         self.task.as_ref().is_some_and(|task| task.at == at)
     }
+
+    pub(super) fn hear(&mut self, reply: Reply<(), ()>) {
+        self.answer = Some(Some(reply));
+    }
+
+    /// The connection has ended.
+    pub(super) fn hear_nothing(&mut self) {
+        self.answer.get_or_insert(None);
+    }
 }
 
 impl Site {
     pub(super) fn is_operating(&self) -> bool {
-        self.operator.task.is_some()
+        self.operator.task.is_some() || self.directory.is_busy()
     }
 
     /// Begins to replace a node. Its data folder is moved away first.
@@ -60,8 +76,11 @@ impl Site {
                 self.switch_off(other);
             }
         }
-        let (data, began) = (DataFolder::new(), self.now);
-        self.nodes[at].data = data;
+        self.nodes[at].data = DataFolder::default();
+        if self.settings.kind == Kind::Cluster {
+            return self.replace_in_directory(at);
+        }
+        let began = self.now;
         let request = admin::members(&self.addresses_beside(at), PATIENCE);
         self.operator.answer = None;
         self.operator.task = Some(Task { at, began, request, sent: None, joining: None });
@@ -92,29 +111,23 @@ impl Site {
             };
             task.request.hear(answer);
             task.sent = None;
+            self.hang_up_all(Who::Operator);
+            self.hang_up_all(Who::Inquirer);
         }
         match task.request.next(elapsed(task.began, self.now)) {
             Next::Wait(_) => self.operator.task = Some(task),
             Next::Ask { address, ask, .. } => {
+                let is_change = task.request.is_change();
                 task.sent = Some(self.now);
                 self.operator.task = Some(task);
-                let number = self.number();
-                let at = self.nodes.iter().position(|it| it.address.to_string() == address);
-                let Some(at) = at else {
-                    self.operator.answer = Some(None);
-                    return Ok(());
-                };
-                let is_change =
-                    self.operator.task.as_ref().is_some_and(|it| it.request.is_change());
-                let node = if is_change { self.inquire(at) } else { None };
-                let checked = node.zip(self.operator.task.as_mut());
-                let checked = checked.map_or(Ok(()), |(node, task)| task.request.check(&node));
-                if checked.is_err() {
-                    self.marks.hit(Mark::WrongGroup);
-                    self.operator.answer = Some(None);
-                    return Ok(());
+                match self.nodes.iter().position(|it| Some(it.address) == resolved(&address)) {
+                    None => self.operator.hear_nothing(),
+                    Some(at) if is_change => {
+                        self.operator.next = Some(ask);
+                        self.line(Who::Inquirer, at, GROUP);
+                    }
+                    Some(at) => self.ask(Who::Operator, at, GROUP, &Request { number: 1, ask }),
                 }
-                self.ask(OPERATOR, at, &Request { number, ask })?;
             }
             Next::Done(Ok(answer)) => self.answered(task, answer)?,
             Next::Done(Err(failure)) => {
@@ -127,11 +140,16 @@ impl Site {
         Ok(())
     }
 
-    /// Asks a node who it is.
-    fn inquire(&mut self, at: usize) -> Option<Description> {
-        match self.accept(at, &FirstFrame::Inquiry)? {
-            (_, FirstAnswer::Answer(answer), _) => Some(answer.by),
-            _ => None,
+    /// A node has said who it is. It gets the request unless it belongs to another group.
+    pub(super) fn inquired(&mut self, at: usize, answer: Answer) {
+        self.hang_up_all(Who::Inquirer);
+        let Operator { task: Some(task), next, .. } = &mut self.operator else { return };
+        match (task.request.check(&answer.by), next.take()) {
+            (Ok(()), Some(ask)) => self.ask(Who::Operator, at, GROUP, &Request { number: 1, ask }),
+            _ => {
+                self.marks.hit(Mark::WrongGroup);
+                self.operator.hear_nothing();
+            }
         }
     }
 
@@ -152,11 +170,12 @@ impl Site {
             // The member that answered has never met this node. The operator starts it, and tries again later.
             return self.start(task.at);
         };
-        let incarnation = node.clocks.show(self.now).wall.map_or(0, |wall| wall.as_micros());
-        let folder = node.data.open(&node.config, incarnation);
-        let log = node.data.log();
+        let (of, data) = (Identity { group: GROUP.number(), node: node.id }, Path::new(DATA));
+        let computer = self.computer(task.at);
+        let log = computer.data.disk(&data.join("log"));
+        let opened = computer.data_folder(data, of).ok().zip(self.nodes[task.at].file.of_raft());
         let joining =
-            folder.ok().and_then(|it| Joining::open_on(&node.config, it, |_| Ok(log)).ok());
+            opened.and_then(|(it, config)| Joining::open_on(config, it, |_| Ok(log)).ok());
         let Some(mut joining) = joining.flatten() else { return Ok(()) };
         if joining.replace(Incarnation::new(lost)).is_ok() {
             task.request = joining.request(&self.addresses_beside(task.at), PATIENCE);

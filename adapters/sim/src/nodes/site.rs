@@ -1,103 +1,95 @@
 //! Everything that is simulated: the machines, the network between them, and the clients. One queue
 //! holds what will happen, in the order of time.
 
+use super::Kind;
 use super::caller::{Callers, Client};
-use super::marks::{Mark, Marks};
-use super::node::{Connection, GROUP, Link, Node, Process};
+use super::counter::Counter;
+use super::directory::Directory;
+use super::liar::Liar;
+use super::lines::Lines;
+use super::marks::Marks;
+use super::node::Node;
 use super::operator::Operator;
-use crate::swarm::clock::Clocks;
-use crate::swarm::hash::fold;
-use crate::swarm::oracle::{Verdict, Violation};
-use crate::swarm::vault::Vault;
+use super::platform::name_of;
+use super::signed::Signers;
+use super::tcp::{Connections, End, Packet};
+use crate::swarm::oracle::Verdict;
 use quorate::rng::Rng;
-use quorate_host::connections::{Ending, Peer};
-use quorate_host::group::raft::driver;
-use quorate_host::group::raft::record::NoLink;
-use quorate_host::server::{FirstAnswer, PAUSE};
-use quorate_host::wire::frame::{self, Kind};
-use quorate_host::wire::introduction::{FirstFrame, OldHello};
-use quorate_host::wire::protocol::{MemberMessage, Welcome};
-use quorate_host::work::Event;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-
-/// A channel between a node and the simulator.
-#[derive(Debug)]
-pub(super) struct Queue<T>(Arc<Mutex<Vec<T>>>);
-
-impl<T> Clone for Queue<T> {
-    fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
-    }
-}
-
-impl<T> Default for Queue<T> {
-    fn default() -> Self {
-        Self(Arc::default())
-    }
-}
-
-impl<T> Queue<T> {
-    pub(super) fn put(&self, value: T) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(value);
-        true
-    }
-
-    pub(super) fn take(&self) -> Vec<T> {
-        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
-    }
-
-    /// Whether the other end was dropped.
-    pub(super) fn is_closed(&self) -> bool {
-        Arc::strong_count(&self.0) == 1
-    }
-}
 
 /// Something that will happen.
 pub(super) enum Due {
-    /// A node tries to connect to a member.
-    Connect { process: u64, link: usize },
-    /// A frame of a member arrives.
-    Frame { connection: Connection, from: quorate::id::Slot, frame: Arc<[u8]> },
-    /// The disk of a node has performed its tasks.
-    Disk { process: u64 },
-    /// A frame of a client arrives.
-    Request { process: u64, connection: u64, frame: Vec<u8> },
-    /// A reply arrives at a client.
-    Reply { caller: usize, node: u64, frame: Vec<u8> },
-    /// A client could not connect to a node.
-    Unreachable { caller: usize, node: u64 },
+    Packet(End, Packet),
+    /// A job of a process does its work.
+    Job {
+        process: u64,
+        job: u64,
+    },
 }
 
-/// How the network and the disks behave in a run.
+/// What a seed chooses for a whole run.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Delays {
+pub(super) struct Settings {
+    pub(super) kind: Kind,
+    /// About how many microseconds a packet takes, a job, and a process until it takes a step.
     pub(super) network: u64,
     pub(super) disk: u64,
+    pub(super) step: u64,
+    /// How many bytes a connection holds in each direction.
+    pub(super) window: usize,
+    /// Whether nodes take changes without a quorum.
+    pub(super) merges: bool,
+    /// Whether configuration files name machines, so that nodes must resolve the names.
+    pub(super) has_names: bool,
+    /// Whether clients reach nodes that are cut off.
+    pub(super) has_near_clients: bool,
+}
+
+impl Settings {
+    fn draw(kind: Kind, rng: &mut Rng) -> Self {
+        Self {
+            kind,
+            network: 100 + rng.below(20_000),
+            disk: 50 + rng.below(10_000),
+            step: [0, 100, 2_000][rng.below(3) as usize],
+            window: [1 << 10, 8 << 10, 256 << 10][rng.below(3) as usize],
+            merges: matches!(kind, Kind::Raft | Kind::Hybrid) && rng.below(2) == 0,
+            has_names: rng.below(4) == 0,
+            has_near_clients: rng.below(2) == 0,
+        }
+    }
+
+    /// How a configuration file gives the address of a member.
+    pub(super) fn written(self, address: SocketAddr) -> String {
+        if self.has_names { name_of(address) } else { address.to_string() }
+    }
 }
 
 pub(super) struct Site {
     pub(super) now: u64,
+    /// How much of that time has passed while all machines were off.
+    pub(super) skipped: u64,
     pub(super) rng: Rng,
+    pub(super) settings: Settings,
     pub(super) nodes: Vec<Node>,
+    pub(super) connections: Connections,
+    pub(super) lines: Lines,
     pub(super) callers: Callers,
+    pub(super) signers: Signers,
+    pub(super) counter: Counter,
     pub(super) operator: Operator,
+    pub(super) directory: Directory,
+    pub(super) liar: Option<Liar>,
     /// How far all civil clocks were set forward, in microseconds.
     pub(super) forward: i64,
     /// Whether leases may overlap, because a leader could not notice that all civil clocks were set forward.
     pub(super) is_wild: bool,
-    pub(super) delays: Delays,
     /// The machines that are cut off from all others.
     pub(super) cut_off: BTreeSet<IpAddr>,
     due: BTreeMap<(u64, u64), Due>,
-    /// The last number that was given to an event, a process or a connection.
+    /// The last number that was given to an event, a process, a job or a connection.
     last: u64,
     pub(super) events: u64,
     pub(super) hash: u64,
@@ -106,18 +98,24 @@ pub(super) struct Site {
 }
 
 impl Site {
-    pub(super) fn new(seed: u64, with_story: bool) -> Self {
+    pub(super) fn new(seed: u64, kind: Kind, with_story: bool) -> Self {
         let mut rng = Rng::new(seed ^ 0x6e6f_6465);
-        let delays = Delays { network: 100 + rng.below(20_000), disk: 50 + rng.below(10_000) };
         Self {
             now: 0,
+            skipped: 0,
+            settings: Settings::draw(kind, &mut rng),
             rng,
             nodes: Vec::new(),
+            connections: Connections::new(),
+            lines: Lines::new(),
             callers: Callers::default(),
+            signers: Signers::default(),
+            counter: Counter::default(),
             operator: Operator::default(),
+            directory: Directory::default(),
+            liar: None,
             forward: 0,
             is_wild: false,
-            delays,
             cut_off: BTreeSet::new(),
             due: BTreeMap::new(),
             last: 0,
@@ -149,382 +147,90 @@ impl Site {
         1 + delay / 2 + self.rng.below(delay + 1)
     }
 
+    /// The place of any node.
+    pub(super) fn any_node(&mut self) -> usize {
+        self.rng.below(self.nodes.len() as u64) as usize
+    }
+
     /// The node with this process.
     pub(super) fn node_of(&self, process: u64) -> Option<usize> {
         let runs = |node: &Node| node.process.as_ref().is_some_and(|it| it.number == process);
         self.nodes.iter().position(runs)
     }
 
-    fn process(&mut self, number: u64) -> Option<&mut Process> {
-        let at = self.node_of(number)?;
-        self.nodes[at].process.as_mut()
-    }
-
-    /// The running node that listens at an address.
-    fn at_address(&self, address: SocketAddr) -> Option<usize> {
-        self.nodes.iter().position(|node| node.address == address && node.process.is_some())
-    }
-
     pub(super) fn are_connected(&self, one: IpAddr, other: IpAddr) -> bool {
         one == other || !(self.cut_off.contains(&one) || self.cut_off.contains(&other))
     }
-
-    // Nodes.
-
-    /// Starts a node from its data folder.
-    pub(super) fn start(&mut self, at: usize) -> Verdict {
-        let number = self.number();
-        let node = &mut self.nodes[at];
-        // `quorate replace` keeps the data folder locked.
-        if node.process.is_some() || node.is_gone || self.operator.works_on(at) {
-            return Ok(());
-        }
-        let mut clocks = Clocks::starting_at(1);
-        clocks.reset(self.now, 1);
-        clocks.ahead = node.clocks.ahead;
-        node.clocks = clocks;
-        let now = node.clocks.show(self.now);
-        match Process::start(number, &node.config, &node.data, now, &mut self.rng) {
-            Ok(mut process) => {
-                process.is_misled = self.forward > 0;
-                node.incarnation = Some(process.server.book.read().me());
-                node.process = Some(process);
-                node.ended = None;
-                self.log(|| format!("{} starts (process {number})", self_name(at)));
-                self.settle(at);
-                Ok(())
-            }
-            Err(why) => self.ended(at, why),
-        }
-    }
-
-    /// Ends a node's process, as `kill -9` or a loss of power does.
-    pub(super) fn stop(&mut self, at: usize, loses_power: bool) {
-        let node = &mut self.nodes[at];
-        let Some(mut process) = node.process.take() else { return };
-        if loses_power && self.rng.below(2) == 0 {
-            // The power fails while the disk performs the tasks that wait.
-            node.data.lose_power_during(&mut self.rng);
-            let _ = process.store.perform(process.tasks.take().into_iter());
-        }
-        let roster = process.work.replica().roster();
-        node.knew = roster.members().map(|(_, member)| member.life).collect();
-        process.links.iter().filter_map(|it| it.connection.as_ref()).for_each(Connection::close);
-        process.server.door.close();
-        drop(process);
-        if loses_power {
-            node.data.lose_power(&mut self.rng);
-        }
-        self.marks.hit(if loses_power { Mark::LostPower } else { Mark::Killed });
-        self.log(|| format!("{} is stopped (power lost: {loses_power})", self_name(at)));
-    }
-
-    /// A node has ended by itself, or has not started.
-    fn ended(&mut self, at: usize, why: String) -> Verdict {
-        self.stop(at, false);
-        self.log(|| format!("{} ends: {why}", self_name(at)));
-        let node = &mut self.nodes[at];
-        node.ended = Some(why.clone());
-        if node.damage.is_some() || node.is_misconfigured {
-            self.marks.hit(Mark::Refused);
-            return Ok(());
-        }
-        let what =
-            format!("{} ends although its data and its file are sound: {why}", self_name(at));
-        Err(Violation { oracle: "N4", what })
-    }
-
-    /// Passes an event to a node, or lets its deadline pass.
-    pub(super) fn turn(&mut self, at: usize, event: Option<Event<Vault>>) -> Verdict {
-        let node = &mut self.nodes[at];
-        let now = node.clocks.show(self.now);
-        let Some(process) = &mut node.process else { return Ok(()) };
-        self.events += 1;
-        let turned = process.turn(now, event);
-        let raft = process.work.replica().raft();
-        self.is_wild |= raft.leads() && process.is_misled;
-        self.hash = fold(self.hash, &(at, now.mono, raft.term(), raft.commit(), raft.log().last()));
-        for line in process.take_lines() {
-            self.log(|| format!("{}: {line}", self_name(at)));
-        }
-        match turned {
-            Ok(true) => {
-                self.settle(at);
-                Ok(())
-            }
-            Ok(false) => self.ended(at, "it has left the group".to_owned()),
-            Err(why) => self.ended(at, why),
-        }
-    }
-
-    /// Performs what a node has asked for in its last step.
-    fn settle(&mut self, at: usize) {
-        let Some(process) = &mut self.nodes[at].process else { return };
-        let number = process.number;
-        let starts_to_write = !process.is_writing && !process.tasks.is_empty();
-        process.is_writing |= starts_to_write;
-        let new = process.take_links();
-        if starts_to_write {
-            let delay = self.about(self.delays.disk);
-            self.after(delay, Due::Disk { process: number });
-        }
-        for link in new {
-            self.after(0, Due::Connect { process: number, link });
-        }
-        self.send_frames(at);
-        self.callers.take_replies().into_iter().for_each(|(caller, node, frame)| {
-            let delay = self.about(self.delays.network);
-            self.after(delay, Due::Reply { caller, node, frame });
-        });
-    }
-
-    fn send_frames(&mut self, at: usize) {
-        let from = self.nodes[at].address.ip();
-        let Some(mut process) = self.nodes[at].process.take() else { return };
-        let number = process.number;
-        for (place, link) in process.links.iter_mut().enumerate() {
-            if link.is_closed() {
-                link.connection.take().iter().for_each(Connection::close);
-                continue;
-            }
-            let Some(connection) = &mut link.connection else {
-                link.frames.take();
-                continue;
-            };
-            let other = self.node_of(connection.to);
-            let reaches =
-                other.is_some_and(|it| self.are_connected(from, self.nodes[it].address.ip()));
-            if !connection.is_open() || !reaches {
-                connection.close();
-                link.connection = None;
-                link.frames.take();
-                self.after(PAUSE.as_micros() as u64, Due::Connect { process: number, link: place });
-                continue;
-            }
-            for frame in link.frames.take() {
-                let delay = self.about(self.delays.network);
-                connection.last = connection.last.max(self.now + delay);
-                let due = Due::Frame {
-                    connection: connection.clone(),
-                    from: process.server.book.read().slot(),
-                    frame,
-                };
-                let delay = connection.last - self.now;
-                self.after(delay, due);
-            }
-        }
-        self.nodes[at].process = Some(process);
-    }
-
-    // The network.
-
-    /// A node tries to connect to a member, as the links of the shipped hosts do.
-    fn connect(&mut self, process: u64, place: usize) -> Verdict {
-        let Some(at) = self.node_of(process) else { return Ok(()) };
-        let Some(taken) = self.nodes[at].process.take() else { return Ok(()) };
-        let connected = self.connect_from(at, &taken, place);
-        self.nodes[at].process = Some(taken);
-        let Some(process_now) = self.nodes[at].process.as_mut() else { return Ok(()) };
-        let Some(link) = process_now.links.get_mut(place).filter(|it| !it.is_closed()) else {
-            return Ok(());
-        };
-        match connected {
-            Ok((connection, event)) => {
-                let to = connection.to;
-                link.connection = Some(connection);
-                match (self.node_of(to), event) {
-                    (Some(other), Some(event)) => self.turn(other, Some(Event::Driver(event))),
-                    _ => Ok(()),
-                }
-            }
-            Err(NoLink::Over(gone)) => {
-                link.is_over = true;
-                self.turn(at, Some(Event::Gone(gone)))
-            }
-            Err(_) => {
-                self.after(PAUSE.as_micros() as u64, Due::Connect { process, link: place });
-                Ok(())
-            }
-        }
-    }
-
-    fn connect_from(
-        &mut self,
-        at: usize,
-        process: &Process,
-        place: usize,
-    ) -> Result<(Connection, Option<driver::Event<Vault>>), NoLink> {
-        let from = self.nodes[at].address;
-        let Some(Link { ends, .. }) = process.links.get(place) else { return Err(NoLink::Silent) };
-        let given = process.server.address_given_by(ends.to);
-        let mut why = NoLink::Silent;
-        for (address, has_moved) in ends.addresses(ends.address.parse(), given) {
-            let Some(other) = self.at_address(address) else { continue };
-            if !self.are_connected(from.ip(), address.ip()) {
-                continue;
-            }
-            let first = process.server.first_frame(ends, Some(from), OldHello::default());
-            let Some((mut connection, answer, event)) = self.accept(other, &first) else {
-                continue;
-            };
-            let FirstAnswer::Answer(answer) = answer else { continue };
-            match process.server.answered(ends, &answer) {
-                Ok(()) => {
-                    if has_moved {
-                        process.server.log_move(ends, address);
-                        self.marks.hit(Mark::FoundElsewhere);
-                    }
-                    connection.last = self.now;
-                    return Ok((connection, event));
-                }
-                Err(over @ NoLink::Over(_)) => return Err(over),
-                Err(misfit) => {
-                    connection.close();
-                    why = misfit;
-                }
-            }
-        }
-        Err(why)
-    }
-
-    /// A node accepts a connection, or refuses it.
-    pub(super) fn accept(
-        &mut self,
-        at: usize,
-        first: &FirstFrame,
-    ) -> Option<(Connection, FirstAnswer, Option<driver::Event<Vault>>)> {
-        let number = self.number();
-        let process = self.nodes[at].process.as_ref()?;
-        let is_open = Arc::new(AtomicBool::new(true));
-        let flag = Arc::clone(&is_open);
-        let close = move |_: Ending| flag.store(false, Ordering::Relaxed);
-        if !process.server.door.enter(number, || Box::new(close)) {
-            let full = FirstAnswer::Welcome(Welcome::Full);
-            let connection = Connection { to: process.number, number, is_open, last: 0 };
-            return Some((connection, full, None));
-        }
-        let received = process.server.receive_first(number, first);
-        let connection = Connection { to: process.number, number, is_open, last: 0 };
-        if received.peer == Peer::Stranger {
-            process.server.door.leave(number);
-            connection.close();
-        }
-        let event = match (received.peer, received.introduced) {
-            (Peer::Member(slot, _), Some((id, address))) => {
-                Some(driver::Event::Introduced(slot, id, address))
-            }
-            _ => None,
-        };
-        Some((connection, received.answer, event))
-    }
-
-    // Time.
 
     /// Runs everything that happens until then.
     pub(super) fn run(&mut self, span: u64) -> Verdict {
         let end = self.now + span;
         loop {
-            let next = self.due.first_key_value().map(|(key, _)| key.0);
-            let (at, deadline) = self.next_deadline();
-            let first = next.unwrap_or(u64::MAX).min(deadline);
+            let next = self.due.first_key_value().map_or(u64::MAX, |(key, _)| key.0);
+            let (mut node, mut step_at) = (0, u64::MAX);
+            for (at, it) in self.nodes.iter().enumerate() {
+                let own =
+                    it.process.as_ref().map_or(u64::MAX, |it| it.step_at).max(it.frozen_until);
+                if own < step_at {
+                    (node, step_at) = (at, own);
+                }
+            }
+            let (caller, tick_at) = self.callers.next;
+            let first = next.min(step_at).min(tick_at).min(self.signers.tick_at);
             if first > end {
                 self.now = end;
                 return Ok(());
             }
             self.now = self.now.max(first);
-            if next.is_some_and(|next| next <= deadline) {
-                let Some((_, due)) = self.due.pop_first() else { continue };
-                self.happen(due)?;
-            } else if at < self.nodes.len() {
-                self.turn(at, None)?;
+            if first == next {
+                match self.due.pop_first() {
+                    Some((_, Due::Packet(end, packet))) => self.deliver(end, packet)?,
+                    Some((_, Due::Job { process, job })) => self.run_job(process, job),
+                    None => {}
+                }
+            } else if first == step_at {
+                self.turn(node)?;
+            } else if first == tick_at {
+                self.tick_caller(caller)?;
             } else {
-                self.tick_caller(at - self.nodes.len())?;
+                self.tick_signers()?;
             }
         }
     }
 
-    /// The next deadline of a node or, after the nodes, of a caller.
-    fn next_deadline(&self) -> (usize, u64) {
-        let of_node = |node: &Node| {
-            let deadline = node.process.as_ref()?.work.deadline()?;
-            node.clocks.when(deadline, self.now)
-        };
-        let nodes = self.nodes.iter().map(of_node);
-        let callers = self.callers.all.iter().map(|it| it.deadline(self.now));
-        let all = nodes.chain(callers).map(|it| it.unwrap_or(u64::MAX)).enumerate();
-        all.min_by_key(|it| it.1).unwrap_or((0, u64::MAX))
-    }
-
-    fn happen(&mut self, due: Due) -> Verdict {
-        match due {
-            Due::Connect { process, link } => self.connect(process, link),
-            Due::Frame { connection, from, frame } => {
-                let Some(at) = self.node_of(connection.to).filter(|_| connection.is_open()) else {
-                    return Ok(());
-                };
-                let message = MemberMessage::of_frame(&frame, GROUP).map_err(|error| {
-                    let what = format!("{} sent a frame that is not understood: {error}", from);
-                    Violation { oracle: "N5", what }
-                })?;
-                self.turn(at, Some(Event::Driver(driver::Event::Member(from, message))))
+    /// Lets the operator and the clients go on. Call this every few milliseconds. Unless `is_eager`, clients make pauses.
+    pub(super) fn act(&mut self, is_eager: bool) -> Verdict {
+        self.operate()?;
+        self.change_directory();
+        self.watch_slow_readers();
+        for caller in 0..self.callers.all.len() {
+            if self.callers.all[caller].process.is_idle() && (is_eager || self.rng.below(3) > 0) {
+                self.call_at_random(caller)?;
             }
-            Due::Disk { process } => self.write(process),
-            Due::Request { process, connection, frame } => {
-                let Some(at) = self.node_of(process) else { return Ok(()) };
-                let Ok(request) = frame::value_of(&frame, Kind::Request, GROUP) else {
-                    return Ok(());
-                };
-                let event = driver::Event::Request(connection, request);
-                self.turn(at, Some(Event::Driver(event)))
-            }
-            Due::Reply { caller, node, frame } => self.reply(caller, node, &frame),
-            Due::Unreachable { caller, node } => self.unreachable(caller, node),
         }
+        self.sign_at_random(is_eager)
     }
 
-    /// The disk of a node performs the tasks that wait, with one sync.
-    fn write(&mut self, number: u64) -> Verdict {
-        let Some(process) = self.process(number) else { return Ok(()) };
-        process.is_writing = false;
-        let tasks = process.tasks.take();
-        let done = process.store.perform(tasks.into_iter());
-        let is_marked = process.store.idle();
-        let Some(at) = self.node_of(number) else { return Ok(()) };
-        let done = done.and_then(|done| is_marked.map(|()| done)).map_err(|error| {
-            let what = format!("the disk of {} fails: {error}", self_name(at));
-            Violation { oracle: "N5", what }
-        })?;
-        done.into_iter().try_for_each(|done| self.turn(at, Some(Event::of_disk(Ok(done)))))
-    }
-
-    /// Writes the state of all nodes into the event log.
+    /// Writes the state of all Raft members into the event log.
     pub(super) fn log_nodes(&mut self) {
         for at in 0..self.nodes.len() {
-            let Some(process) = &self.nodes[at].process else { continue };
-            let (raft, book) = (process.work.replica().raft(), process.server.book.read());
-            let links = process.links.iter().filter(|it| !it.is_closed()).map(|link| {
-                let is_connected = link.connection.is_some();
-                format!("\n    to node {} at {}: {is_connected}", link.ends.to, link.ends.address)
-            });
+            let Some(raft) = self.nodes[at].raft() else { continue };
             let line = format!(
-                "{} is {} of term {}, last {:?}, commit {:?}, {:?}\n    {:?}{}",
+                "{} is {} of term {}, last {:?}, commit {:?}, {:?}",
                 self_name(at),
                 raft.role(),
                 raft.term().number(),
                 raft.log().last(),
                 raft.commit(),
                 raft.configuration(),
-                book.page().members,
-                links.collect::<String>()
             );
-            drop(book);
             self.log(|| line);
         }
     }
 
-    /// The clients of a group.
-    pub(super) fn clients(&self, group: usize) -> impl Iterator<Item = &Client> {
-        self.callers.all.iter().filter(move |it| it.group == group)
+    /// The clients that share a history.
+    pub(super) fn clients(&self, history: usize) -> impl Iterator<Item = &Client> {
+        self.callers.all.iter().filter(move |it| it.history == history)
     }
 }
 

@@ -25,9 +25,9 @@ mod group;
 mod journal;
 mod liar;
 mod oracle;
-mod signatures;
+pub(crate) mod signatures;
 pub(crate) mod steered;
-mod unscripted;
+pub(crate) mod unscripted;
 
 use super::marks::Mark;
 use super::options::Options;

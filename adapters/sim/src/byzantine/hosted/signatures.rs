@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 
 /// Signatures, each under a hash of its signer and of what it signs.
 #[derive(Default, Debug)]
-pub(super) struct Signatures {
+pub(crate) struct Signatures {
     messages: BTreeMap<u64, Signature>,
     changes: BTreeMap<u64, SignedViewChange>,
 }
 
 impl Signatures {
-    pub(super) fn collect(&mut self, packet: &Packet) {
+    pub(crate) fn collect(&mut self, packet: &Packet) {
         match packet {
             Packet::Message(it, _) => {
                 self.messages.insert(fold(1, &(it.from, it.what)), it.signature);

@@ -6,13 +6,15 @@ use super::super::marks::Mark;
 use super::clients::{CLIENTS, ROGUES, client_keys};
 use super::group::HostedGroup;
 use super::oracle::command;
+use super::signatures::Signatures;
+use crate::choices::Choices;
 use crate::mutation::mutated;
 use crate::swarm::hash::fold;
 use quorate::id::{ClientId, Digest, Members, Slot, View};
 use quorate::pbft::{Message, Stable, ViewChange};
 use quorate::state_machine::Position;
 use quorate_host::group::council::{Asked, Packet};
-use quorate_host::signing::{Reply, Request, payload_digest};
+use quorate_host::signing::{Reply, Request, Signer, Verifier, payload_digest};
 use serde::{Deserialize, Serialize};
 use std::mem::discriminant;
 use std::sync::Arc;
@@ -49,11 +51,50 @@ impl Claim {
     }
 }
 
-fn kind_of(packet: &Packet) -> u64 {
+pub(crate) fn kind_of(packet: &Packet) -> u64 {
     match packet {
         Packet::Message(it, payload) => kind_of_message(&it.what, payload.is_some()),
         _ => fold(0, &discriminant(packet)),
     }
+}
+
+/// A packet with changes.
+pub(crate) enum Forged {
+    Packet(Box<Packet>),
+    /// The number and the bytes of a request, which needs the key of a client.
+    Request(u64, Vec<u8>),
+}
+
+/// Changes a packet, maybe with parts of another one. The liar adds all signatures that it can make or has overheard.
+pub(crate) fn forge(
+    (packet, other): (&Packet, Option<&Packet>),
+    (by, signer, verifier): (Slot, &Signer, &Verifier),
+    known: &Signatures,
+    rng: &mut Choices,
+) -> Option<Forged> {
+    let is_whole = rng.below(16) == 0;
+    let [claim, other] = [packet, other.unwrap_or(packet)]
+        .map(|it| if is_whole { Claim::Whole(it.clone()) } else { Claim::of(it) });
+    let claim = mutated(&claim, &other, rng)?;
+    Some(Forged::Packet(Box::new(match claim {
+        Claim::Message(mut message, requests) => {
+            let payload = requests.and_then(|it| Request::write_all(&it));
+            if let (Message::Vote(vote), Some(payload)) = (&mut message, &payload)
+                && rng.below(8) > 0
+            {
+                vote.value.digest = payload_digest(payload);
+            }
+            Packet::Message(*signer.message(message), payload)
+        }
+        Claim::ViewChange(it) => Packet::ViewChange(Box::new(known.change(signer, by, it))),
+        Claim::NewView(view, changes) => {
+            let new_view = known.new_view(signer, verifier, view, changes)?;
+            Packet::NewView(Box::new(new_view))
+        }
+        Claim::Stable(it) => Packet::Stable(known.stable(signer, it)),
+        Claim::Request(sequence, bytes) => return Some(Forged::Request(sequence, bytes)),
+        Claim::Whole(it) => it,
+    })))
 }
 
 impl HostedGroup {
@@ -134,32 +175,13 @@ impl HostedGroup {
     /// The packet with changes, with all signatures that the liar can make or has overheard.
     fn falsified(&mut self, by: Slot, packet: &Packet) -> Option<Packet> {
         let other = self.overheard.any(Some(kind_of(packet)), &mut self.rng);
-        let is_whole = self.rng.below(16) == 0;
-        let [claim, other] = [packet, other.as_deref().unwrap_or(packet)]
-            .map(|it| if is_whole { Claim::Whole(it.clone()) } else { Claim::of(it) });
-        let claim = mutated(&claim, &other, &mut self.rng)?;
-        let (signer, known) = (self.signers.get(&by)?, &self.signatures);
-        Some(match claim {
-            Claim::Message(mut message, requests) => {
-                let payload = requests.and_then(|it| Request::write_all(&it));
-                if let (Message::Vote(vote), Some(payload)) = (&mut message, &payload)
-                    && self.rng.below(8) > 0
-                {
-                    vote.value.digest = payload_digest(payload);
-                }
-                Packet::Message(*signer.message(message), payload)
+        let liar = (by, self.signers.get(&by)?, &self.verifier);
+        match forge((packet, other.as_deref()), liar, &self.signatures, &mut self.rng)? {
+            Forged::Packet(it) => Some(*it),
+            Forged::Request(sequence, bytes) => {
+                Some(Packet::Request(Box::new(self.rogue_request(sequence, bytes)?)))
             }
-            Claim::ViewChange(it) => Packet::ViewChange(Box::new(known.change(signer, by, it))),
-            Claim::NewView(view, changes) => {
-                let new_view = known.new_view(signer, &self.verifier, view, changes)?;
-                Packet::NewView(Box::new(new_view))
-            }
-            Claim::Stable(it) => Packet::Stable(known.stable(signer, it)),
-            Claim::Request(sequence, bytes) => {
-                Packet::Request(Box::new(self.rogue_request(sequence, bytes)?))
-            }
-            Claim::Whole(it) => it,
-        })
+        }
     }
 
     /// A request of a client that keeps to no rule. Its command follows from its number, so that H3 holds for it too.

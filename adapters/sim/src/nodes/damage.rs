@@ -1,0 +1,173 @@
+//! What happens to data folders, and when a group must survive it.
+
+use super::Kind;
+use super::marks::{Mark, ServerMark};
+use super::node::{Damage, Node};
+use super::platform::DataFolder;
+use super::site::{Site, self_name};
+use crate::swarm::oracle::{Verdict, ensure};
+use quorate::id::Index;
+
+/// How long the others need to refuse a node that has started, in microseconds.
+const REFUSAL: u64 = 500_000;
+
+impl Site {
+    /// Makes a copy of the data folder of a node that runs.
+    pub(super) fn back_up(&mut self, at: usize) {
+        // Members that may lie cannot vouch for a copy, so their safety rests on the platform.
+        let is_noticed = self.settings.kind.is_signed() || self.rng.below(3) == 0;
+        let node = &mut self.nodes[at];
+        if node.process.is_some() {
+            node.backup = Some(node.data.copy(is_noticed));
+            self.log(|| format!("{} is backed up (noticed: {is_noticed})", self_name(at)));
+        }
+    }
+
+    /// Damages the data folder of a node, if its group must survive that.
+    pub(super) fn damage(&mut self, at: usize) -> Verdict {
+        let (kind, is_whole) = (self.settings.kind, self.is_whole(self.nodes[at].group));
+        match kind {
+            Kind::Raft if self.tolerates_damage(at) => {}
+            // The simulator cannot see when all groups have taken in a replacement, so there is one in a run.
+            Kind::Cluster if is_whole && self.directory.replaced.is_none() => {}
+            Kind::Hybrid | Kind::Council => return self.try_copy(at),
+            _ => return Ok(()),
+        }
+        // Only a member that runs and knows what this node acknowledged can refuse an older copy that the platform does not notice:
+        // all of them, or the leader if the node starts at once.
+        let is_refused = is_whole || self.follows_a_leader(at);
+        let backup = self.nodes[at].backup.take().filter(|it| is_refused || it.is_copy());
+        let damage = match (self.rng.below(3), backup) {
+            (0, Some(_)) if kind == Kind::Raft => Damage::Copied,
+            (_, Some(backup)) => {
+                self.stop(at, false);
+                self.nodes[at].data = backup;
+                Damage::RolledBack
+            }
+            (_, None) => {
+                self.stop(at, false);
+                self.nodes[at].data = DataFolder::default();
+                Damage::Emptied
+            }
+        };
+        self.nodes[at].damage = Some(damage);
+        self.counter.forget_changes_of(at);
+        self.log(|| format!("the data folder of {} is damaged: {damage:?}", self_name(at)));
+        self.marks.hit(match damage {
+            Damage::Emptied => Mark::Emptied,
+            Damage::RolledBack => Mark::RolledBack,
+            Damage::Copied => Mark::Copied,
+        });
+        match damage {
+            Damage::RolledBack if self.nodes[at].data.is_copy() => {
+                self.marks.note(ServerMark::NoticedCopy);
+            }
+            Damage::RolledBack if !is_whole || kind == Kind::Cluster => {
+                (self.nodes[at].absent_until, self.nodes[at].hangs_until) = (0, 0);
+                self.start(at)?;
+                self.run(REFUSAL)?;
+            }
+            Damage::Copied => return self.run_copy(at),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Starts a second machine with a copy of a node's data folder.
+    fn run_copy(&mut self, at: usize) -> Verdict {
+        let (address, is_noticed) = (self.new_address(), self.rng.below(3) == 0);
+        let node = &self.nodes[at];
+        let mut copy = Node::new(node.group, node.id, address, node.file.clone());
+        copy.file.of_raft().into_iter().for_each(|it| it.node.listen = address.to_string());
+        (copy.data, copy.clocks) = (node.data.copy(is_noticed), node.clocks.clone());
+        (copy.damage, copy.is_copy) = (Some(Damage::Copied), true);
+        self.nodes.push(copy);
+        self.start(self.nodes.len() - 1)
+    }
+
+    /// Starts a member of a council with an older copy, which it must refuse. Then its newest data folder is put back.
+    fn try_copy(&mut self, at: usize) -> Verdict {
+        let Some(backup) = self.nodes[at].backup.take() else { return Ok(()) };
+        self.stop(at, false);
+        let newest = std::mem::replace(&mut self.nodes[at].data, backup);
+        let starts = self.open(at).is_ok();
+        self.nodes[at].data = newest;
+        self.marks.note(ServerMark::NoticedCopy);
+        ensure(!starts, "N4", || format!("{} starts with a copy of its data", self_name(at)))?;
+        self.start(at)
+    }
+
+    /// Switches off a machine that runs a copy of a node.
+    pub(super) fn switch_off(&mut self, at: usize) {
+        self.stop(at, false);
+        self.nodes[at].is_gone = true;
+    }
+
+    /// Whether a node runs, has what the leader of its group has, and can reach it.
+    fn follows_a_leader(&self, at: usize) -> bool {
+        let node = &self.nodes[at];
+        let last = |it: &Node| Some(it.raft()?.log().last());
+        let is_leader = |it: &&Node| {
+            let raft = it.raft();
+            let leads = raft.is_some_and(|raft| {
+                Some(raft.commit()) == self.commit_of(it.group) && raft.leads()
+            });
+            leads && it.is_prompt(self.now) && it.group == node.group && it.id != node.id
+        };
+        let leader = self.nodes.iter().find(is_leader);
+        leader.is_some_and(|leader| {
+            last(node) == last(leader) && self.are_connected(node.address.ip(), leader.address.ip())
+        })
+    }
+
+    /// Whether a group survives that this node's data folder is damaged. Other members may be down or lag, but each
+    /// must have met this node: otherwise it would take the node for a founder that starts for the first time.
+    fn tolerates_damage(&self, at: usize) -> bool {
+        let group = self.nodes[at].group;
+        let nodes = || self.nodes.iter().filter(|it| it.group == group && !it.is_gone);
+        let count = nodes().count();
+        let others = nodes().filter(|node| node.id != self.nodes[at].id);
+        let leader = others.filter_map(Node::replica).find(|it| it.raft().leads());
+        count > 2
+            && nodes().all(|node| node.damage.is_none())
+            && self.nodes[at].incarnation.is_some_and(|id| nodes().all(|node| node.knows(id)))
+            && leader.is_some_and(|leader| {
+                let raft = leader.raft();
+                let voters = raft.configuration().voters();
+                // During a change, a majority of the former voters is needed too.
+                let is_settled =
+                    !raft.configuration().is_joint() && raft.log().configured().at <= raft.commit();
+                let slot = |id| leader.roster().find(id).map(|(slot, _)| slot);
+                let is_voter = |node: &Node| node.incarnation.and_then(slot);
+                is_settled
+                    && voters.len() == count
+                    && nodes().all(|it| is_voter(it).is_some_and(|it| voters.contains(it)))
+            })
+    }
+
+    /// Whether all members of a group run, know each other, and have everything that is committed.
+    pub(super) fn is_whole(&self, group: usize) -> bool {
+        let nodes = || self.nodes.iter().filter(|it| it.group == group && !it.is_gone);
+        let count = nodes().count();
+        let committed = self.commit_of(group);
+        count > 2
+            && committed.is_some()
+            && nodes().all(|node| {
+                // With fewer voters the group may tolerate no loss.
+                let has_all =
+                    node.raft().is_some_and(|it| it.configuration().voters().len() == count)
+                        && node.applied() >= committed
+                        && node.replica().is_none_or(|it| it.roster().members().count() == count)
+                        && node.is_prompt(self.now);
+                has_all && node.damage.is_none() && !self.cut_off.contains(&node.address.ip())
+            })
+    }
+
+    /// How far the leader of a group has committed.
+    pub(super) fn commit_of(&self, group: usize) -> Option<Index> {
+        let nodes = self.nodes.iter().filter(|it| it.group == group && !it.is_copy);
+        let rafts = nodes.filter_map(Node::raft);
+        let leader = rafts.filter(|it| it.leads()).max_by_key(|it| it.term())?;
+        Some(leader.commit())
+    }
+}

@@ -1,0 +1,95 @@
+//! The operator of a cluster: creates and removes groups, and replaces a node, with the requests of `quorate group`.
+
+use super::lines::Who;
+use super::marks::{Mark, ServerMark};
+use super::site::Site;
+use crate::swarm::oracle::{Verdict, ensure};
+use quorate::id::{ClientId, GroupId, NodeId};
+use quorate::replica;
+use quorate_host::group::cluster::directory::{Answer, Command, DIRECTORY, Query, Response};
+use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
+use std::collections::VecDeque;
+
+/// The groups that have clients. Those with higher numbers come and go.
+pub(super) const USED: u64 = 3;
+/// The pause between two attempts, in microseconds.
+const PAUSE: u64 = 100_000;
+
+#[derive(Default)]
+pub(super) struct Directory {
+    /// The commands that are not answered yet. Only the first is sent.
+    waiting: VecDeque<Command>,
+    /// How many are answered.
+    done: u64,
+    send_at: u64,
+    /// How often a further group was created or removed.
+    turns: u64,
+    /// The place of the node that was replaced, or is being replaced.
+    pub(super) replaced: Option<usize>,
+}
+
+impl Directory {
+    pub(super) fn is_busy(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
+    pub(super) fn create(&mut self, group: u64) {
+        let (first, last) = (GroupId::new(group), GroupId::new(group));
+        self.waiting.push_back(Command::Create { first, last });
+    }
+
+    /// Creates a further group, or removes the last such one.
+    pub(super) fn churn(&mut self) {
+        if self.is_busy() {
+            return;
+        }
+        let group = USED + 1 + self.turns / 2;
+        let (first, last) = (GroupId::new(group), GroupId::new(group));
+        match self.turns % 2 {
+            0 => self.create(group),
+            _ => self.waiting.push_back(Command::Remove { first, last }),
+        }
+        self.turns += 1;
+    }
+}
+
+impl Site {
+    /// Tells the cluster that a node has lost its data.
+    pub(super) fn replace_in_directory(&mut self, at: usize) {
+        self.directory.replaced = Some(at);
+        self.directory.waiting.push_back(Command::Replace(NodeId::new(self.nodes[at].id)));
+    }
+
+    /// Sends the first command that waits to any node. It has the same session each time, so it takes effect once.
+    pub(super) fn change_directory(&mut self) {
+        let Directory { waiting, done, send_at, .. } = &mut self.directory;
+        let Some(&command) = waiting.front().filter(|_| self.now >= *send_at) else { return };
+        *send_at = self.now + PAUSE;
+        let (number, client) = (*done + 1, ClientId::new(*done + 1));
+        let at = self.any_node();
+        for it in [
+            replica::Request::Open { client },
+            replica::Request::Command { client, sequence: 1, command },
+        ] {
+            let request: Request<_, Query> = Request { number, ask: Ask::Submit(it) };
+            self.ask(Who::Directory, at, DIRECTORY, &request);
+        }
+    }
+
+    pub(super) fn directory_reply(&mut self, reply: Reply<Response, Answer>) -> Verdict {
+        let is_awaited = reply.number == self.directory.done + 1;
+        let (ReplyBody::Done(response), true) = (reply.body, is_awaited) else { return Ok(()) };
+        let command = self.directory.waiting.pop_front();
+        self.directory.done += 1;
+        self.log(|| format!("the directory answers {response:?} to {command:?}"));
+        self.marks.note(ServerMark::DirectoryChanged);
+        if let (Some(Command::Replace(_)), Some(at)) = (command, self.directory.replaced) {
+            (self.nodes[at].damage, self.nodes[at].backup) = (None, None);
+            self.marks.hit(Mark::Replaced);
+            self.start(at)?;
+        }
+        ensure(response == Response::Done { changed: 1 }, "N3", || {
+            format!("the directory answers {response:?} to {command:?}")
+        })
+    }
+}

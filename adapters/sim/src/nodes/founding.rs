@@ -1,0 +1,141 @@
+//! The beginning of a run: the nodes, their clients and their configuration files. Also what operators change in these files.
+
+use super::Kind;
+use super::directory::USED;
+use super::files::{File, GROUP};
+use super::liar::Liar;
+use super::marks::Mark;
+use super::node::Node;
+use super::signed::SIGNED;
+use super::site::{Site, self_name};
+use crate::swarm::oracle::Verdict;
+use quorate::id::GroupId;
+use quorate_host::config::Member;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+impl Site {
+    /// An address that no node has used.
+    pub(super) fn new_address(&mut self) -> SocketAddr {
+        let [.., high, middle, low] = self.number().to_be_bytes();
+        SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, high, middle, low)), self.settings.kind.port())
+    }
+
+    /// Creates the groups and their clients, and starts most of the nodes.
+    pub(super) fn set_up(&mut self) -> Verdict {
+        let settings = self.settings;
+        self.log(|| format!("{settings:?}"));
+        let usual = 3 + 2 * u64::from(self.rng.below(4) == 0);
+        let sizes = match settings.kind {
+            // Two groups that were set up apart.
+            Kind::Raft => vec![usual, 1 + self.rng.below(3)],
+            Kind::Hybrid | Kind::Council => vec![4],
+            Kind::Cluster => vec![usual],
+        };
+        for (group, size) in sizes.into_iter().enumerate() {
+            let members: Vec<_> = (1..=size).map(|id| (id, self.new_address())).collect();
+            let first = self.nodes.len();
+            for &(id, address) in &members {
+                let file =
+                    File::new(settings.kind, (id, address), &members, |it| settings.written(it));
+                self.nodes.push(Node::new(group, id, address, file));
+            }
+            let clients = match settings.kind {
+                Kind::Raft => vec![(group, GROUP); 3 - group],
+                Kind::Hybrid => vec![(group, GROUP); 2],
+                Kind::Council => Vec::new(),
+                Kind::Cluster => {
+                    (1..=USED).for_each(|it| self.directory.create(it));
+                    (1..=USED).chain([1]).map(|it| (it as usize - 1, GroupId::new(it))).collect()
+                }
+            };
+            for (history, id) in clients {
+                self.callers.add(history, id, (first..self.nodes.len()).collect(), self.rng.draw());
+            }
+        }
+        let at = self.any_node();
+        if let Some(config) = self.nodes[at].file.council() {
+            (0..SIGNED).for_each(|_| self.signers.add(config, self.rng.draw()));
+            self.liar = (self.rng.below(2) == 0).then(|| Liar::new(config, self.rng.draw()));
+        }
+        if self.liar.is_some() {
+            self.nodes[at].lies = true;
+            self.log(|| format!("{} lies", self_name(at)));
+        }
+        for at in 0..self.nodes.len() {
+            if self.rng.below(6) == 0 {
+                self.misconfigure(at);
+            }
+            if self.rng.below(6) > 0 {
+                self.start(at)?;
+            }
+            let pause = self.rng.below(300_000);
+            self.run(pause)?;
+        }
+        Ok(())
+    }
+
+    /// Removes a member from the configuration file of a founder that has not started yet.
+    fn misconfigure(&mut self, at: usize) {
+        let (own, group) = (self.nodes[at].id, self.nodes[at].group);
+        let is_first = !self.nodes.iter().any(|it| it.group == group && it.is_misconfigured);
+        let node = &mut self.nodes[at];
+        let Some(config) = node.file.of_raft().filter(|it| is_first && it.members.len() >= 3)
+        else {
+            return;
+        };
+        let count = config.members.len() as u64;
+        let other = 1 + (own + self.rng.below(count - 1)) % count;
+        config.members.retain(|it| it.id != other || it.id == own);
+        node.is_misconfigured = config.members.len() as u64 != count;
+        self.marks.hit(Mark::Misconfigured);
+        self.log(|| format!("the file of {} lacks member {other}", self_name(at)));
+    }
+
+    /// Writes all members and their present addresses into the file of a Raft node. Stops the node if that changes the file.
+    pub(super) fn correct(&mut self, at: usize) {
+        let group = self.nodes[at].group;
+        let all = self.nodes.iter().filter(|it| it.group == group && !it.is_copy);
+        let member = |it: &Node| Member { id: it.id, address: self.settings.written(it.address) };
+        let members: Vec<_> = all.map(member).collect();
+        let node = &mut self.nodes[at];
+        let Some(config) = node.file.of_raft().filter(|it| it.members != members) else { return };
+        (config.members, node.is_misconfigured) = (members, false);
+        self.stop(at, false);
+        self.log(|| format!("the file of {} is corrected", self_name(at)));
+    }
+
+    /// Moves a Raft node to another address, which only its own file has. A node of the other group may take over the
+    /// former one.
+    pub(super) fn move_node(&mut self, at: usize) -> Verdict {
+        if self.nodes[at].is_copy {
+            return Ok(());
+        }
+        let (former, address) = (self.nodes[at].address, self.new_address());
+        let group = self.nodes[at].group;
+        let mut others = (0..self.nodes.len()).filter(|it| self.nodes[*it].group != group);
+        // Founders cannot tell a founder of another group from one of their own, so both groups must exist.
+        let exists = |group| self.commit_of(group).is_some();
+        let is_free = self.is_whole(group) && exists(1 - group) && self.rng.below(2) == 0;
+        if let Some(other) = others.next_back().filter(|_| is_free) {
+            self.settle_at(at, address)?;
+            self.marks.hit(Mark::TookAddress);
+            return self.settle_at(other, former);
+        }
+        self.marks.hit(Mark::Moved);
+        self.settle_at(at, address)
+    }
+
+    fn settle_at(&mut self, at: usize, address: SocketAddr) -> Verdict {
+        let runs = self.nodes[at].process.is_some();
+        self.stop(at, false);
+        let node = &mut self.nodes[at];
+        node.address = address;
+        if let Some(config) = node.file.of_raft() {
+            config.node.listen = address.to_string();
+            let own = config.members.iter_mut().filter(|it| it.id == node.id);
+            own.for_each(|it| it.address = self.settings.written(address));
+        }
+        self.log(|| format!("{} moves to {address}", self_name(at)));
+        if runs { self.start(at) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,223 @@
+//! The connections of clients and of the operator. They carry the same frames as those of the shipped clients.
+
+use super::marks::ServerMark;
+use super::site::{Site, self_name};
+use super::tcp::{End, Owner};
+use crate::swarm::oracle::{Verdict, Violation};
+use quorate::id::GroupId;
+use quorate_host::wire::frame::{self, HEAD, Kind};
+use quorate_host::wire::introduction::FirstFrame;
+use quorate_host::wire::protocol::{Ask, Request, Welcome};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::net::{IpAddr, Ipv4Addr};
+
+/// The machine of the clients.
+const OFFICE: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 255, 255, 255));
+/// How long a signed client waits for the nonce before it connects anew, in microseconds.
+const PATIENCE: u64 = 2_000_000;
+/// The window of a slow reader in bytes, and how many requests it sends. Their replies do not fit.
+const SLOW: (usize, u64) = (256, 40);
+
+/// Whose connection it is.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Who {
+    Client(usize),
+    Signer(usize),
+    /// The client that accepts answers without a quorum.
+    Counter,
+    Operator,
+    /// The operator, who asks a node who it is.
+    Inquirer,
+    /// The operator of a cluster.
+    Directory,
+    /// A client that reads nothing. On a port with signatures it also sends nothing.
+    SlowReader,
+}
+
+pub(super) struct Line {
+    who: Who,
+    /// The place of the node.
+    at: usize,
+    group: GroupId,
+    opened: u64,
+    /// Whether the node's first frame has arrived.
+    is_greeted: bool,
+    unsent: Vec<u8>,
+    unread: Vec<u8>,
+}
+
+/// The lines, by the numbers of their connections.
+pub(super) type Lines = BTreeMap<u64, Line>;
+
+/// A frame from a node.
+pub(super) struct Heard<'a> {
+    /// The place of the node.
+    pub(super) at: usize,
+    frame: &'a [u8],
+    kind: Kind,
+    group: GroupId,
+}
+
+impl Heard<'_> {
+    pub(super) fn value<T: DeserializeOwned>(&self) -> Result<T, Violation> {
+        frame::value_of(self.frame, self.kind, self.group).map_err(|it| garbled(self.at, &it))
+    }
+}
+
+fn garbled(at: usize, error: &frame::Error) -> Violation {
+    let what = format!("{} sent a frame that is not understood: {error}", self_name(at));
+    Violation { oracle: "N5", what }
+}
+
+fn encoded(kind: Kind, group: GroupId, value: &impl Serialize) -> Vec<u8> {
+    frame::encode(kind, group, value).expect("the frames of clients are short")
+}
+
+impl Site {
+    /// Opens a connection to a node, unless there is one. Returns its number.
+    pub(super) fn line(&mut self, who: Who, at: usize, group: GroupId) -> u64 {
+        if let Some((&number, line)) = self.lines.iter().find(|it| (it.1.who, it.1.at) == (who, at))
+        {
+            if line.is_greeted
+                || !matches!(who, Who::Signer(_))
+                || self.now < line.opened + PATIENCE
+            {
+                return number;
+            }
+            self.hang_up(number);
+        }
+        let (address, kind) = (self.nodes[at].address, self.settings.kind);
+        let is_signed = matches!(who, Who::Signer(_)) || kind == super::Kind::Council;
+        let to = if is_signed { kind.signed_port(address) } else { address };
+        let is_near = self.settings.has_near_clients || who == Who::Counter;
+        let window = if who == Who::SlowReader { SLOW.0 } else { self.settings.window };
+        let ends = (if is_near { to.ip() } else { OFFICE }, to);
+        let number = self.dial(Owner::Line, ends, Some(at), window).connection;
+        let first = if who == Who::Inquirer { FirstFrame::Inquiry } else { FirstFrame::Client };
+        let unsent = if is_signed { Vec::new() } else { encoded(Kind::Hello, group, &first) };
+        let (opened, unread) = (self.now, Vec::new());
+        self.lines
+            .insert(number, Line { who, at, group, opened, is_greeted: false, unsent, unread });
+        number
+    }
+
+    /// Sends a request to a node.
+    pub(super) fn ask(&mut self, who: Who, at: usize, group: GroupId, request: &impl Serialize) {
+        let number = self.line(who, at, group);
+        self.lines
+            .entry(number)
+            .and_modify(|it| it.unsent.extend(encoded(Kind::Request, group, request)));
+        // The next packet tells of a failure.
+        let _ = self.write_line(number);
+    }
+
+    fn write_line(&mut self, number: u64) -> io::Result<()> {
+        let may_write = |it: &&mut Line| it.is_greeted || !matches!(it.who, Who::Signer(_));
+        let Some(line) = self.lines.get_mut(&number).filter(may_write) else { return Ok(()) };
+        let mut unsent = std::mem::take(&mut line.unsent);
+        let written = self.with_socket(End::dialing(number), |socket| {
+            while !unsent.is_empty() {
+                let count = socket.write(&unsent)?;
+                unsent.drain(..count);
+            }
+            Ok(())
+        });
+        self.lines.entry(number).and_modify(|it| it.unsent = unsent);
+        let is_failure = |it: &io::Error| it.kind() != ErrorKind::WouldBlock;
+        written.and_then(Result::err).filter(is_failure).map_or(Ok(()), Err)
+    }
+
+    fn hang_up(&mut self, number: u64) {
+        self.lines.remove(&number);
+        self.close(End::dialing(number), false);
+    }
+
+    /// Closes all connections of one client.
+    pub(super) fn hang_up_all(&mut self, who: Who) {
+        let own = self.lines.iter().filter(|it| it.1.who == who).map(|it| *it.0);
+        Vec::from_iter(own).into_iter().for_each(|it| self.hang_up(it));
+    }
+
+    /// Reads and writes on a connection that is ready.
+    pub(super) fn serve_line(&mut self, number: u64) -> Verdict {
+        let Some(&Line { who, at, group, .. }) = self.lines.get(&number) else { return Ok(()) };
+        let mut bytes = Vec::new();
+        let is_open = who == Who::SlowReader || {
+            let read = self.with_socket(End::dialing(number), |it| it.read_to_end(&mut bytes));
+            matches!(read, Some(Err(error)) if error.kind() == ErrorKind::WouldBlock)
+        };
+        self.lines.entry(number).and_modify(|it| it.unread.append(&mut bytes));
+        while let Some(line) = self.lines.get_mut(&number)
+            && let Some(head) = line.unread.first_chunk::<HEAD>()
+        {
+            let kind = if line.is_greeted { Kind::Reply } else { Kind::Hello };
+            let length = frame::read_head(head, kind, group).map_err(|it| garbled(at, &it))?;
+            if line.unread.len() < length {
+                break;
+            }
+            line.is_greeted = true;
+            let frame = Vec::from_iter(line.unread.drain(..length));
+            self.hear((number, who), &Heard { at, frame: &frame, kind, group })?;
+        }
+        if self.lines.contains_key(&number) && (!is_open || self.write_line(number).is_err()) {
+            self.hang_up(number);
+            match who {
+                Who::Client(caller) => self.unreachable(caller, at)?,
+                Who::Operator | Who::Inquirer => self.operator.hear_nothing(),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn hear(&mut self, (number, who): (u64, Who), heard: &Heard<'_>) -> Verdict {
+        match (who, heard.kind) {
+            (Who::Signer(signer), Kind::Hello) => {
+                let hello = self.signers.hello(signer, heard.at, heard.value()?);
+                let hello = encoded(Kind::Hello, heard.group, &hello);
+                self.lines.entry(number).and_modify(|it| drop(it.unsent.splice(..0, hello)));
+            }
+            (Who::Inquirer, _) => self.inquired(heard.at, heard.value()?),
+            (_, Kind::Hello) => drop(heard.value::<Welcome>()?),
+            (Who::Client(caller), _) => self.reply(caller, heard.at, heard.value()?)?,
+            (Who::Signer(signer), _) => self.signed_reply(signer, heard.at, heard.value()?)?,
+            (Who::Counter, _) => self.counted(heard.at, heard.value()?)?,
+            (Who::Operator, _) => self.operator.hear(heard.value()?),
+            (Who::Directory, _) => self.directory_reply(heard.value()?)?,
+            (Who::SlowReader, _) => {}
+        }
+        Ok(())
+    }
+
+    /// Connects a client that reads nothing.
+    pub(super) fn read_slowly(&mut self, at: usize, group: GroupId) {
+        self.line(Who::SlowReader, at, group);
+        for number in
+            (1..=SLOW.1).filter(|_| self.settings.kind != super::Kind::Council).collect::<Vec<_>>()
+        {
+            self.ask(Who::SlowReader, at, group, &Request::<(), ()> { number, ask: Ask::Status });
+        }
+    }
+
+    /// Removes the slow readers whose connection has ended.
+    pub(super) fn watch_slow_readers(&mut self) {
+        let slow = self.lines.iter().filter(|it| it.1.who == Who::SlowReader);
+        for (number, at) in Vec::from_iter(slow.map(|(number, line)| (*number, line.at))) {
+            let Some(connection) = self.connections.get(&number) else { continue };
+            if connection.is_dismissed() && self.nodes[at].process.is_some() {
+                self.marks.note(ServerMark::SlowReaderDropped);
+            }
+            if connection.is_dismissed() || connection.has_failed() {
+                self.hang_up(number);
+            }
+        }
+    }
+
+    /// The node that has not closed the connection of a slow reader.
+    pub(super) fn keeps_slow_reader(&self) -> Option<usize> {
+        self.lines.values().find(|it| it.who == Who::SlowReader).map(|it| it.at)
+    }
+}

@@ -1,0 +1,165 @@
+//! What a server sees of its simulated machine: a tree of disks, names, keys and random numbers.
+
+use super::Kind;
+use crate::disk::SimDisk;
+use quorate::limits::Limits;
+use quorate::rng::Rng;
+use quorate_host::disk::{self, folder};
+use quorate_host::signing::{Keys, KeysError};
+use quorate_host::storage::platform::Platform;
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The path of every node's data folder.
+pub(super) const DATA: &str = "data";
+/// The length of a log's files, in bytes.
+const SEGMENT: u64 = 16 << 10;
+/// Follows the IP address in the name of a machine.
+const DOMAIN: &str = ".invalid";
+
+pub(super) fn locked<T>(it: &Mutex<T>) -> MutexGuard<'_, T> {
+    it.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The keys of the node with this number. Those of clients follow from 100 on.
+pub(super) fn keys_of(number: u64) -> Keys {
+    Keys::from_seed(&[number as u8; 32])
+}
+
+/// An address as `NAME:PORT`.
+pub(super) fn name_of(address: SocketAddr) -> String {
+    format!("{}{DOMAIN}:{}", address.ip(), address.port())
+}
+
+/// The address for a name or for an address.
+pub(super) fn resolved(address: &str) -> Option<SocketAddr> {
+    address.replace(DOMAIN, "").parse().ok()
+}
+
+/// A data folder with its subfolders. A clone refers to the same one.
+#[derive(Clone, Default, Debug)]
+pub(super) struct DataFolder(Arc<Mutex<Tree>>);
+
+#[derive(Default, Debug)]
+struct Tree {
+    folders: BTreeMap<PathBuf, SimDisk>,
+    /// Whether the platform notices that it is a copy.
+    is_copy: bool,
+    /// How many bytes could be written to each folder when the disk began to fill up.
+    room: Option<u64>,
+}
+
+impl DataFolder {
+    /// A copy that changes on its own from now on. Of a running node it is what a backup program finds. A copy of the files is
+    /// noticed, and a snapshot of the volume is not.
+    pub(super) fn copy(&self, is_noticed: bool) -> Self {
+        let tree = locked(&self.0);
+        let folders = tree.folders.iter().map(|(path, disk)| (path.clone(), disk.fork())).collect();
+        let copy = Tree { folders, is_copy: is_noticed || tree.is_copy, room: None };
+        let copy = Self(Arc::new(Mutex::new(copy)));
+        copy.set_room(None);
+        copy
+    }
+
+    pub(super) fn is_copy(&self) -> bool {
+        locked(&self.0).is_copy
+    }
+
+    /// The power will fail at one of the next changes of each disk.
+    pub(super) fn lose_power_during(&self, rng: &mut Rng) {
+        locked(&self.0).folders.values().for_each(|disk| disk.lose_power_at(rng.below(8)));
+    }
+
+    /// The power fails: each disk keeps some of the writes that were not synced.
+    pub(super) fn lose_power(&self, rng: &mut Rng) {
+        locked(&self.0).folders.values().for_each(|disk| disk.crash(rng));
+    }
+
+    /// Lets each folder take only so many more bytes, or any number.
+    pub(super) fn set_room(&self, bytes: Option<u64>) {
+        let mut tree = locked(&self.0);
+        tree.room = bytes;
+        tree.folders.values().for_each(|disk| disk.set_room(bytes));
+    }
+
+    pub(super) fn fills_up(&self) -> bool {
+        locked(&self.0).room.is_some()
+    }
+
+    pub(super) fn disk(&self, path: &Path) -> SimDisk {
+        let Tree { folders, room, .. } = &mut *locked(&self.0);
+        let new = || {
+            let disk = SimDisk::new();
+            disk.set_room(*room);
+            disk
+        };
+        folders.entry(path.to_owned()).or_insert_with(new).clone()
+    }
+}
+
+/// The platform of one process.
+#[derive(Clone, Debug)]
+pub(super) struct Computer {
+    pub(super) data: DataFolder,
+    pub(super) kind: Kind,
+    pub(super) node: u64,
+    /// The incarnation that a new data folder gets.
+    pub(super) incarnation: u64,
+    pub(super) rng: Arc<Mutex<Rng>>,
+}
+
+impl Platform for Computer {
+    type Disk = SimDisk;
+
+    fn open(&self, folder: &Path) -> Result<SimDisk, disk::Error> {
+        Ok(self.data.disk(folder))
+    }
+
+    fn has(&self, folder: &Path) -> Result<bool, disk::Error> {
+        Ok(locked(&self.data.0).folders.keys().any(|it| it.starts_with(folder)))
+    }
+
+    fn data_folder(
+        &self,
+        path: &Path,
+        of: folder::Identity,
+    ) -> Result<folder::Folder<SimDisk>, folder::Error> {
+        folder::Folder::open_on(self.data.disk(path), of, self.incarnation)
+    }
+
+    fn keys(&self, _: &Path) -> Result<Keys, KeysError> {
+        Ok(keys_of(self.node))
+    }
+
+    fn resolve(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
+        resolved(address).map(|it| vec![it]).ok_or_else(|| ErrorKind::NotFound.into())
+    }
+
+    fn random(&self) -> u64 {
+        locked(&self.rng).draw()
+    }
+
+    fn check_copy(&self, folder: &Path, accept: bool) -> bool {
+        if accept {
+            self.accept_copy(folder);
+        }
+        self.data.is_copy()
+    }
+
+    fn accept_copy(&self, _: &Path) {
+        locked(&self.data.0).is_copy = false;
+    }
+
+    fn segment_bytes(&self, _: u64) -> u64 {
+        SEGMENT
+    }
+
+    fn limits(&self, usual: Limits) -> Limits {
+        let low = Limits { entries: 256, batch: 32, window: 64, ..usual };
+        // A hybrid group reserves entries for each run, and for some batches.
+        if self.kind == Kind::Hybrid { Limits { runs: 32, batch: 8, ..low } } else { low }
+    }
+}

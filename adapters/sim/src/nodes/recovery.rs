@@ -1,0 +1,99 @@
+//! The second phase of a run: the faults end, the operator replaces damaged nodes, and every group must work again.
+
+use super::marks::{Mark, ServerMark};
+use super::site::{Site, self_name};
+use crate::swarm::linear;
+use crate::swarm::oracle::{Verdict, Violation};
+
+/// How long a group may take to recover, in simulated microseconds.
+const PROGRESS_LIMIT: u64 = 180_000_000;
+
+impl Site {
+    pub(super) fn require_progress(&mut self) -> Verdict {
+        self.end_faults();
+        let before: Vec<_> = self.callers.all.iter().map(|client| client.answered).collect();
+        let start = self.now;
+        loop {
+            // A node that has ended for a reason that is over starts again. N4 allows no other end.
+            for at in 0..self.nodes.len() {
+                if self.nodes[at].damage.is_none() {
+                    self.start(at)?;
+                }
+            }
+            self.run(50_000)?;
+            self.act(true)?;
+            self.replace_damaged();
+            self.read_counter();
+            let Some(violation) = self.missing(&before) else { break };
+            if self.now >= start + PROGRESS_LIMIT {
+                self.log_nodes();
+                return Err(violation);
+            }
+        }
+        self.marks.hit(Mark::Healed);
+        // A lying leader can forge normal commands.
+        let histories = self.callers.all.iter().map(|it| it.history + 1).max();
+        (0..histories.filter(|_| self.liar.is_none()).unwrap_or(0)).try_for_each(|group| {
+            let processes: Vec<_> = self.clients(group).map(|it| it.process.clone()).collect();
+            linear::check(&processes).map(drop).map_err(|Violation { what, .. }| Violation {
+                oracle: "N3",
+                what: format!("group {group}: {what}"),
+            })
+        })
+    }
+
+    /// Ends all faults, and writes the present addresses into all configuration files. Copies of data folders are removed; the
+    /// operator replaces their originals later. A node whose file stays as it is goes on running, so that no restart hides its state.
+    fn end_faults(&mut self) {
+        self.log(|| "the faults end".to_owned());
+        self.cut_off.clear();
+        self.marks.note_times(ServerMark::Lied, self.liar.as_ref().map_or(0, |it| it.end()));
+        self.signers.answered.clear();
+        self.signers.executing.clear();
+        for at in 0..self.nodes.len() {
+            let node = &mut self.nodes[at];
+            (node.absent_until, node.frozen_until, node.hangs_until) = (0, 0, 0);
+            node.data.set_room(None);
+            if node.is_copy { self.switch_off(at) } else { self.correct(at) }
+        }
+    }
+
+    /// What does not work yet.
+    fn missing(&self, before: &[u64]) -> Option<Violation> {
+        let stuck = (0..before.len()).find(|it| self.callers.all[*it].answered < before[*it] + 3);
+        let what = (0..self.nodes.len())
+            .find_map(|at| Some(format!("{} {}", self_name(at), self.lacks(at)?)))
+            .or_else(|| stuck.map(|it| format!("client {it} receives no answers")))
+            .or_else(|| {
+                Some(format!("signed client {} receives no answers", self.signers.unanswered()?))
+            })
+            .or_else(|| self.is_operating().then(|| "the operator receives no answer".to_owned()));
+        what.map(|what| Violation { oracle: "N6", what }).or_else(|| {
+            let what =
+                format!("change {} of the counter was answered, and is lost", self.unmerged()?);
+            Some(Violation { oracle: "N8", what })
+        })
+    }
+
+    /// What is still wrong with a node.
+    fn lacks(&self, at: usize) -> Option<String> {
+        let node = Some(&self.nodes[at]).filter(|it| !it.is_gone && !it.lies)?;
+        let Some(process) = &node.process else {
+            return Some(format!("does not run: {:?}", node.ended));
+        };
+        let (applied, committed) = (node.applied(), self.commit_of(node.group));
+        Some(if node.damage.is_some() {
+            format!("is not replaced: {:?}", node.damage)
+        } else if process.must_stop {
+            "does not stop".to_owned()
+        } else if applied.is_some() && (committed.is_none() || applied < committed) {
+            format!("has applied {applied:?} of {committed:?}")
+        } else if self.settings.kind.is_signed() && !self.signers.executing.contains(&at) {
+            "executes no signed request".to_owned()
+        } else if self.keeps_slow_reader() == Some(at) {
+            "keeps the connection of a client that reads nothing".to_owned()
+        } else {
+            return None;
+        })
+    }
+}

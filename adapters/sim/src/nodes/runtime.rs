@@ -1,0 +1,365 @@
+//! The runtime around a [`Server`]: it starts and stops the process, moves bytes, runs jobs, and keeps time.
+
+use super::marks::{Mark, ServerMark};
+use super::platform::{Computer, resolved};
+use super::site::{Due, Site, self_name};
+use super::state::State;
+use super::tcp::{End, Owner};
+use crate::swarm::clock::Clocks;
+use crate::swarm::hash::fold;
+use crate::swarm::oracle::{Verdict, Violation, ensure};
+use quorate::id::{EntryId, Incarnation, NodeId};
+use quorate::membership::roster::MemberId;
+use quorate::rng::Rng;
+use quorate_host::disk::folder::Identity;
+use quorate_host::group::Stopped;
+use quorate_host::group::cluster::HAS_MOVED;
+use quorate_host::server::{ConnectionId, Input, Job, Listener, Output, Server};
+use quorate_host::storage::platform::Platform;
+use quorate_host::storage::store::DiskFailed;
+use quorate_host::stream::Stream;
+use quorate_host::wire::frame;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::{io, mem};
+
+/// So many steps in a row may leave a deadline that has passed.
+const SPINS: u32 = 1_000;
+
+/// A running node.
+pub(super) struct Process {
+    /// Which process it is. Each start of a node is another one.
+    pub(super) number: u64,
+    pub(super) server: Server,
+    listeners: Vec<Listener>,
+    streams: BTreeMap<ConnectionId, (Stream, End)>,
+    /// The streams that have something to do.
+    ready: BTreeSet<ConnectionId>,
+    inputs: Vec<Input>,
+    jobs: BTreeMap<u64, Job>,
+    /// When it takes its next step.
+    pub(super) step_at: u64,
+    spins: u32,
+    /// Whether it was asked to stop, and whether its disk has been full.
+    pub(super) must_stop: bool,
+    pub(super) may_fail: bool,
+    /// Whether all civil clocks were set forward before it appended its first entry. It cannot notice that.
+    pub(super) is_misled: bool,
+    /// The last entry of its log when it started.
+    pub(super) first: EntryId,
+    has_fetched: bool,
+}
+
+impl Site {
+    /// The platform for the next process of a node.
+    pub(super) fn computer(&mut self, at: usize) -> Computer {
+        let node = &self.nodes[at];
+        let incarnation = node.clocks.show(self.now).wall.map_or(0, |wall| wall.as_micros());
+        let rng = Arc::new(Mutex::new(Rng::new(self.rng.draw())));
+        Computer {
+            data: node.data.clone(),
+            kind: self.settings.kind,
+            node: node.id,
+            incarnation,
+            rng,
+        }
+    }
+
+    /// Recovers a node from its data folder.
+    pub(super) fn open(&mut self, at: usize) -> Result<(Server, Vec<Listener>), String> {
+        let computer = self.computer(at);
+        let node = &mut self.nodes[at];
+        let mut clocks = Clocks::starting_at(1);
+        clocks.reset(self.now, 1);
+        clocks.ahead = node.clocks.ahead;
+        node.clocks = clocks;
+        let now = node.clocks.show(self.now);
+        let opened = node.file.open(&computer, now, self.settings.merges, self.liar.as_ref())?;
+        if let Some(config) = node.file.of_raft() {
+            let of = Identity { group: config.group.id, node: node.id };
+            let folder =
+                computer.data_folder(&config.node.data, of).map_err(|it| it.to_string())?;
+            let incarnation = Incarnation::new(folder.incarnation());
+            node.incarnation = Some(MemberId { node: NodeId::new(node.id), incarnation });
+        }
+        Ok(opened)
+    }
+
+    /// Starts a node, unless it runs or must not.
+    pub(super) fn start(&mut self, at: usize) -> Verdict {
+        let node = &self.nodes[at];
+        let is_away = node.is_gone || self.now < node.absent_until;
+        // `quorate replace` keeps the data folder locked.
+        if node.process.is_some() || is_away || self.operator.works_on(at) {
+            return Ok(());
+        }
+        let (number, may_fail) = (self.number(), self.nodes[at].data.fills_up());
+        let (server, listeners) = match self.open(at) {
+            Ok(opened) => opened,
+            Err(why) => return self.ended(at, why, may_fail),
+        };
+        let node = &mut self.nodes[at];
+        node.process = Some(Process {
+            number,
+            first: server.raft().map_or(EntryId::ZERO, |it| it.log().last()),
+            server,
+            listeners,
+            streams: BTreeMap::new(),
+            ready: BTreeSet::new(),
+            inputs: Vec::new(),
+            jobs: BTreeMap::new(),
+            step_at: self.now,
+            spins: 0,
+            must_stop: false,
+            may_fail,
+            is_misled: self.forward > 0,
+            has_fetched: false,
+        });
+        (node.ended, node.frozen_until) = (None, 0);
+        self.log(|| format!("{} starts (process {number})", self_name(at)));
+        Ok(())
+    }
+
+    /// Ends a node's process, as `kill -9` or a loss of power does.
+    pub(super) fn stop(&mut self, at: usize, loses_power: bool) {
+        let Some(process) = self.nodes[at].process.take() else { return };
+        let data = self.nodes[at].data.clone();
+        if loses_power {
+            data.lose_power_during(&mut self.rng);
+        }
+        self.release(at, process, loses_power);
+        if loses_power {
+            data.lose_power(&mut self.rng);
+        }
+        self.marks.hit(if loses_power { Mark::LostPower } else { Mark::Killed });
+        self.log(|| format!("{} is stopped (power lost: {loses_power})", self_name(at)));
+    }
+
+    /// Frees what a process has had. Some of its jobs have done their work.
+    fn release(&mut self, at: usize, process: Process, loses_power: bool) {
+        process.jobs.into_values().filter(|_| self.rng.below(2) == 0).for_each(|it| drop(it.run()));
+        if let Some(replica) = process.server.replica::<State>() {
+            self.nodes[at].knew = replica.roster().members().map(|it| it.1.life).collect();
+        }
+        process.streams.into_values().for_each(|(_, end)| self.close(end, loses_power));
+    }
+
+    /// Asks a node to stop, as `SIGTERM` does.
+    pub(super) fn ask_to_stop(&mut self, at: usize) {
+        let Some(process) = &mut self.nodes[at].process else { return };
+        process.inputs.push(Input::stop());
+        (process.must_stop, process.step_at) = (true, self.now);
+        self.log(|| format!("{} is asked to stop", self_name(at)));
+    }
+
+    /// A node has ended by itself, or has not started.
+    fn ended(&mut self, at: usize, why: String, may_fail: bool) -> Verdict {
+        let name = self_name(at);
+        self.log(|| format!("{name} ends: {why}"));
+        let node = &mut self.nodes[at];
+        node.ended = Some(why.clone());
+        ensure(!why.contains("panicked"), "N4", || format!("{name} ends: {why}"))?;
+        if why == HAS_MOVED {
+            self.marks.note(ServerMark::TookPlace);
+            return self.start(at);
+        }
+        let is_of_disk = why.ends_with(&Stopped::from(DiskFailed(String::new())).0);
+        if may_fail {
+            self.marks.note(ServerMark::DiskWasFull);
+        } else if is_of_disk {
+            return Err(Violation {
+                oracle: "N5",
+                what: format!("the disk of {name} fails: {why}"),
+            });
+        } else if node.damage.is_some() || node.is_misconfigured || node.lies {
+            self.marks.hit(Mark::Refused);
+        } else {
+            let what = format!("{name} ends although its data and its file are sound: {why}");
+            return Err(Violation { oracle: "N4", what });
+        }
+        Ok(())
+    }
+
+    /// The process with this number, which takes a step soon. What happens until then shares that step.
+    fn woken(&mut self, number: u64) -> Option<&mut Process> {
+        let at = self.now + self.about(self.settings.step);
+        let mut all = self.nodes.iter_mut().filter_map(|it| it.process.as_mut());
+        let process = all.find(|it| it.number == number)?;
+        process.step_at = process.step_at.min(at);
+        Some(process)
+    }
+
+    pub(super) fn note_ready(&mut self, process: u64, id: ConnectionId) {
+        self.woken(process).map(|it| it.ready.insert(id));
+    }
+
+    /// An attempt of a process to connect has ended.
+    pub(super) fn connected(
+        &mut self,
+        process: u64,
+        id: ConnectionId,
+        local: io::Result<SocketAddr>,
+    ) {
+        if let Some(Process { streams, inputs, .. }) = self.woken(process)
+            && let Some((stream, _)) = streams.get_mut(&id)
+        {
+            stream.connected(local, inputs);
+        }
+    }
+
+    /// Accepts a connection, if a process of this node listens at the address.
+    pub(super) fn accept(
+        &mut self,
+        at: usize,
+        address: SocketAddr,
+        remote: SocketAddr,
+        end: End,
+    ) -> Option<Owner> {
+        let number = self.nodes[at].process.as_ref()?.number;
+        let Process { listeners, streams, inputs, .. } = self.woken(number)?;
+        let listener = listeners.iter_mut().find(|it| resolved(it.address()) == Some(address))?;
+        let stream = Stream::accepted(listener, remote, inputs);
+        let id = stream.id();
+        streams.insert(id, (stream, end));
+        Some(Owner::Node(number, id))
+    }
+
+    /// Runs a job of a process. While the disk hangs, most jobs wait, and others overtake them.
+    pub(super) fn run_job(&mut self, process: u64, job: u64) {
+        let Some(at) = self.node_of(process) else { return };
+        let left = self.nodes[at].hangs_until.saturating_sub(self.now);
+        if left > 0 && self.rng.below(4) > 0 {
+            self.marks.note(ServerMark::JobHung);
+            let delay = left + self.about(self.settings.disk);
+            return self.after(delay, Due::Job { process, job });
+        }
+        if let Some(Process { jobs, inputs, .. }) = self.woken(process) {
+            inputs.extend(jobs.remove(&job).map(Job::run));
+        }
+    }
+
+    /// Lets each stream that is ready read and write.
+    fn exchange(&mut self, process: &mut Process) {
+        for id in mem::take(&mut process.ready) {
+            let Some((stream, end)) = process.streams.get_mut(&id) else { continue };
+            let has_more = self.with_socket(*end, |it| stream.exchange(it, &mut process.inputs));
+            if stream.is_over() {
+                self.close(*end, false);
+                process.streams.remove(&id);
+            } else if has_more == Some(true) {
+                process.ready.insert(id);
+            }
+        }
+    }
+
+    /// One turn of a node's event loop.
+    pub(super) fn turn(&mut self, at: usize) -> Verdict {
+        let Some(mut process) = self.nodes[at].process.take() else { return Ok(()) };
+        let (now, mut outputs) = (self.nodes[at].clocks.show(self.now), Vec::new());
+        self.events += 1;
+        self.exchange(&mut process);
+        process.server.step(now, process.inputs.drain(..), &mut outputs);
+        self.hash = fold(self.hash, &(at, now.mono, outputs.len()));
+        self.watch(&mut process);
+        let mut stopped = None;
+        for output in outputs {
+            ensure(stopped.is_none(), "N5", || format!("{} goes on after its end", self_name(at)))?;
+            stopped = self.perform(at, &mut process, output)?;
+        }
+        self.exchange(&mut process);
+        if let Some(how) = stopped {
+            let Process { must_stop, may_fail, .. } = process;
+            self.release(at, process, false);
+            return match how {
+                Ok(()) if must_stop => {
+                    self.marks.note(ServerMark::StoppedInOrder);
+                    self.log(|| format!("{} has stopped", self_name(at)));
+                    Ok(())
+                }
+                Ok(()) => self.ended(at, "it has left the group".to_owned(), false),
+                Err(why) => self.ended(at, why.0, may_fail),
+            };
+        }
+        let deadline = process.server.deadline();
+        process.spins =
+            if deadline.is_some_and(|it| it <= now.mono) { process.spins + 1 } else { 0 };
+        let due = deadline.and_then(|it| self.nodes[at].clocks.when(it, self.now));
+        process.step_at = due.unwrap_or(u64::MAX).max(self.now + 1);
+        if !process.inputs.is_empty() || !process.ready.is_empty() {
+            process.step_at = process.step_at.min(self.now + self.about(self.settings.step));
+        }
+        let spins = process.spins;
+        self.nodes[at].process = Some(process);
+        ensure(spins < SPINS, "N5", || format!("{} takes steps without a pause", self_name(at)))
+    }
+
+    /// Notes what the Raft member of a process has become.
+    fn watch(&mut self, process: &mut Process) {
+        let Some(raft) = process.server.raft() else { return };
+        self.is_wild |= raft.leads() && process.is_misled;
+        self.hash = fold(self.hash, &(raft.term(), raft.commit(), raft.log().last()));
+        // Its own snapshots lie within the log that it has had.
+        if !process.has_fetched && raft.log().start() == raft.log().last() {
+            process.has_fetched = raft.log().last().index > process.first.index.plus(64);
+            if process.has_fetched {
+                self.marks.note(ServerMark::Fetched);
+            }
+        }
+    }
+
+    /// Does what a server says. Returns how it has stopped, if it says that.
+    fn perform(
+        &mut self,
+        at: usize,
+        process: &mut Process,
+        output: Output,
+    ) -> Result<Option<Result<(), Stopped>>, Violation> {
+        match output {
+            Output::Connect(dial) => {
+                let ends = (self.nodes[at].address.ip(), dial.address());
+                let stream = Stream::dialed(*dial);
+                let owner = Owner::Node(process.number, stream.id());
+                let end = self.dial(owner, ends, None, self.settings.window);
+                process.streams.insert(stream.id(), (stream, end));
+            }
+            Output::Order(id, order) => {
+                process.streams.entry(id).and_modify(|it| it.0.obey(order));
+                process.ready.insert(id);
+            }
+            Output::Run(work) => {
+                let (job, slowness) = (self.number(), if self.rng.below(64) == 0 { 8 } else { 1 });
+                process.jobs.insert(job, work);
+                let delay = self.about(slowness * self.settings.disk);
+                self.after(delay, Due::Job { process: process.number, job });
+            }
+            Output::Log(line) => self.read_line(at, &line.text)?,
+            Output::Stopped(how) => return Ok(Some(how)),
+            _ => {}
+        }
+        Ok(None)
+    }
+
+    /// Reads a line of a node's log, as an operator would.
+    fn read_line(&mut self, at: usize, line: &str) -> Verdict {
+        self.log(|| format!("{}: {line}", self_name(at)));
+        if line.contains("is reached at") {
+            self.marks.hit(Mark::FoundElsewhere);
+        } else if line.contains("is a copy, and") {
+            self.marks.note(ServerMark::CopyAccepted);
+        } else if let Some((who, _)) = line.split_once(" is proved to lie") {
+            self.marks.note(ServerMark::Convicted);
+            let is_meant = |id: u64| {
+                who.ends_with(&format!("node {id}")) || who.ends_with(&format!("member {}", id - 1))
+            };
+            let is_right = self.nodes.iter().any(|it| it.lies && is_meant(it.id));
+            ensure(is_right, "N7", || format!("a correct member is accused: {line}"))?;
+        }
+        let is_garbled = || {
+            [frame::Error::Malformed, frame::Error::Checksum]
+                .iter()
+                .any(|it| line.contains(&it.to_string()))
+        };
+        ensure(self.liar.is_some() || !is_garbled(), "N5", || format!("{}: {line}", self_name(at)))
+    }
+}

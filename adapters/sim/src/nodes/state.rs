@@ -1,0 +1,138 @@
+//! The state of all simulated nodes: leases and registers, notes that only signed clients can add, and data that merge.
+
+use crate::swarm::hash::fold;
+use crate::swarm::vault::{self, Vault};
+use quorate::codec::{Codec, Malformed, NoRoom, Sink};
+use quorate::hlc::Stamp;
+use quorate::id::Term;
+use quorate::limits::SERVER;
+use quorate::{Position, StateMachine};
+use quorate_host::service::Service;
+use quorate_host::service::data::Beside;
+use quorate_host::wire::protocol;
+use serde::{Deserialize, Serialize};
+
+pub(super) type State = Beside<Books>;
+pub(super) type AnyCommand = <State as StateMachine>::Command;
+pub(super) type AnyResponse = <State as StateMachine>::Response;
+pub(super) type Request = protocol::Request<AnyCommand, <State as Service>::Query>;
+pub(super) type Reply = protocol::Reply<AnyResponse, <State as Service>::Answer>;
+
+pub(super) fn empty() -> State {
+    Beside::new(Books { vault: Vault::new(SERVER), notes: Notes::default() })
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Books {
+    vault: Vault,
+    notes: Notes,
+}
+
+/// What the notes so far add up to.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Notes {
+    pub(super) count: u64,
+    /// A hash of all notes, in their order.
+    pub(super) chain: u64,
+}
+
+impl Notes {
+    pub(super) fn and(self, note: u64) -> Self {
+        Self { count: self.count + 1, chain: fold(self.chain, &note) }
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(super) enum Command {
+    Vault(vault::Command),
+    /// It counts only if PBFT has ordered it, so a lying leader cannot forge one.
+    Note(u64),
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(super) enum Response {
+    Vault(vault::Response),
+    Noted(Notes),
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) enum Query {
+    Vault(vault::Query),
+    Notes,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) enum Found {
+    Vault(vault::Found),
+    Notes(Notes),
+}
+
+impl StateMachine for Books {
+    type Command = Command;
+    type Response = Response;
+
+    const MEASURES_TIME: bool = true;
+
+    fn apply(&mut self, at: Position, command: &Command) -> Response {
+        match command {
+            Command::Vault(command) => Response::Vault(self.vault.apply(at, command)),
+            Command::Note(note) => {
+                if at.entry.term == Term::of_epoch(at.entry.term.epoch()) {
+                    self.notes = self.notes.and(*note);
+                }
+                Response::Noted(self.notes)
+            }
+        }
+    }
+
+    fn leader_changed(&mut self, at: Position) {
+        self.vault.leader_changed(at);
+    }
+
+    fn due(&self) -> Option<(Stamp, Command)> {
+        self.vault.due().map(|(stamp, command)| (stamp, Command::Vault(command)))
+    }
+
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        (self.notes.count, self.notes.chain).encode(sink)?;
+        self.vault.snapshot(sink)
+    }
+
+    fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
+        let (count, chain) = Codec::decode(&mut bytes)?;
+        self.vault.restore(bytes)?;
+        self.notes = Notes { count, chain };
+        Ok(())
+    }
+}
+
+impl Service for Books {
+    type Query = Query;
+    type Answer = Found;
+
+    fn answer(&self, query: &Query) -> Found {
+        match query {
+            Query::Vault(query) => Found::Vault(self.vault.find(query)),
+            Query::Notes => Found::Notes(self.notes),
+        }
+    }
+}
+
+/// Gives enums the encoding that they have in frames.
+macro_rules! codec_by_serde {
+    ($($name:ty),*) => {$(
+        impl Codec for $name {
+            fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+                sink.put(&postcard::to_stdvec(self).map_err(|_| NoRoom)?)
+            }
+
+            fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+                let (value, rest) = postcard::take_from_bytes(bytes).map_err(|_| Malformed)?;
+                *bytes = rest;
+                Ok(value)
+            }
+        }
+    )*};
+}
+
+codec_by_serde!(Command, Response);
