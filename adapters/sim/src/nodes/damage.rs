@@ -5,11 +5,16 @@ use super::marks::{Mark, ServerMark};
 use super::node::{Damage, Node};
 use super::platform::DataFolder;
 use super::site::{Site, self_name};
-use crate::swarm::oracle::{Verdict, ensure};
+use crate::swarm::oracle::{Verdict, Violation, ensure};
 use quorate::id::Index;
+use quorate::raft::Raft;
 
 /// How long the others need to refuse a node that has started, in microseconds.
 const REFUSAL: u64 = 500_000;
+/// How long a leader needs to note what its followers have, and how long the nodes of a cluster need, even after a partition.
+const NOTED: (u64, u64) = (300_000, 3_000_000);
+/// A copy that lacks so many writes and syncs lacks more records than a start adds.
+const OUTDATED: u64 = 64;
 
 impl Site {
     /// Makes a copy of the data folder of a node that runs.
@@ -18,6 +23,7 @@ impl Site {
         let is_noticed = self.settings.kind.is_signed() || self.rng.below(3) == 0;
         let node = &mut self.nodes[at];
         if node.process.is_some() {
+            node.backed_up = node.raft().map_or(Index::ZERO, |it| it.log().last().index);
             node.backup = Some(node.data.copy(is_noticed));
             self.log(|| format!("{} is backed up (noticed: {is_noticed})", self_name(at)));
         }
@@ -36,10 +42,24 @@ impl Site {
         // Only a member that runs and knows what this node acknowledged can refuse an older copy that the platform does not notice:
         // all of them, or the leader if the node starts at once.
         let is_refused = is_whole || self.follows_a_leader(at);
-        let backup = self.nodes[at].backup.take().filter(|it| is_refused || it.is_copy());
-        let damage = match (self.rng.below(3), backup) {
+        let backup = self.nodes[at].backup.take_if(|it| is_refused || it.is_copy());
+        if backup.is_none() && self.rng.below(8) > 0 {
+            // An older copy is harder to refuse than an empty folder, so most damage waits for one.
+            if self.nodes[at].backup.is_none() {
+                self.back_up(at);
+            }
+            return Ok(());
+        }
+        let mut is_known = false;
+        let damage = match (self.rng.below(4), backup) {
             (0, Some(_)) if kind == Kind::Raft => Damage::Copied,
-            (_, Some(backup)) => {
+            (choice, Some(backup)) => {
+                if !backup.is_copy() && (choice > 1 || kind == Kind::Cluster) {
+                    is_known = self.let_others_note(at, &backup)?;
+                    if !is_known {
+                        return Ok(());
+                    }
+                }
                 self.stop(at, false);
                 self.nodes[at].data = backup;
                 Damage::RolledBack
@@ -62,15 +82,40 @@ impl Site {
             Damage::RolledBack if self.nodes[at].data.is_copy() => {
                 self.marks.note(ServerMark::NoticedCopy);
             }
-            Damage::RolledBack if !is_whole || kind == Kind::Cluster => {
+            Damage::RolledBack if !is_whole || is_known => {
                 (self.nodes[at].absent_until, self.nodes[at].hangs_until) = (0, 0);
+                let leader =
+                    self.leader_of(self.nodes[at].group).map(|it| (it.config().me, it.term()));
                 self.start(at)?;
                 self.run(REFUSAL)?;
+                let follows = self.nodes[at].raft().and_then(|it| Some((it.leader()?, it.term())));
+                ensure(!is_known || follows.is_none() || follows != leader, "N4", || {
+                    format!("{} takes part with an older copy of its data", self_name(at))
+                })?;
+                self.marks.note_times(ServerMark::CopyKeptOut, is_known.into());
             }
             Damage::Copied => return self.run_copy(at),
             _ => {}
         }
         Ok(())
+    }
+
+    /// Lets time pass without a fault. Returns whether the leader must know by then that a node has had more than this copy.
+    fn let_others_note(&mut self, at: usize, backup: &DataFolder) -> Result<bool, Violation> {
+        let (node, group) = (&self.nodes[at], self.nodes[at].group);
+        let Some((leader, own)) = self.leader_of(group).zip(node.raft()) else { return Ok(false) };
+        let term = leader.term();
+        if self.settings.kind == Kind::Cluster {
+            let is_older = node.data.operations() > backup.operations() + OUTDATED;
+            self.run(NOTED.1)?;
+            return Ok(is_older && self.is_whole(group));
+        }
+        let matched = leader.peers().find(|it| it.0 == own.config().me).map(|it| it.1.matched);
+        let is_older =
+            matched.is_some_and(|it| it > node.backed_up && leader.log().term_at(it) == Some(term));
+        self.run(NOTED.0)?;
+        let stays = self.leader_of(group).is_some_and(|it| it.term() == term);
+        Ok(is_older && stays && self.tolerates_damage(at) && self.follows_a_leader(at))
     }
 
     /// Starts a second machine with a copy of a node's data folder.
@@ -163,11 +208,14 @@ impl Site {
             })
     }
 
+    /// The newest leader of a group.
+    fn leader_of(&self, group: usize) -> Option<&Raft> {
+        let nodes = self.nodes.iter().filter(|it| it.group == group && !it.is_copy);
+        nodes.filter_map(Node::raft).filter(|it| it.leads()).max_by_key(|it| it.term())
+    }
+
     /// How far the leader of a group has committed.
     pub(super) fn commit_of(&self, group: usize) -> Option<Index> {
-        let nodes = self.nodes.iter().filter(|it| it.group == group && !it.is_copy);
-        let rafts = nodes.filter_map(Node::raft);
-        let leader = rafts.filter(|it| it.leads()).max_by_key(|it| it.term())?;
-        Some(leader.commit())
+        self.leader_of(group).map(Raft::commit)
     }
 }

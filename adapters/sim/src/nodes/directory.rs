@@ -2,7 +2,7 @@
 
 use super::lines::Who;
 use super::marks::{Mark, ServerMark};
-use super::site::Site;
+use super::site::{Site, self_name};
 use crate::swarm::oracle::{Verdict, ensure};
 use quorate::id::{ClientId, GroupId, NodeId};
 use quorate::replica;
@@ -79,17 +79,35 @@ impl Site {
     pub(super) fn directory_reply(&mut self, reply: Reply<Response, Answer>) -> Verdict {
         let is_awaited = reply.number == self.directory.done + 1;
         let (ReplyBody::Done(response), true) = (reply.body, is_awaited) else { return Ok(()) };
+        ensure(response == Response::Done { changed: 1 }, "N3", || {
+            format!("the directory answers {response:?} to {:?}", self.directory.waiting.front())
+        })?;
+        self.finish_change()
+    }
+
+    /// A node says that it takes the place of one that lost its data. The operator needs no answer then, and would get none: the
+    /// cluster refuses to replace a node that runs, even if the request is only repeated.
+    pub(super) fn took_place(&mut self, at: usize) -> Verdict {
+        self.marks.note(ServerMark::TookPlace);
+        ensure(self.directory.replaced == Some(at), "N4", || {
+            format!("{} takes another place, although nobody has replaced it", self_name(at))
+        })?;
+        if let Some(Command::Replace(_)) = self.directory.waiting.front() {
+            self.finish_change()?;
+        }
+        self.start(at)
+    }
+
+    fn finish_change(&mut self) -> Verdict {
         let command = self.directory.waiting.pop_front();
         self.directory.done += 1;
-        self.log(|| format!("the directory answers {response:?} to {command:?}"));
+        self.log(|| format!("the directory has performed {command:?}"));
         self.marks.note(ServerMark::DirectoryChanged);
-        if let (Some(Command::Replace(_)), Some(at)) = (command, self.directory.replaced) {
-            (self.nodes[at].damage, self.nodes[at].backup) = (None, None);
-            self.marks.hit(Mark::Replaced);
-            self.start(at)?;
-        }
-        ensure(response == Response::Done { changed: 1 }, "N3", || {
-            format!("the directory answers {response:?} to {command:?}")
-        })
+        let (Some(Command::Replace(_)), Some(at)) = (command, self.directory.replaced) else {
+            return Ok(());
+        };
+        (self.nodes[at].damage, self.nodes[at].backup) = (None, None);
+        self.marks.hit(Mark::Replaced);
+        self.start(at)
     }
 }

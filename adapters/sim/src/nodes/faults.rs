@@ -15,6 +15,7 @@ const CLOCK_ERROR: i64 = 100_000;
 enum Fault {
     Kill,
     LosePower,
+    LosePowerAtStart,
     AskToStop,
     Freeze,
     StayAway,
@@ -23,8 +24,10 @@ enum Fault {
     Reconnect,
     Reset,
     ReadSlowly,
+    Crowd,
     HangDisk,
     FillDisk,
+    FailSync,
     SetClock,
     SetClocksForward,
     Move,
@@ -35,9 +38,10 @@ enum Fault {
 }
 
 /// Each fault with its weight.
-const FAULTS: [(Fault, u64); 19] = [
+const FAULTS: [(Fault, u64); 22] = [
     (Fault::Kill, 6),
     (Fault::LosePower, 8),
+    (Fault::LosePowerAtStart, 8),
     (Fault::AskToStop, 3),
     (Fault::Freeze, 2),
     (Fault::StayAway, 1),
@@ -46,8 +50,10 @@ const FAULTS: [(Fault, u64); 19] = [
     (Fault::Reconnect, 8),
     (Fault::Reset, 16),
     (Fault::ReadSlowly, 2),
+    (Fault::Crowd, 1),
     (Fault::HangDisk, 3),
     (Fault::FillDisk, 2),
+    (Fault::FailSync, 1),
     (Fault::SetClock, 8),
     (Fault::SetClocksForward, 8),
     (Fault::Move, 8),
@@ -62,7 +68,8 @@ impl Kind {
     const fn span(self) -> u64 {
         match self {
             Self::Raft => 40 * SECOND,
-            Self::Hybrid | Self::Council => 15 * SECOND,
+            Self::Hybrid => 12 * SECOND,
+            Self::Council => 15 * SECOND,
             Self::Cluster => 25 * SECOND,
         }
     }
@@ -112,9 +119,9 @@ impl Site {
         match self.rng.below(60) {
             0 if node.is_misconfigured => self.correct(at),
             1..=4 if !node.is_misconfigured => return self.start(at),
-            5..=8 if node.data.fills_up() => {
-                node.data.set_room(None);
-                self.log(|| format!("the disk of {} has room again", self_name(at)));
+            5..=8 if node.data.is_faulty() => {
+                node.data.mend();
+                self.log(|| format!("the disk of {} works again", self_name(at)));
             }
             _ => {}
         }
@@ -127,6 +134,7 @@ impl Site {
         match fault {
             Fault::Kill => self.stop(at, false),
             Fault::LosePower => self.stop(at, true),
+            Fault::LosePowerAtStart => self.lose_power_at_start(at),
             Fault::AskToStop => self.ask_to_stop(at),
             Fault::Freeze => {
                 self.nodes[at].frozen_until = until;
@@ -151,6 +159,7 @@ impl Site {
             }
             Fault::Reset => self.reset_any(),
             Fault::ReadSlowly => self.read_slowly(at, GROUP),
+            Fault::Crowd => self.crowd(at, GROUP),
             Fault::HangDisk => {
                 self.nodes[at].hangs_until = self.nodes[at].hangs_until.max(until);
                 self.log(|| format!("the jobs of {name} hang for {} ms", span / 1_000));
@@ -160,6 +169,12 @@ impl Site {
                 node.data.set_room(Some(self.rng.below(4) * self.rng.below(8_000)));
                 node.process.iter_mut().for_each(|it| it.may_fail = true);
                 self.log(|| format!("the disk of {name} fills up"));
+            }
+            Fault::FailSync => {
+                let node = &mut self.nodes[at];
+                node.data.fail_syncs(&mut self.rng);
+                node.process.iter_mut().for_each(|it| it.may_fail = true);
+                self.log(|| format!("a sync of {name} will fail"));
             }
             Fault::SetClock => {
                 let error = self.rng.below(2 * CLOCK_ERROR as u64) as i64 - CLOCK_ERROR;
@@ -179,6 +194,19 @@ impl Site {
     pub(super) fn replace_damaged(&mut self) {
         if let Some(at) = self.damaged().filter(|_| !self.is_operating()) {
             self.replace(at);
+        }
+    }
+
+    /// A machine loses power while its node recovers.
+    fn lose_power_at_start(&mut self, at: usize) {
+        let data = self.nodes[at].data.clone();
+        if self.nodes[at].process.is_none() && !self.operator.works_on(at) {
+            data.lose_power_during(&mut self.rng);
+            if self.open(at).is_err() {
+                self.marks.note(ServerMark::StartInterrupted);
+            }
+            data.lose_power(&mut self.rng);
+            self.log(|| format!("{} loses power while it starts", self_name(at)));
         }
     }
 

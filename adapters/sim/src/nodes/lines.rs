@@ -20,6 +20,8 @@ const OFFICE: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 255, 255, 255));
 const PATIENCE: u64 = 2_000_000;
 /// The window of a slow reader in bytes, and how many requests it sends. Their replies do not fit.
 const SLOW: (usize, u64) = (256, 40);
+/// How many connections of others a process can hold, and how many strangers come at once.
+pub(super) const FILES: usize = 32;
 
 /// Whose connection it is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -35,6 +37,14 @@ pub(super) enum Who {
     Directory,
     /// A client that reads nothing. On a port with signatures it also sends nothing.
     SlowReader,
+    /// One of a crowd that connects and says nothing.
+    Stranger(usize),
+}
+
+impl Who {
+    const fn reads(self) -> bool {
+        !matches!(self, Self::SlowReader | Self::Stranger(_))
+    }
 }
 
 pub(super) struct Line {
@@ -90,14 +100,19 @@ impl Site {
             self.hang_up(number);
         }
         let (address, kind) = (self.nodes[at].address, self.settings.kind);
-        let is_signed = matches!(who, Who::Signer(_)) || kind == super::Kind::Council;
+        let is_signed = match who {
+            Who::Signer(_) => true,
+            Who::Stranger(nth) => nth % 2 == 0,
+            _ => kind == super::Kind::Council,
+        };
         let to = if is_signed { kind.signed_port(address) } else { address };
         let is_near = self.settings.has_near_clients || who == Who::Counter;
         let window = if who == Who::SlowReader { SLOW.0 } else { self.settings.window };
         let ends = (if is_near { to.ip() } else { OFFICE }, to);
         let number = self.dial(Owner::Line, ends, Some(at), window).connection;
         let first = if who == Who::Inquirer { FirstFrame::Inquiry } else { FirstFrame::Client };
-        let unsent = if is_signed { Vec::new() } else { encoded(Kind::Hello, group, &first) };
+        let is_silent = is_signed || matches!(who, Who::Stranger(_));
+        let unsent = if is_silent { Vec::new() } else { encoded(Kind::Hello, group, &first) };
         let (opened, unread) = (self.now, Vec::new());
         self.lines
             .insert(number, Line { who, at, group, opened, is_greeted: false, unsent, unread });
@@ -145,7 +160,7 @@ impl Site {
     pub(super) fn serve_line(&mut self, number: u64) -> Verdict {
         let Some(&Line { who, at, group, .. }) = self.lines.get(&number) else { return Ok(()) };
         let mut bytes = Vec::new();
-        let is_open = who == Who::SlowReader || {
+        let is_open = !who.reads() || {
             let read = self.with_socket(End::dialing(number), |it| it.read_to_end(&mut bytes));
             matches!(read, Some(Err(error)) if error.kind() == ErrorKind::WouldBlock)
         };
@@ -154,6 +169,9 @@ impl Site {
             && let Some(head) = line.unread.first_chunk::<HEAD>()
         {
             let kind = if line.is_greeted { Kind::Reply } else { Kind::Hello };
+            // A node with many groups that has no room answers before it knows the group.
+            let is_for_none = !line.is_greeted && head.ends_with(&[0; 8]);
+            let group = if is_for_none { GroupId::ZERO } else { group };
             let length = frame::read_head(head, kind, group).map_err(|it| garbled(at, &it))?;
             if line.unread.len() < length {
                 break;
@@ -180,6 +198,7 @@ impl Site {
                 let hello = encoded(Kind::Hello, heard.group, &hello);
                 self.lines.entry(number).and_modify(|it| drop(it.unsent.splice(..0, hello)));
             }
+            (Who::Inquirer, _) if heard.value() == Ok(Welcome::Full) => {}
             (Who::Inquirer, _) => self.inquired(heard.at, heard.value()?),
             (_, Kind::Hello) => drop(heard.value::<Welcome>()?),
             (Who::Client(caller), _) => self.reply(caller, heard.at, heard.value()?)?,
@@ -187,7 +206,7 @@ impl Site {
             (Who::Counter, _) => self.counted(heard.at, heard.value()?)?,
             (Who::Operator, _) => self.operator.hear(heard.value()?),
             (Who::Directory, _) => self.directory_reply(heard.value()?)?,
-            (Who::SlowReader, _) => {}
+            (Who::SlowReader | Who::Stranger(_), _) => {}
         }
         Ok(())
     }
@@ -195,20 +214,36 @@ impl Site {
     /// Connects a client that reads nothing.
     pub(super) fn read_slowly(&mut self, at: usize, group: GroupId) {
         self.line(Who::SlowReader, at, group);
-        for number in
-            (1..=SLOW.1).filter(|_| self.settings.kind != super::Kind::Council).collect::<Vec<_>>()
-        {
-            self.ask(Who::SlowReader, at, group, &Request::<(), ()> { number, ask: Ask::Status });
+        if self.settings.kind != super::Kind::Council {
+            for number in 1..=SLOW.1 {
+                self.ask(
+                    Who::SlowReader,
+                    at,
+                    group,
+                    &Request::<(), ()> { number, ask: Ask::Status },
+                );
+            }
         }
     }
 
-    /// Removes the slow readers whose connection has ended.
-    pub(super) fn watch_slow_readers(&mut self) {
-        let slow = self.lines.iter().filter(|it| it.1.who == Who::SlowReader);
-        for (number, at) in Vec::from_iter(slow.map(|(number, line)| (*number, line.at))) {
+    /// Takes all connections that a node has room for, and says nothing.
+    pub(super) fn crowd(&mut self, at: usize, group: GroupId) {
+        for nth in 0..FILES {
+            self.line(Who::Stranger(nth), at, group);
+        }
+    }
+
+    /// Removes the peers that read nothing and whose connection has ended.
+    pub(super) fn watch_idlers(&mut self) {
+        let idle = self.lines.iter().filter(|it| !it.1.who.reads());
+        for (number, who, at) in Vec::from_iter(idle.map(|(number, it)| (*number, it.who, it.at))) {
             let Some(connection) = self.connections.get(&number) else { continue };
-            if connection.is_dismissed() && self.nodes[at].process.is_some() {
-                self.marks.note(ServerMark::SlowReaderDropped);
+            let has_run = self.nodes[at].process.as_ref().is_some_and(|it| it.number < number);
+            if connection.is_dismissed() && has_run {
+                self.marks.note(match who {
+                    Who::SlowReader => ServerMark::SlowReaderDropped,
+                    _ => ServerMark::StrangerDropped,
+                });
             }
             if connection.is_dismissed() || connection.has_failed() {
                 self.hang_up(number);
@@ -216,8 +251,8 @@ impl Site {
         }
     }
 
-    /// The node that has not closed the connection of a slow reader.
-    pub(super) fn keeps_slow_reader(&self) -> Option<usize> {
-        self.lines.values().find(|it| it.who == Who::SlowReader).map(|it| it.at)
+    /// Whether a node has not closed the connection of such a peer.
+    pub(super) fn keeps_idler(&self, at: usize) -> bool {
+        self.lines.values().any(|it| !it.who.reads() && it.at == at)
     }
 }

@@ -9,7 +9,7 @@
 //! | N1 | a scope has at most one holder at a time |
 //! | N2 | a token is granted to one client |
 //! | N3 | the history of the registers is linearizable: no answered write is lost |
-//! | N4 | a node ends by itself only if its data folder or its configuration file is wrong, or its disk is full |
+//! | N4 | a node ends by itself only if its data folder or its configuration file is wrong, or its disk is full or fails; it takes no part with data that the others know to be older |
 //! | N5 | nodes understand each other, their disks work, and they pause between their steps |
 //! | N6 | after the faults have ended and the operator has replaced damaged nodes, every group works again |
 //! | N7 | signed requests take effect in one order that fits their answers, and only a liar is accused |

@@ -30,8 +30,9 @@ pub(super) struct Node {
     pub(super) address: SocketAddr,
     pub(super) file: File,
     pub(super) data: DataFolder,
-    /// An older copy of its data folder.
+    /// An older copy of its data folder, and where its log ended then.
     pub(super) backup: Option<DataFolder>,
+    pub(super) backed_up: Index,
     pub(super) clocks: Clocks,
     pub(super) process: Option<Process>,
     /// The incarnation of a Raft node, since it first ran with this data folder.
@@ -64,6 +65,7 @@ impl Node {
             file,
             data: DataFolder::default(),
             backup: None,
+            backed_up: Index::ZERO,
             clocks: Clocks::starting_at(1),
             process: None,
             incarnation: None,

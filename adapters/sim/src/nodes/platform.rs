@@ -1,6 +1,7 @@
 //! What a server sees of its simulated machine: a tree of disks, names, keys and random numbers.
 
 use super::Kind;
+use super::lines::FILES;
 use crate::disk::SimDisk;
 use quorate::limits::Limits;
 use quorate::rng::Rng;
@@ -50,6 +51,8 @@ struct Tree {
     is_copy: bool,
     /// How many bytes could be written to each folder when the disk began to fill up.
     room: Option<u64>,
+    /// Whether syncs may fail.
+    fails: bool,
 }
 
 impl DataFolder {
@@ -58,14 +61,19 @@ impl DataFolder {
     pub(super) fn copy(&self, is_noticed: bool) -> Self {
         let tree = locked(&self.0);
         let folders = tree.folders.iter().map(|(path, disk)| (path.clone(), disk.fork())).collect();
-        let copy = Tree { folders, is_copy: is_noticed || tree.is_copy, room: None };
+        let copy = Tree { folders, is_copy: is_noticed || tree.is_copy, ..Tree::default() };
         let copy = Self(Arc::new(Mutex::new(copy)));
-        copy.set_room(None);
+        copy.mend();
         copy
     }
 
     pub(super) fn is_copy(&self) -> bool {
         locked(&self.0).is_copy
+    }
+
+    /// How many writes, syncs and changes of names it has seen.
+    pub(super) fn operations(&self) -> u64 {
+        locked(&self.0).folders.values().map(SimDisk::operations).sum()
     }
 
     /// The power will fail at one of the next changes of each disk.
@@ -85,8 +93,24 @@ impl DataFolder {
         tree.folders.values().for_each(|disk| disk.set_room(bytes));
     }
 
-    pub(super) fn fills_up(&self) -> bool {
-        locked(&self.0).room.is_some()
+    /// One of the next syncs in each folder fails, and loses its writes.
+    pub(super) fn fail_syncs(&self, rng: &mut Rng) {
+        let mut tree = locked(&self.0);
+        tree.fails = true;
+        tree.folders.values().for_each(|disk| disk.fail_sync_at(rng.below(8)));
+    }
+
+    /// Makes all writes and syncs succeed again.
+    pub(super) fn mend(&self) {
+        self.set_room(None);
+        let mut tree = locked(&self.0);
+        tree.fails = false;
+        tree.folders.values().for_each(SimDisk::mend_syncs);
+    }
+
+    pub(super) fn is_faulty(&self) -> bool {
+        let tree = locked(&self.0);
+        tree.room.is_some() || tree.fails
     }
 
     pub(super) fn disk(&self, path: &Path) -> SimDisk {
@@ -151,6 +175,10 @@ impl Platform for Computer {
 
     fn accept_copy(&self, _: &Path) {
         locked(&self.data.0).is_copy = false;
+    }
+
+    fn connections(&self) -> usize {
+        FILES
     }
 
     fn segment_bytes(&self, _: u64) -> u64 {

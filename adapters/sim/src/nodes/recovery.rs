@@ -53,7 +53,7 @@ impl Site {
         for at in 0..self.nodes.len() {
             let node = &mut self.nodes[at];
             (node.absent_until, node.frozen_until, node.hangs_until) = (0, 0, 0);
-            node.data.set_room(None);
+            node.data.mend();
             if node.is_copy { self.switch_off(at) } else { self.correct(at) }
         }
     }
@@ -90,7 +90,7 @@ impl Site {
             format!("has applied {applied:?} of {committed:?}")
         } else if self.settings.kind.is_signed() && !self.signers.executing.contains(&at) {
             "executes no signed request".to_owned()
-        } else if self.keeps_slow_reader() == Some(at) {
+        } else if self.keeps_idler(at) {
             "keeps the connection of a client that reads nothing".to_owned()
         } else {
             return None;

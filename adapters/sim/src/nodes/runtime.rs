@@ -41,7 +41,7 @@ pub(super) struct Process {
     /// When it takes its next step.
     pub(super) step_at: u64,
     spins: u32,
-    /// Whether it was asked to stop, and whether its disk has been full.
+    /// Whether it was asked to stop, and whether its disk has been full or faulty.
     pub(super) must_stop: bool,
     pub(super) may_fail: bool,
     /// Whether all civil clocks were set forward before it appended its first entry. It cannot notice that.
@@ -94,7 +94,7 @@ impl Site {
         if node.process.is_some() || is_away || self.operator.works_on(at) {
             return Ok(());
         }
-        let (number, may_fail) = (self.number(), self.nodes[at].data.fills_up());
+        let (number, may_fail) = (self.number(), self.nodes[at].data.is_faulty());
         let (server, listeners) = match self.open(at) {
             Ok(opened) => opened,
             Err(why) => return self.ended(at, why, may_fail),
@@ -161,12 +161,11 @@ impl Site {
         node.ended = Some(why.clone());
         ensure(!why.contains("panicked"), "N4", || format!("{name} ends: {why}"))?;
         if why == HAS_MOVED {
-            self.marks.note(ServerMark::TookPlace);
-            return self.start(at);
+            return self.took_place(at);
         }
         let is_of_disk = why.ends_with(&Stopped::from(DiskFailed(String::new())).0);
         if may_fail {
-            self.marks.note(ServerMark::DiskWasFull);
+            self.marks.note(ServerMark::DiskFailed);
         } else if is_of_disk {
             return Err(Violation {
                 oracle: "N5",

@@ -202,7 +202,7 @@ impl Site {
     pub(super) fn act(&mut self, is_eager: bool) -> Verdict {
         self.operate()?;
         self.change_directory();
-        self.watch_slow_readers();
+        self.watch_idlers();
         for caller in 0..self.callers.all.len() {
             if self.callers.all[caller].process.is_idle() && (is_eager || self.rng.below(3) > 0) {
                 self.call_at_random(caller)?;
