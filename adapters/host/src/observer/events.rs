@@ -167,6 +167,7 @@ impl EventLog {
                 (Level::Info, text)
             }
             Event::LogLost { by, matched } => {
+                self.is_due(now, (Some(by), counter), 1)?;
                 let text = format!(
                     "{} no longer has all log entries up to {matched}, which it had acknowledged: it has lost its disk; \
                      run `quorate replace` there",
