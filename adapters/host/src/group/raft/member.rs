@@ -225,22 +225,28 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
         frame.map(|it| self.host.reply(*connection, it)).is_some()
     }
 
-    /// Records how much the followers have stored, and returns this node's address if others reach it at another
-    /// one than the roster says.
-    fn update_record(&mut self, now: Now) -> Option<Event<S>> {
-        let raft = self.driver.replica().raft();
-        if !raft.leads() || now.mono < self.record_at {
-            return None;
-        }
-        self.record_at = now.mono.after(RECORD);
-        let book = self.driver.book();
+    /// Records how much the followers have stored, if this node leads. Call it before a handshake, so that a copy of a follower is
+    /// refused even if it lacks only the last entry that the follower has acknowledged.
+    pub(crate) fn note_stored(&mut self) {
+        let (raft, book) = (self.driver.replica().raft(), self.driver.book());
         let stored = raft.peers().filter_map(|(slot, peer)| {
             let entry = book.entry(slot)?;
             let id = MemberId { node: entry.node, incarnation: entry.incarnation? };
             Some((id, EntryId::new(raft.log().term_at(peer.matched)?, peer.matched)))
         });
-        let mut record = self.host.record();
-        record.stored(stored);
+        if raft.leads() {
+            self.host.record().stored(stored);
+        }
+    }
+
+    /// Updates the record from time to time, and returns this node's address if others reach it at another one than the roster says.
+    fn update_record(&mut self, now: Now) -> Option<Event<S>> {
+        if !self.driver.replica().raft().leads() || now.mono < self.record_at {
+            return None;
+        }
+        self.record_at = now.mono.after(RECORD);
+        self.note_stored();
+        let (book, mut record) = (self.driver.book(), self.host.record());
         let (_, member) = self.driver.replica().roster().find(book.me())?;
         let address = record.take_own_address()?;
         (member.address != address).then(|| Event::Introduced(book.slot(), book.me(), address))

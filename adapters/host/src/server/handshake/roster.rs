@@ -46,7 +46,14 @@ impl Door<'_> {
     ) {
         let read = frames.iter().try_for_each(|(_, body)| {
             match peer {
-                Peer::Stranger => events.extend(self.admit(io, id, &frame::decode(body)?)?),
+                Peer::Stranger => {
+                    let admitted = self.admit(io, id, &frame::decode(body)?)?;
+                    if let Some(Event::Introduced(slot, ..)) = admitted {
+                        // An earlier run may acknowledge entries in these messages that this run lacks.
+                        events.retain(|it| !matches!(it, Event::Member(from, _) if *from == slot));
+                    }
+                    events.extend(admitted);
+                }
                 Peer::Client(role) => {
                     let request = frame::decode(body)?;
                     match Role::refuse::<S>(role, self.group, &request) {

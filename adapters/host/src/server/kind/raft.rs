@@ -7,6 +7,7 @@ use crate::group::degraded::Degradable;
 use crate::group::raft::driver::{self, Core};
 use crate::group::raft::member::{Inbox, Member};
 use crate::group::raft::outputs::{self, Outputs};
+use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
 use crate::server::disks::Durable;
 use crate::server::handshake::roster::{Door, Roster};
@@ -31,6 +32,9 @@ pub(super) fn take<S: Service, M: Core<S>>(
 ) {
     match event {
         Event::Frames(id, peer, frames) => {
+            if matches!(peer, Peer::Stranger) {
+                member.note_stored();
+            }
             let (book, record) = (member.driver.book(), &mut member.host.record);
             Door { group, book, record, accepts_members }.receive(
                 io,
@@ -136,6 +140,7 @@ impl<S: Service> Node for RaftNode<S> {
     }
 
     fn greet(&mut self, io: &mut Io, attempt: Attempt, greeting: Greeting<'_>) -> Verdict {
+        self.member.note_stored();
         self.roster.greet(
             io,
             (self.member.driver.book(), &mut self.member.host.record),
