@@ -58,24 +58,78 @@ fn detects_violations_by_members_that_lose_their_disks() {
 }
 
 mod nodes {
-    use quorate_sim::nodes::marks::{Mark, Marks};
-    use quorate_sim::nodes::run;
+    use quorate_sim::nodes::marks::{Mark, Marks, ServerMark};
+    use quorate_sim::nodes::{Kind, run, run_kind};
 
-    #[test]
-    fn some_seeds_violate_no_guarantee() {
-        let mut marks = Marks::default();
-        for seed in 0..8 {
-            let report = run(seed, false);
-            assert_eq!(report.violation, None, "{seed}");
+    /// Runs seeds of a kind until they have met all these situations.
+    fn meets(kind: Kind, wanted: &[Mark], of_servers: &[ServerMark]) {
+        let (mut marks, mut missing) = (Marks::default(), Vec::new());
+        for seed in 0..200 {
+            let report = run_kind(seed, kind, false);
+            assert_eq!(report.violation, None, "seed {seed} of {kind}");
             marks.add(&report.marks);
+            assert_eq!(marks.count(Mark::Healed), seed + 1);
+            let wanted = wanted.iter().filter(|it| marks.count(**it) == 0);
+            let of_servers = of_servers.iter().filter(|it| marks.count_of(**it) == 0);
+            missing = wanted.map(|it| format!("{it:?}")).collect();
+            missing.extend(of_servers.map(|it| format!("{it:?}")));
+            if missing.is_empty() {
+                break;
+            }
         }
-        assert_eq!(marks.count(Mark::Healed), 8);
+        assert!(missing.is_empty(), "no run of {kind} meets {missing:?}");
     }
 
     #[test]
-    fn a_seed_always_gives_the_same_run() {
-        let run = |seed| run(seed, false);
-        assert_eq!((run(3).events, run(3).hash), (run(3).events, run(3).hash));
+    fn raft_nodes_meet_every_fault_and_violate_no_guarantee() {
+        use {Mark::*, ServerMark::*};
+        let of_data = [Emptied, RolledBack, Copied, Refused, Replaced];
+        let of_addresses = [Moved, TookAddress, FoundElsewhere, WrongGroup, Misconfigured];
+        let usual = [Killed, LostPower, Parted, Granted, ClocksForward];
+        let of_processes = [StoppedInOrder, StartInterrupted, Frozen, Absent, Outage, Fetched];
+        let of_disks = [JobHung, DiskFailed, CopyKeptOut, NoticedCopy, CopyAccepted, ChangedAlone];
+        let of_network = [Reset, TimedOut, Blocked, SlowReaderDropped, StrangerDropped];
+        let of_servers = [&of_processes[..], &of_disks, &of_network].concat();
+        meets(Kind::Raft, &[of_data, of_addresses, usual].concat(), &of_servers);
+    }
+
+    #[test]
+    fn hybrid_nodes_meet_a_liar_and_violate_no_guarantee() {
+        use {Mark::*, ServerMark::*};
+        let of_servers = [Signed, Lied, ChangedAlone, NoticedCopy, JobHung];
+        meets(Kind::Hybrid, &[LostPower, Parted, Granted], &of_servers);
+    }
+
+    #[test]
+    fn council_members_meet_a_liar_and_violate_no_guarantee() {
+        use {Mark::*, ServerMark::*};
+        let of_servers = [Signed, Lied, Convicted, NoticedCopy, JobHung, DiskFailed];
+        meets(Kind::Council, &[LostPower, Parted], &of_servers);
+    }
+
+    #[test]
+    fn cluster_nodes_lose_their_data_and_violate_no_guarantee() {
+        use {Mark::*, ServerMark::*};
+        let of_servers = [DirectoryChanged, TookPlace, CopyKeptOut, NoticedCopy, DiskFailed];
+        meets(Kind::Cluster, &[LostPower, Granted, Emptied, RolledBack], &of_servers);
+    }
+
+    /// In these runs a follower acknowledges an entry just after its data folder was copied, and then the copy starts.
+    #[test]
+    fn a_leader_refuses_a_copy_that_lacks_the_last_acknowledged_entry() {
+        for seed in [0, 47, 60] {
+            let report = run_kind(seed, Kind::Raft, false);
+            assert_eq!(report.violation, None, "{seed}");
+            assert!(report.marks.count(Mark::Copied) + report.marks.count(Mark::RolledBack) > 0);
+        }
+    }
+
+    #[test]
+    fn a_seed_always_gives_the_same_run_with_or_without_its_story() {
+        for (seed, kind) in (0..).zip(Kind::ALL) {
+            let (first, second) = (run(seed, false), run(seed, true));
+            assert_eq!((first.kind, first.events, first.hash), (*kind, second.events, second.hash));
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! The runtime around a [`Server`]: it starts and stops the process, moves bytes, runs jobs, and keeps time.
 
+use super::Kind;
 use super::marks::{Mark, ServerMark};
 use super::platform::{Computer, resolved};
 use super::site::{Due, Site, self_name};
@@ -346,6 +347,11 @@ impl Site {
             self.marks.hit(Mark::FoundElsewhere);
         } else if line.contains("is a copy, and") {
             self.marks.note(ServerMark::CopyAccepted);
+        } else if line.contains("no longer has all log entries") {
+            // The leader of a Raft group knows what a follower has acknowledged when it accepts it. Other kinds know less.
+            ensure(self.settings.kind != Kind::Raft, "N4", || {
+                format!("a node with older data was accepted: {line}")
+            })?;
         } else if let Some((who, _)) = line.split_once(" is proved to lie") {
             self.marks.note(ServerMark::Convicted);
             let is_meant = |id: u64| {
