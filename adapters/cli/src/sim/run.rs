@@ -3,6 +3,7 @@
 use crate::threads::boxed;
 use crate::verdict::{Failure, conclude};
 use clap::{Args, ValueEnum};
+use quorate_sim::nodes::Kind;
 use quorate_sim::swarm::Shrunk;
 use quorate_sim::swarm::counts::Counts;
 use quorate_sim::swarm::marks::{Mark, Marks};
@@ -52,6 +53,9 @@ pub(crate) struct Run {
     /// With --machine group: how many members the group begins with, 4 to 10 [default: each seed chooses 4 to 7].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(4..=10))]
     pub(super) members: Option<u8>,
+    /// With --machine node: the kind of the nodes, which is raft, hybrid, council or cluster [default: the seeds take them in turn].
+    #[arg(long, value_parser = kind)]
+    pub(super) kind: Option<Kind>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
@@ -124,6 +128,10 @@ impl Machine {
     }
 }
 
+fn kind(name: &str) -> Result<Kind, &'static str> {
+    Kind::named(name).ok_or("write raft, hybrid, council or cluster")
+}
+
 pub(super) fn range(text: &str) -> Result<(u64, u64), String> {
     let advice = "write FIRST..END, such as 0..2000";
     let (first, end) = text.split_once("..").ok_or(advice)?;
@@ -158,6 +166,9 @@ impl Run {
     fn unsupported(&self) -> Option<&'static str> {
         if self.members.is_some() && self.machine != Machine::Group {
             return Some("--members");
+        }
+        if self.kind.is_some() && self.machine != Machine::Node {
+            return Some("--kind");
         }
         let asked = match self.machine {
             Machine::Raft | Machine::Replica => vec![("--liars", self.liars.is_some())],

@@ -11,7 +11,7 @@ use std::thread;
 use std::time::Instant;
 
 /// The result of a run.
-trait Report: Send {
+trait Report: Send + Sized {
     /// Counts situations.
     type Marks: Default;
 
@@ -23,6 +23,10 @@ trait Report: Send {
     fn story(&self) -> Option<&str>;
     /// The violated guarantee: its name, and what happened.
     fn violation(&self) -> Option<(&str, String)>;
+    /// What the last line says about the kinds of these runs.
+    fn kinds(_all: &[Self]) -> String {
+        String::new()
+    }
 }
 
 impl Report for nodes::Report {
@@ -44,7 +48,11 @@ impl Report for nodes::Report {
         self.story.as_deref()
     }
     fn violation(&self) -> Option<(&str, String)> {
-        self.violation.as_ref().map(|it| (it.oracle, it.to_string()))
+        self.violation.as_ref().map(|it| (it.oracle, format!("{it}\nkind        {}", self.kind)))
+    }
+    fn kinds(all: &[Self]) -> String {
+        let count = |kind| all.iter().filter(|it| it.kind == kind).count();
+        nodes::Kind::ALL.iter().map(|kind| format!(" {kind}={}", count(*kind))).collect()
     }
 }
 
@@ -124,7 +132,9 @@ impl Report for byzantine::Report {
 /// Runs the seeds of a machine, several at a time. The last line that it prints is the result.
 pub(super) fn run(asked: &Run) -> ExitCode {
     match asked.machine {
-        Machine::Node => run_with(asked, nodes::run),
+        Machine::Node => run_with(asked, |seed, story| {
+            nodes::run_kind(seed, asked.kind.unwrap_or(nodes::Kind::of(seed)), story)
+        }),
         Machine::Partition => run_with(asked, partition::run),
         Machine::Group => run_with(asked, |seed, story| match asked.members {
             Some(members) => hybrid::run_among(seed, members, asked.liars, story),
@@ -159,7 +169,7 @@ fn run_with<R: Report>(asked: &Run, run: impl Fn(u64, bool) -> R + Sync) -> Exit
     println!("events      {events} ({:.0} per CPU-second)", events as f64 / cpu);
     println!("cpu={cpu:.2} seconds, {seconds:.2} by the clock");
     println!("{}", R::lines(&marks, asked.machine));
-    println!("sim: ok seeds={} events={events} hash={hash:016x}", all.len());
+    println!("sim: ok seeds={} events={events} hash={hash:016x}{}", all.len(), R::kinds(&all));
     ExitCode::SUCCESS
 }
 
@@ -175,6 +185,7 @@ fn tell_failure(asked: &Run, seed: u64, oracle: &str, what: &str, story: &str) {
     }
     let flag = asked.liars.map_or(String::new(), |liars| format!(" --liars {liars}"));
     let flag = flag + &asked.members.map_or(String::new(), |it| format!(" --members {it}"));
+    let flag = flag + &asked.kind.map_or(String::new(), |it| format!(" --kind {it}"));
     let end = seed + 1;
     let replay = format!("quorate sim run --machine {machine} --seeds {seed}..{end}{flag}");
     println!("sim: failed seed={seed} oracle={oracle} replay: {replay}");

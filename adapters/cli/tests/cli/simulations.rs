@@ -15,6 +15,16 @@ fn the_last_line_of_seeds_without_a_violation_says_so() {
 }
 
 #[test]
+fn whole_nodes_of_each_kind_run_alike_in_two_processes() {
+    let last = |run: &str| quorate(run).done().lines().last().unwrap_or_default().to_owned();
+    let all = last("sim run --machine node --seeds 0..4");
+    assert!(all.ends_with(" raft=1 hybrid=1 council=1 cluster=1"), "{all}");
+    assert_eq!(all, last("sim run --machine node --seeds 0..4 --jobs 1"));
+    let one = last("sim run --machine node --kind cluster --seeds 0..1");
+    assert!(one.ends_with(" raft=0 hybrid=0 council=0 cluster=1"), "{one}");
+}
+
+#[test]
 fn story_prints_the_events_of_a_seed() {
     let story = quorate("sim run --seeds 4..5 --events 300 --story").done();
     assert!(story.contains(" writes ballot t1 for n"), "{story}");
@@ -28,6 +38,7 @@ fn an_option_without_effect_on_the_machine_is_refused() {
         ("--machine council --network wan", "--network"),
         ("--machine pbft --events 5", "--events"),
         ("--liars 2", "--liars"),
+        ("--kind raft", "--kind"),
     ] {
         let line = quorate(&format!("sim run --seeds 0..1 {flags}")).failed(2);
         assert!(line.starts_with(&format!("{named} cannot be used with ")), "{line}");
