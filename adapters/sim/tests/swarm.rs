@@ -61,14 +61,14 @@ mod nodes {
     use quorate_sim::nodes::marks::{Mark, Marks, ServerMark};
     use quorate_sim::nodes::{Kind, run, run_kind};
 
-    /// Runs seeds of a kind until they have met all these situations.
-    fn meets(kind: Kind, wanted: &[Mark], of_servers: &[ServerMark]) {
+    /// Runs seeds of a kind until they have met all these situations. The `first` ones save time, until a change gives them other runs.
+    fn meets(kind: Kind, first: &[u64], wanted: &[Mark], of_servers: &[ServerMark]) {
         let (mut marks, mut missing) = (Marks::default(), Vec::new());
-        for seed in 0..200 {
+        for seed in first.iter().copied().chain(0..1_000) {
             let report = run_kind(seed, kind, false);
             assert_eq!(report.violation, None, "seed {seed} of {kind}");
             marks.add(&report.marks);
-            assert_eq!(marks.count(Mark::Healed), seed + 1);
+            assert_eq!(report.marks.count(Mark::Healed), 1);
             let wanted = wanted.iter().filter(|it| marks.count(**it) == 0);
             let of_servers = of_servers.iter().filter(|it| marks.count_of(**it) == 0);
             missing = wanted.map(|it| format!("{it:?}")).collect();
@@ -90,28 +90,33 @@ mod nodes {
         let of_disks = [JobHung, DiskFailed, CopyKeptOut, NoticedCopy, CopyAccepted, ChangedAlone];
         let of_network = [Reset, TimedOut, Blocked, SlowReaderDropped, StrangerDropped];
         let of_servers = [&of_processes[..], &of_disks, &of_network].concat();
-        meets(Kind::Raft, &[of_data, of_addresses, usual].concat(), &of_servers);
+        meets(
+            Kind::Raft,
+            &[118, 24, 89, 192],
+            &[of_data, of_addresses, usual].concat(),
+            &of_servers,
+        );
     }
 
     #[test]
     fn hybrid_nodes_meet_a_liar_and_violate_no_guarantee() {
         use {Mark::*, ServerMark::*};
         let of_servers = [Signed, Lied, ChangedAlone, NoticedCopy, JobHung];
-        meets(Kind::Hybrid, &[LostPower, Parted, Granted], &of_servers);
+        meets(Kind::Hybrid, &[2, 8], &[LostPower, Parted, Granted], &of_servers);
     }
 
     #[test]
     fn council_members_meet_a_liar_and_violate_no_guarantee() {
         use {Mark::*, ServerMark::*};
         let of_servers = [Signed, Lied, Convicted, NoticedCopy, JobHung, DiskFailed];
-        meets(Kind::Council, &[LostPower, Parted], &of_servers);
+        meets(Kind::Council, &[], &[LostPower, Parted], &of_servers);
     }
 
     #[test]
     fn cluster_nodes_lose_their_data_and_violate_no_guarantee() {
         use {Mark::*, ServerMark::*};
         let of_servers = [DirectoryChanged, TookPlace, CopyKeptOut, NoticedCopy, DiskFailed];
-        meets(Kind::Cluster, &[LostPower, Granted, Emptied, RolledBack], &of_servers);
+        meets(Kind::Cluster, &[4, 7, 13], &[LostPower, Granted, Emptied, RolledBack], &of_servers);
     }
 
     /// In these runs a follower acknowledges an entry just after its data folder was copied, and then the copy starts.

@@ -68,7 +68,7 @@ impl Kind {
     const fn span(self) -> u64 {
         match self {
             Self::Raft => 40 * SECOND,
-            Self::Hybrid => 12 * SECOND,
+            Self::Hybrid => 10 * SECOND,
             Self::Council => 15 * SECOND,
             Self::Cluster => 25 * SECOND,
         }

@@ -102,7 +102,7 @@ impl Site {
         let is_council = self.settings.kind == Kind::Council;
         for signer in 0..self.signers.all.len() {
             let is_needed = is_eager && !self.signers.answered.contains(&signer);
-            let begins = is_needed || self.rng.below(if is_council { 24 } else { 96 }) == 0;
+            let begins = is_needed || self.rng.below(if is_council { 24 } else { 144 }) == 0;
             if !begins || self.signers.all[signer].asked.is_some() {
                 continue;
             }
