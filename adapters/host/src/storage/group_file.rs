@@ -1,6 +1,6 @@
 //! The file `group`: the identity of a group, and what a node remembers of the other members.
 
-use super::platform::read_file;
+use super::platform::{read_file, replace_file};
 use crate::disk::transient::repeat;
 use crate::disk::{self, Disk, RealDisk};
 use crate::wire::introduction::Run;
@@ -91,8 +91,8 @@ pub(crate) fn read_in(data: &Path) -> Option<Vec<u8>> {
     repeat(|| std::fs::read(data.join(FILE))).ok()
 }
 
-/// Replaces the content, without a sync. If that fails, the next start of the node knows less, which does no harm.
+/// Replaces the content durably, so that a loss of power takes neither the identity nor a refusal. If that fails, the former content
+/// stays.
 pub(crate) fn write(disk: &impl Disk, bytes: &[u8]) {
-    let written = disk.create(TEMPORARY, 0).and_then(|file| disk.write_at(&file, 0, bytes));
-    let _ = written.and_then(|()| disk.rename(TEMPORARY, FILE));
+    let _ = replace_file(disk, (FILE, TEMPORARY), bytes);
 }
