@@ -39,9 +39,10 @@ impl Site {
             Kind::Hybrid | Kind::Council => return self.try_copy(at),
             _ => return Ok(()),
         }
-        // Only a member that runs and knows what this node acknowledged can refuse an older copy that the platform does not notice:
-        // all of them, or the leader if the node starts at once.
-        let is_refused = is_whole || self.follows_a_leader(at);
+        // Only a member that runs and knows what this node acknowledged can refuse an older copy that the platform does not notice.
+        // So the node starts at once, and the leader has room for its connection.
+        let has_room = !(0..self.nodes.len()).any(|it| self.keeps_idler(it));
+        let is_refused = has_room && (is_whole || self.follows_a_leader(at));
         let backup = self.nodes[at].backup.take_if(|it| is_refused || it.is_copy());
         if backup.is_none() && self.rng.below(8) > 0 {
             // An older copy is harder to refuse than an empty folder, so most damage waits for one.
@@ -82,7 +83,9 @@ impl Site {
             Damage::RolledBack if self.nodes[at].data.is_copy() => {
                 self.marks.note(ServerMark::NoticedCopy);
             }
-            Damage::RolledBack if !is_whole || is_known => {
+            Damage::RolledBack => {
+                // With a former address of the leader it would meet only members that remember less.
+                self.correct(at);
                 (self.nodes[at].absent_until, self.nodes[at].hangs_until) = (0, 0);
                 let leader =
                     self.leader_of(self.nodes[at].group).map(|it| (it.config().me, it.term()));
@@ -95,7 +98,7 @@ impl Site {
                 self.marks.note_times(ServerMark::CopyKeptOut, is_known.into());
             }
             Damage::Copied => return self.run_copy(at),
-            _ => {}
+            Damage::Emptied => {}
         }
         Ok(())
     }
@@ -127,6 +130,7 @@ impl Site {
         (copy.data, copy.clocks) = (node.data.copy(is_noticed), node.clocks.clone());
         (copy.damage, copy.is_copy) = (Some(Damage::Copied), true);
         self.nodes.push(copy);
+        self.correct(self.nodes.len() - 1);
         self.start(self.nodes.len() - 1)
     }
 
