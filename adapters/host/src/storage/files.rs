@@ -129,6 +129,9 @@ where
     encode(replica, replica.image())
 }
 
+/// How many bytes an entry usually takes at most.
+const USUAL_ENTRY: usize = 64;
+
 fn encode<S>(replica: &Replica<S>, writes: impl Iterator<Item = Write>) -> Vec<u8>
 where
     S: StateMachine<Command: Serialize>,
@@ -140,7 +143,9 @@ where
     let writes: Vec<_> = writes.map(with_entries).collect();
     // Encoding cannot fail, because every type in a record can be encoded. An empty record would be refused
     // at the next start.
-    postcard::to_stdvec(&writes).unwrap_or_default()
+    let entries: usize = writes.iter().map(|(_, entries)| entries.len()).sum();
+    let mut record = Vec::with_capacity(entries.saturating_add(1).saturating_mul(USUAL_ENTRY));
+    crate::wire::frame::append(&writes, &mut record).map(|()| record).unwrap_or_default()
 }
 
 /// Saves a snapshot and removes the older ones: recovery needs only the newest.
