@@ -11,11 +11,10 @@ use quorate::id::{GroupId, Members, Slot};
 use quorate::raft::Message;
 use quorate::replica::Body;
 use quorate_host::config::hybrid::Config;
-use quorate_host::group::hybrid::Packet;
+use quorate_host::group::hybrid::{Packet, PacketRewriter};
 use quorate_host::signing::{Keys, Signer};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::MemberMessage;
-use quorate_std::hybrid::PacketRewriter;
 
 type Command = <State as StateMachine>::Command;
 

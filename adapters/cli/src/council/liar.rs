@@ -9,9 +9,8 @@ use crate::verdict::Failure;
 use quorate::id::{Members, Slot};
 use quorate::pbft::{Message, Phase, Value, Vote};
 use quorate_host::config::council::Config;
-use quorate_host::group::council::Packet;
+use quorate_host::group::council::{Packet, PacketRewriter};
 use quorate_host::signing::{Keys, Request, Signer, payload_digest};
-use quorate_std::council::PacketRewriter;
 use std::sync::Arc;
 
 /// What the member sends in place of each packet. It equivocates after this many correct votes.
