@@ -84,18 +84,13 @@ mod nodes {
     fn raft_nodes_meet_every_fault_and_violate_no_guarantee() {
         use {Mark::*, ServerMark::*};
         let of_data = [Emptied, RolledBack, Copied, Refused, Replaced];
-        let of_addresses = [Moved, TookAddress, FoundElsewhere, WrongGroup, Misconfigured];
+        let of_addresses = [Moved, TookAddress, FoundElsewhere, Misconfigured, ClockOff];
         let usual = [Killed, LostPower, Parted, Granted, ClocksForward];
         let of_processes = [StoppedInOrder, StartInterrupted, Frozen, Absent, Outage, Fetched];
         let of_disks = [JobHung, DiskFailed, CopyKeptOut, NoticedCopy, CopyAccepted, ChangedAlone];
         let of_network = [Reset, TimedOut, Blocked, SlowReaderDropped, StrangerDropped];
         let of_servers = [&of_processes[..], &of_disks, &of_network].concat();
-        meets(
-            Kind::Raft,
-            &[118, 24, 89, 192],
-            &[of_data, of_addresses, usual].concat(),
-            &of_servers,
-        );
+        meets(Kind::Raft, &[0, 2, 1, 27], &[of_data, of_addresses, usual].concat(), &of_servers);
     }
 
     #[test]
@@ -126,6 +121,14 @@ mod nodes {
             let report = run_kind(seed, Kind::Raft, false);
             assert_eq!(report.violation, None, "{seed}");
             assert!(report.marks.count(Mark::Copied) + report.marks.count(Mark::RolledBack) > 0);
+        }
+    }
+
+    /// In these runs a founder loses power after it has learned the group's identity, and a node after it was refused.
+    #[test]
+    fn a_loss_of_power_takes_neither_the_identity_nor_a_refusal() {
+        for seed in [477, 489] {
+            assert_eq!(run_kind(seed, Kind::Raft, false).violation, None, "{seed}");
         }
     }
 

@@ -200,7 +200,7 @@ impl Site {
             }
             (Who::Inquirer, _) if heard.value() == Ok(Welcome::Full) => {}
             (Who::Inquirer, _) => self.inquired(heard.at, heard.value()?),
-            (_, Kind::Hello) => drop(heard.value::<Welcome>()?),
+            (_, Kind::Hello) => heard.value::<Welcome>().map(drop)?,
             (Who::Client(caller), _) => self.reply(caller, heard.at, heard.value()?)?,
             (Who::Signer(signer), _) => self.signed_reply(signer, heard.at, heard.value()?)?,
             (Who::Counter, _) => self.counted(heard.at, heard.value()?)?,
