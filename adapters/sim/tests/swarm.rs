@@ -117,7 +117,7 @@ mod nodes {
     /// In these runs a follower acknowledges an entry just after its data folder was copied, and then the copy starts.
     #[test]
     fn a_leader_refuses_a_copy_that_lacks_the_last_acknowledged_entry() {
-        for seed in [0, 47, 60] {
+        for seed in [24, 36, 47] {
             let report = run_kind(seed, Kind::Raft, false);
             assert_eq!(report.violation, None, "{seed}");
             assert!(report.marks.count(Mark::Copied) + report.marks.count(Mark::RolledBack) > 0);
