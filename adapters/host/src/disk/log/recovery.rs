@@ -59,6 +59,7 @@ impl<D: Disk> Log<D> {
 
     /// Like [`open_located`](Self::open_located). `replay` says whether a record *counts*. Also returns the log's *length*: the number of
     /// its last record before the first opening since a record that counts. So opening a log does not make it longer.
+    #[allow(dead_code, reason = "only the feature `node` uses it")]
     pub(crate) fn open_measuring(
         disk: D,
         options: Options,
@@ -420,7 +421,7 @@ mod tests {
         let start = |batch: &[u8]| {
             let counts = |_, record: Record<'_>| record == Record::Batch(b"counts");
             let (mut log, length) = Log::open_measuring(disk(), options, counts).unwrap();
-            log.append(batch).and_then(|()| log.sync()).unwrap();
+            log.append(batch).and_then(|_| log.sync()).unwrap();
             (length, log.last())
         };
         let (_, written) = start(b"counts");

@@ -163,7 +163,7 @@ pub trait Core<S: Service>: Send {
         None
     }
 
-    /// The answer to a request under one of the numbers in [`diagnostics`](crate::wire::diagnostics), if the machine has one.
+    /// The answer to a request under one of the numbers in [`diagnostics`], if the machine has one.
     fn answer(&self, _: u64) -> Option<String> {
         None
     }
