@@ -97,7 +97,7 @@ fn the_record_of_what_followers_have_stored_delays_nothing() {
     world[leader].inputs = std::mem::take(&mut world[leader].held);
     world.turn(leader);
     let touched = world[leader].computer.state().touched.clone();
-    assert_eq!(touched.matches("/group").count(), 2, "one file is created and written");
+    assert_eq!(touched.matches("/group").count(), 3, "one file is created, written and synced");
 }
 
 #[test]

@@ -39,7 +39,8 @@ pub(crate) const CRITICAL_WITHIN: Duration = Duration::from_secs(30);
 /// ```no_run
 /// use quorate::lease::{Command, Name};
 /// use quorate::time::Span;
-/// use quorate_host::{quorate_host::config::hybrid::Config, lease::table, settings::Settings, signing::Keys};
+/// use quorate_host::config::{hybrid::Config, settings::Settings};
+/// use quorate_host::{service::lease::table, signing::Keys};
 /// use quorate_tokio::{Builder, Node};
 /// use std::path::Path;
 ///
