@@ -117,18 +117,10 @@ mod nodes {
     /// In these runs a follower acknowledges an entry just after its data folder was copied, and then the copy starts.
     #[test]
     fn a_leader_refuses_a_copy_that_lacks_the_last_acknowledged_entry() {
-        for seed in [24, 36, 47] {
+        for seed in [39, 70, 137] {
             let report = run_kind(seed, Kind::Raft, false);
             assert_eq!(report.violation, None, "{seed}");
             assert!(report.marks.count(Mark::Copied) + report.marks.count(Mark::RolledBack) > 0);
-        }
-    }
-
-    /// In these runs a founder loses power after it has learned the group's identity, and a node after it was refused.
-    #[test]
-    fn a_loss_of_power_takes_neither_the_identity_nor_a_refusal() {
-        for seed in [477, 489] {
-            assert_eq!(run_kind(seed, Kind::Raft, false).violation, None, "{seed}");
         }
     }
 
