@@ -124,6 +124,12 @@ mod nodes {
         }
     }
 
+    /// In this run a founder learns of a smaller identity in the step in which it becomes the first leader.
+    #[test]
+    fn followers_take_the_identity_that_their_first_leader_has_when_it_sends_entries() {
+        assert_eq!(run_kind(49, Kind::Raft, false).violation, None);
+    }
+
     #[test]
     fn a_seed_always_gives_the_same_run_with_or_without_its_story() {
         for (seed, kind) in (0..).zip(Kind::ALL) {

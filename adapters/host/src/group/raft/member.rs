@@ -162,6 +162,10 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
             events.push(Event::Tick);
         }
         events.extend(self.update_record(now));
+        // Followers take a new leader's identity from its introduction. So no entry may leave on a connection that has a former one.
+        if self.host.record().take_change() {
+            self.host.reconnect(self.driver.book());
+        }
         self.driver.take(now, events.drain(..), &mut self.host);
         self.follow_identity();
         if let Some(failed) = inbox.failure.take() {
