@@ -27,7 +27,7 @@ const FEW: usize = 4;
 pub(crate) struct EventLoop {
     /// `None` once the node has ended.
     running: Mutex<Option<Running>>,
-    /// The inputs of threads that could not step the server. Whoever has stepped it looks here afterwards.
+    /// A thread that cannot step the server leaves its input here. The thread that steps the server checks this after each step.
     mailbox: Mutex<Option<Vec<Input>>>,
     waker: Waker,
     workers: Arc<Workers>,

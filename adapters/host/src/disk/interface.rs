@@ -21,6 +21,7 @@ pub trait Disk {
     fn create(&self, name: &str, length: u64) -> Result<Self::File, Error>;
 
     /// Creates an empty file that is never read through the result, replacing a file of this name.
+    #[doc(hidden)]
     fn create_to_write(&self, name: &str) -> Result<Self::File, Error> {
         self.create(name, 0)
     }

@@ -57,8 +57,10 @@ impl<D: Disk> Log<D> {
         Self::recover(disk, options, &mut replay, false).map(|(log, found, _)| (log, found))
     }
 
-    /// Like [`open_located`](Self::open_located). `replay` says whether a record *counts*. Also returns the log's *length*: the number of
-    /// its last record before the first opening since a record that counts. So opening a log does not make it longer.
+    /// Like [`open_located`](Self::open_located). Also returns the log's *length*, which is the number of a record.
+    ///
+    /// `replay` says whether a record *counts*. If one that counts was written since the log was last opened, the length is the number of
+    /// the last record. Otherwise it is the length that the last opening returned. So opening a log does not make it longer.
     #[allow(dead_code, reason = "only the feature `node` uses it")]
     pub(crate) fn open_measuring(
         disk: D,
