@@ -11,6 +11,8 @@ use std::process::{Child, Command, Stdio};
 
 /// How many commands arrive together, and how often.
 const ROWS: [(usize, usize); 2] = [(1, 2_000), (64, 300)];
+/// Under valgrind a leader stands still for longer than the usual election timeout.
+const PATIENT: &str = "[consensus_group]\nelection_timeout_ms = 5000\n";
 
 pub(crate) async fn run(programs: &[String], home: &Path) -> Result<(), Failed> {
     println!("commands at once | instructions  system calls, for each command | program");
@@ -30,7 +32,8 @@ async fn instructions(program: &str, home: &Path) -> Result<Vec<f64>, Failed> {
     let (folder, mut sums) = (tempfile::tempdir_in(home)?, Vec::new());
     let files = format!("--callgrind-out-file={}/counts.%p", folder.path().display());
     let group =
-        Group::start_as(&["valgrind", "--tool=callgrind", &files, program], folder.path()).await?;
+        Group::start_as(&["valgrind", "--tool=callgrind", &files, program], PATIENT, folder.path())
+            .await?;
     tokio::time::sleep(START).await;
     for (part, (clients, rounds)) in (1..).zip(ROWS) {
         let tell_all = |word| group.processes().try_for_each(|it| tell(it, word));

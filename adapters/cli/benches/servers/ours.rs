@@ -45,11 +45,15 @@ pub(crate) struct Group {
 impl Group {
     /// Starts the nodes, and waits for a leader.
     pub(crate) async fn start(program: &str, folder: &Path) -> Result<Self, Failed> {
-        Self::start_as(&[program], folder).await
+        Self::start_as(&[program], "", folder).await
     }
 
-    /// The same with a command that ends with the program.
-    pub(crate) async fn start_as(command: &[&str], folder: &Path) -> Result<Self, Failed> {
+    /// The same with a command that ends with the program, and with further text for the configuration files.
+    pub(crate) async fn start_as(
+        command: &[&str],
+        settings: &str,
+        folder: &Path,
+    ) -> Result<Self, Failed> {
         let addresses = free_ports::<3>()?.map(|port| format!("127.0.0.1:{port}"));
         let members = (1..).zip(&addresses);
         let members: String = members
@@ -60,7 +64,7 @@ impl Group {
             let node =
                 format!("[node]\nid = {id}\nlisten = \"{address}\"\ndata = \"quorate{id}\"\n");
             let config = folder.join(format!("quorate{id}.toml"));
-            fs::write(&config, node + &members)?;
+            fs::write(&config, node + &members + settings)?;
             let log = File::create(folder.join(format!("quorate{id}.log")))?;
             let mut program = Program::new(command[0]);
             program.args(&command[1..]);
