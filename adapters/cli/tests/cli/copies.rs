@@ -181,7 +181,6 @@ fn an_older_copy_that_many_groups_accept_gives_no_lease_twice() {
     let ran =
         quorate(&format!("lease acquire door --holder bob --for 1h --timeout 3s --nodes {nodes}"));
     assert_ne!(ran.code, Some(0), "{ran:?}");
-    await_line(&group, 2, "waits for node 1; if the node has not run since the copy was made");
     group.spawn(1);
     await_line(&group, 2, "now has all that the other nodes had");
     group.kill(1);

@@ -7,5 +7,6 @@ pub(crate) mod degraded;
 pub mod hybrid;
 pub mod raft;
 pub(crate) mod stopped;
+pub(crate) mod trial;
 
 pub use stopped::Stopped;

@@ -140,7 +140,8 @@ impl Io for Out {
         };
         self.links.retain(|slot, (entry, _)| is_there(slot, entry));
         self.lacks_links = false;
-        for (slot, entry) in book.others() {
+        let is_on_trial = self.wires.house.book.record().is_on_trial();
+        for (slot, entry) in book.others().filter(|_| !is_on_trial) {
             let Some(hello) = book.hello(slot).filter(|_| !self.links.contains_key(&slot)) else {
                 continue;
             };

@@ -4,6 +4,7 @@
 mod any_input;
 mod cluster;
 mod connections;
+mod copies;
 mod harness;
 mod links;
 mod promises;

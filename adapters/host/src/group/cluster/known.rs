@@ -9,7 +9,8 @@
 //!   had. Less than that is an older copy.
 //! - A node with an empty folder takes part in no group until *every* other node has accepted it. Only then is it
 //!   certain that none of them remembers an earlier incarnation. So the first start needs all nodes, once. So does
-//!   a start with a folder that is noticed to be a copy. Such a node also asks the others where their logs end.
+//!   a start with a folder that is noticed to be a copy. Such a node has a trial first, and also asks the others where
+//!   their logs end.
 //!
 //! After a later start, a node waits for the answers of all others, but only for a moment: some of them may be down.
 
@@ -22,6 +23,9 @@ use std::path::PathBuf;
 
 /// The version of the messages between nodes with many groups.
 pub const FORMAT: u32 = 1;
+
+/// In the place of [`FORMAT`]: the hello of a copy that only asks whether it would be accepted. An older program refuses it.
+pub(crate) const ON_TRIAL: u32 = 1 << 16 | FORMAT;
 
 /// What a node that may never take part again tells its operator.
 const REPLACED: &str = "this node was replaced, and its data folder is never accepted again; empty the folder to let the \

@@ -2,13 +2,18 @@
 //! [remembers](Known).
 //!
 //! No message goes either way until the meeting is durable. Otherwise a restart would let the other node return with older data.
+//! A copy meets no node before it has passed its [trial](crate::group::trial).
 
 use super::roster::{PATIENCE, PAUSE};
 use crate::config::cluster::Config;
+use crate::disk::origin::IF_NEWEST;
 use crate::group::Stopped;
 use crate::group::cluster::HAS_MOVED;
-use crate::group::cluster::known::{Answer, Hello, Known, Life, Meaning, Refusal};
+use crate::group::cluster::known::{
+    Answer, FORMAT, Hello, Known, Life, Meaning, ON_TRIAL, Refusal,
+};
 use crate::group::cluster::wire::{First, NODES};
+use crate::group::trial::{PASSED, Trial};
 use crate::server::Io;
 use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Failure, Greeting, LinkId, Miss, Target, Verdict};
@@ -48,6 +53,9 @@ pub(in crate::server) struct Nodes {
     meetings: BTreeMap<(NodeId, bool), (u64, Meeting)>,
     /// The nodes that know of fewer replacements than this one. The answer to their next hello lists them.
     behind: BTreeSet<NodeId>,
+    /// Set until a copy has passed it, and the nodes whose last hello from this one only asked.
+    trial: Option<Trial>,
+    asked: BTreeSet<NodeId>,
     /// The nodes that have accepted this one, until the node takes them.
     pub(in crate::server) accepted_by: Vec<NodeId>,
     /// Why the node must end.
@@ -70,6 +78,8 @@ impl Nodes {
             me,
             life,
             all,
+            trial: known.copy.is_some().then(Trial::default),
+            asked: BTreeSet::new(),
             known,
             links,
             written: 0,
@@ -133,15 +143,24 @@ impl Nodes {
     /// Answers the first frame of a connection.
     pub(in crate::server) fn admit(&mut self, io: &mut Io, id: ConnectionId, first: First) {
         match first {
-            First::Node(hello) => {
+            First::Node(mut hello) => {
+                let only_asks = hello.format == ON_TRIAL;
+                hello.format = if only_asks { FORMAT } else { hello.format };
+                let meets = !only_asks && self.trial.is_none();
                 let checked = self.hello(self.me).check(&hello);
                 match checked.and_then(|()| {
                     if self.behind.remove(&hello.from) {
-                        return Err(Refusal::OtherSlot(self.known.replaced.clone()));
+                        Err(Refusal::OtherSlot(self.known.replaced.clone()))
+                    } else if meets {
+                        self.meet(io, (hello.from, hello.life), Meeting::Accepted(id, hello.life))
+                    } else {
+                        self.known.clone().meet(&self.all, hello.from, hello.life).map(drop)
                     }
-                    self.meet(io, (hello.from, hello.life), Meeting::Accepted(id, hello.life))
                 }) {
-                    Ok(()) => return,
+                    Ok(()) if meets => return,
+                    Ok(()) if only_asks => io.answer(id, NODES, &Answer::Accepted(self.life)),
+                    // An answer would tell the run of this copy. The other node tries again.
+                    Ok(()) => {}
                     // The other node logs it.
                     Err(refusal) => io.answer(id, NODES, &Answer::Refused(refusal)),
                 }
@@ -172,7 +191,13 @@ impl Nodes {
         let LinkId::Node(to) = attempt.link else { return Verdict::End };
         let answer = match greeting {
             Greeting::Opened(_) => {
-                io.answer(attempt.connection, NODES, &self.hello(to));
+                let mut hello = self.hello(to);
+                self.asked.remove(&to);
+                if self.trial.is_some() {
+                    hello.format = ON_TRIAL;
+                    self.asked.insert(to);
+                }
+                io.answer(attempt.connection, NODES, &hello);
                 return Verdict::Await(Kind::Hello);
             }
             Greeting::Frame(body) => frame::decode(body),
@@ -184,6 +209,14 @@ impl Nodes {
             self.behind.insert(to);
         }
         Verdict::Next(match answer {
+            Ok(Answer::Accepted(_)) if self.asked.contains(&to) => {
+                self.consent(io, to);
+                Failure::SILENT
+            }
+            Ok(Answer::Refused(Refusal::Format(FORMAT))) if self.asked.contains(&to) => {
+                let why = "its program is older, and cannot check a copy of a data folder";
+                Failure::Refused(format!("{why}; upgrade it or, {IF_NEWEST}"))
+            }
             Ok(Answer::Accepted(life)) => match self.meet(io, (to, life), Meeting::Dialed(attempt))
             {
                 Ok(()) => return Verdict::Hold,
@@ -199,6 +232,20 @@ impl Nodes {
             },
             Err(error) => Failure::Broke(error),
         })
+    }
+
+    /// Another node would accept this copy.
+    fn consent(&mut self, io: &mut Io, by: NodeId) {
+        self.trial.iter_mut().for_each(|it| it.consent(by, io.now.mono));
+        if self.trial_needs(io).is_some_and(|it| it.is_empty()) {
+            self.trial = None;
+            self.known.copy.iter().for_each(|it| io.warn(format!("{} {PASSED}", it.display())));
+        }
+    }
+
+    /// The nodes whose consent this copy lacks. `None` if it is not on trial.
+    pub(in crate::server) fn trial_needs(&self, io: &Io) -> Option<Vec<NodeId>> {
+        Some(self.trial.as_ref()?.missing(self.links.keys().copied(), io.now.mono))
     }
 
     /// What it means that another node has refused this one. What must be remembered of it is on its way to the disk.

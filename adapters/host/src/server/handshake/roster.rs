@@ -135,15 +135,16 @@ impl Roster {
         book: &Book,
         record: &mut GroupRecord,
     ) {
-        let members = book.others().filter_map(|(slot, entry)| {
-            let ends = Ends {
-                group,
-                hello: book.hello(slot)?,
-                to: entry.node,
-                address: entry.address.clone(),
-            };
-            Some((LinkId::Member(slot), (ends, Some(entry.clone()))))
-        });
+        let members =
+            book.others().filter(|_| !record.is_on_trial()).filter_map(|(slot, entry)| {
+                let ends = Ends {
+                    group,
+                    hello: book.hello(slot)?,
+                    to: entry.node,
+                    address: entry.address.clone(),
+                };
+                Some((LinkId::Member(slot), (ends, Some(entry.clone()))))
+            });
         let asked = record.inquiries(book).into_iter();
         let asked = asked.map(|(to, address)| {
             (LinkId::Node(to), (Ends { group, hello: Hello::Client, to, address }, None))

@@ -1,6 +1,7 @@
 //! A node with many groups.
 
 use super::{Event, Node};
+use crate::disk::origin::IF_NEWEST;
 use crate::group::Stopped;
 use crate::group::cluster;
 use crate::group::cluster::admission::Admission;
@@ -140,8 +141,14 @@ impl<S: Service> ClusterNode<S> {
             (self.admission, self.nodes.known.takes_part) = (None, true);
             self.nodes.save(io);
         } else if self.silent_until.take_if(|at| *at <= io.now.mono).is_some() {
-            let nodes: Vec<String> = admission.needs().map(|it| it.to_string()).collect();
-            let line = format!("the first start needs all nodes; waits for {}", nodes.join(", "));
+            let nodes = self.nodes.trial_needs(io).unwrap_or_else(|| admission.needs().collect());
+            let nodes = Vec::from_iter(nodes.iter().map(ToString::to_string)).join(", ");
+            let line = match self.nodes.known.copy.as_ref().map(|it| it.display()) {
+                Some(it) => {
+                    format!("{it} is a copy and needs all nodes; waits for {nodes}; {IF_NEWEST}")
+                }
+                None => format!("the first start needs all nodes; waits for {nodes}"),
+            };
             io.outputs.push(Output::Log(Line::new(Level::Warn, line).by(self.driver.me())));
         }
     }

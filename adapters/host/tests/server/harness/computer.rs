@@ -21,6 +21,7 @@ pub(crate) struct State {
     folders: BTreeMap<PathBuf, SimDisk>,
     /// Each open folder has a clone.
     handles: Arc<()>,
+    is_copy: bool,
     pub(crate) connections: usize,
     pub(crate) names: BTreeMap<String, Vec<SocketAddr>>,
     /// Writes to paths that contain this fail, or panic.
@@ -44,6 +45,7 @@ impl Computer {
             rng: Rng::new(id.into()),
             folders: BTreeMap::new(),
             handles: Arc::default(),
+            is_copy: false,
             connections: usize::MAX,
             names: BTreeMap::new(),
             fails: None,
@@ -55,6 +57,16 @@ impl Computer {
 
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap()
+    }
+
+    /// A computer that has a copy of this one's files.
+    pub(crate) fn copy(&self) -> Self {
+        let (it, mut own) = (Self::new(0), self.state());
+        let mut state = it.state();
+        state.folders = own.folders.iter().map(|(path, it)| (path.clone(), it.fork())).collect();
+        (state.id, state.rng, state.is_copy) = (own.id, Rng::new(own.rng.draw()), true);
+        drop(state);
+        it
     }
 
     /// Whether anything can still write to the disk.
@@ -111,6 +123,14 @@ impl Platform for Computer {
 
     fn random(&self) -> u64 {
         self.state().rng.draw()
+    }
+
+    fn check_copy(&self, _: &Path, _: bool) -> bool {
+        self.state().is_copy
+    }
+
+    fn accept_copy(&self, _: &Path) {
+        self.state().is_copy = false;
     }
 
     fn connections(&self) -> usize {

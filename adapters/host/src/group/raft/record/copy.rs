@@ -1,12 +1,14 @@
 //! When a node votes whose data folder [is a copy](crate::disk::origin).
 //!
-//! 1. It takes no part until *every* other member has accepted it: only then does none of them remember that it had more.
+//! 1. It takes no part until *every* other member has accepted it: only then does none of them remember that it had more. It
+//!    introduces itself only after its [trial](crate::group::trial).
 //! 2. The members may not know of the last acknowledgements of this node, but one of them has the entries. So the node asks each
 //!    where its log ends, votes only for a log that is as new as all of these, and campaigns only with such a log.
 //! 3. A copy that knows no other member may be from before they joined. So it waits [`ALONE`] for them to connect.
 
 use super::{Founding, GroupRecord, WARNING};
 use crate::disk::origin::IF_NEWEST;
+use crate::group::trial::{PASSED, Trial};
 use crate::storage::records::Record;
 use crate::wire::address_book::Book;
 use quorate::id::{EntryId, Index, Members, NodeId};
@@ -22,12 +24,21 @@ const ALONE: Span = Span::secs(2);
 pub(super) struct Copied {
     folder: PathBuf,
     began: Option<Instant>,
+    /// When the node has last checked the answers.
+    checked: Instant,
+    /// `None` once it is passed.
+    trial: Option<Trial>,
     accepted: Vec<NodeId>,
     /// The earliest end of its log that each member has told. Later entries were written without this node, or will be replaced.
     ends: BTreeMap<NodeId, EntryId>,
 }
 
 impl Copied {
+    /// A member would accept this node.
+    pub(super) fn consent(&mut self, node: NodeId) {
+        self.trial.iter_mut().for_each(|it| it.consent(node, self.checked));
+    }
+
     /// A member has accepted this node.
     pub(super) fn accepted_by(&mut self, node: NodeId) {
         if !self.accepted.contains(&node) && self.accepted.len() < Members::MOST {
@@ -48,20 +59,42 @@ impl Copied {
 impl GroupRecord {
     /// Says that the data folder is a copy.
     pub(crate) fn doubt_folder(&mut self, folder: PathBuf) {
-        let (began, accepted) = (None, Vec::new());
-        self.copied = Some(Copied { folder, began, accepted, ends: BTreeMap::new() });
+        self.copied = Some(Copied {
+            folder,
+            began: None,
+            checked: Instant::ORIGIN,
+            trial: Some(Trial::default()),
+            accepted: Vec::new(),
+            ends: BTreeMap::new(),
+        });
+    }
+
+    /// Whether the node must neither introduce itself to a member nor accept one, because the member would record its run.
+    pub(crate) fn is_on_trial(&self) -> bool {
+        self.copied.as_ref().is_some_and(|it| it.trial.is_some())
     }
 
     /// How far a node may take part whose log ends with `last`.
     pub(super) fn admit_copy(&mut self, now: Instant, book: &Book, last: EntryId) -> Founding {
         let Some(copied) = &mut self.copied else { return Founding::TakesPart };
         let waited = now.since(*copied.began.get_or_insert(now));
-        if book.others().next().is_none() && waited < ALONE {
+        copied.checked = now;
+        let (others, is_alone) = (book.others().map(|(_, it)| it.node), book.others().count() == 0);
+        if is_alone && waited < ALONE {
             return Founding::Asks;
         }
-        let missing =
-            book.others().map(|(_, it)| it.node).filter(|it| !copied.ends.contains_key(it));
-        let missing: Vec<_> = missing.map(|it| it.to_string()).collect();
+        let missing = match &copied.trial {
+            Some(trial) => trial.missing(others, now),
+            None => others.filter(|it| !copied.ends.contains_key(it)).collect(),
+        };
+        if missing.is_empty() && !is_alone && copied.trial.take().is_some() {
+            let line = format!("{} {PASSED}", copied.folder.display());
+            // The wait for the introductions begins.
+            (copied.began, self.has_changed) = (Some(now), true);
+            self.say(&line);
+            return Founding::Asks;
+        }
+        let missing: Vec<_> = missing.iter().map(ToString::to_string).collect();
         let newest = copied.ends.values().copied().max().unwrap_or(EntryId::ZERO);
         let (verdict, until) = if !missing.is_empty() {
             (

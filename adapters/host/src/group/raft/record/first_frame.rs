@@ -112,8 +112,10 @@ impl GroupRecord {
     ) -> Received {
         let (hello, description) = match frame.clone() {
             FirstFrame::Inquiry | FirstFrame::Introduction(Hello::Client, _) => {
-                let is_node = *frame != FirstFrame::Inquiry;
-                let refusal = is_node.then(|| Refusal::OnlyAsked(self.standing(book)));
+                let refusal = match frame {
+                    FirstFrame::Introduction(_, peer) => Some(self.answer_inquiry(book, peer)),
+                    _ => None,
+                };
                 let answer = FirstAnswer::Answer(Answer { by: self.described(), refusal });
                 return Received { answer, peer: Peer::Stranger, introduced: None };
             }
@@ -134,8 +136,11 @@ impl GroupRecord {
         if let (Err(refusal), Some(description)) = (&identified, &description) {
             self.log_refusal(&hello, description, refusal);
         }
-        let identified = identified
-            .and_then(|it| if enter(it.0) { Ok(it) } else { Err(Refusal::Hello(Welcome::Full)) });
+        // A member that is told that there is no room records nothing, and tries again.
+        let identified = identified.and_then(|it| {
+            let may_enter = it.0 == Peer::Client || !self.is_on_trial();
+            if may_enter && enter(it.0) { Ok(it) } else { Err(Refusal::Hello(Welcome::Full)) }
+        });
         let refusal = identified.as_ref().err().cloned();
         let answer = match (description, refusal) {
             (Some(_), refusal) => FirstAnswer::Answer(Answer { by: self.me.clone(), refusal }),

@@ -1,9 +1,10 @@
 //! Whom a node asks how they stand, beside its connections to the members: [suspects](super::rivals), and all members while its data
 //! folder is a [copy](super::copy).
 
-use super::{Ends, GroupRecord, NoLink};
+use super::{Ends, GroupRecord, NoLink, RUNS_WITH_OLDER, is_older, names};
 use crate::wire::address_book::Book;
-use crate::wire::introduction::{Answer, Refusal};
+use crate::wire::introduction::{Answer, Description, Refusal};
+use crate::wire::protocol::Welcome;
 use quorate::id::{EntryId, NodeId};
 use std::collections::BTreeMap;
 
@@ -25,6 +26,17 @@ impl GroupRecord {
         std::mem::take(&mut self.asks_others)
     }
 
+    /// What this node answers to another one that only asks. It records nothing, but tells a copy that it would refuse it.
+    pub(super) fn answer_inquiry(&mut self, book: &Book, peer: &Description) -> Refusal {
+        let node = peer.node.node;
+        let known = self.kept.peers.get(&node).filter(|it| it.incarnation == peer.node.incarnation);
+        if self.is_of_group(peer) && known.is_some_and(|it| is_older(peer, it)) {
+            self.log(node, format!("node {node} is refused: it {RUNS_WITH_OLDER}"));
+            return Refusal::Outdated;
+        }
+        Refusal::OnlyAsked(self.standing(book))
+    }
+
     /// What the answer to an inquiry means. The connection is of no further use.
     pub(super) fn hear_inquired(&mut self, book: &Book, ends: &Ends, answer: &Answer) -> NoLink {
         let peer = &answer.by;
@@ -39,6 +51,28 @@ impl GroupRecord {
             // The log must not say that there is no connection to it.
             self.away.remove(&ends.to);
         }
-        self.hear_suspect(book, ends, (peer, standing))
+        match self.hear_suspect(book, ends, (peer, standing)) {
+            NoLink::Silent if self.is_on_trial() && names(book, ends.to) => {
+                self.hear_on_trial(book, ends, answer)
+            }
+            other => other,
+        }
+    }
+
+    /// Notes whether the node at a member's address would accept this copy. An older program cannot tell, and counts as if it would.
+    fn hear_on_trial(&mut self, book: &Book, ends: &Ends, answer: &Answer) -> NoLink {
+        let peer = &answer.by;
+        let refusal = match &answer.refusal {
+            _ if peer.node.node != ends.to => {
+                Some(Refusal::Hello(Welcome::NotThatNode { life: peer.node }))
+            }
+            Some(Refusal::OnlyAsked(_)) | None => self.compare(book, Some(peer), true).err(),
+            refusal => refusal.clone(),
+        };
+        if let Some(Err(why)) = refusal.map(|it| self.refused(book, ends, Some(peer), &it)) {
+            return why;
+        }
+        self.copied.iter_mut().for_each(|it| it.consent(ends.to));
+        NoLink::Silent
     }
 }

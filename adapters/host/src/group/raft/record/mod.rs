@@ -67,6 +67,9 @@ const LAST_LINES: usize = 4;
 /// The most peers about which a node remembers lines.
 const MOST_LOGGED: usize = 64;
 
+/// Why a peer is refused as outdated.
+const RUNS_WITH_OLDER: &str = "runs with a copy of a data folder, or with older data than before";
+
 /// Whether a founder may found the group or take part in it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Founding {
@@ -450,9 +453,7 @@ impl GroupRecord {
             }
         }
         let (run, last) = peer.map_or_else(Default::default, |peer| (peer.run, peer.last));
-        if let (Some(known), Some(_)) = (same, peer)
-            && (run < known.run || (run != known.run && last < known.last))
-        {
+        if peer.zip(same).is_some_and(|(peer, known)| is_older(peer, &known)) {
             return Err(Refusal::Outdated);
         }
         let before = same.unwrap_or(Remembered { incarnation: from.incarnation, run, last });
@@ -510,8 +511,7 @@ impl GroupRecord {
                 return Err(NoLink::Misfit(two_nodes(ends.to)));
             }
             if self.check_run(book, by.slot, true, by.node, Some(by)) == Err(Refusal::Outdated) {
-                let why = "it runs with a copy of a data folder, or with older data than before";
-                return Err(NoLink::Misfit(why.to_owned()));
+                return Err(NoLink::Misfit(format!("it {RUNS_WITH_OLDER}")));
             }
             self.learn(by);
             self.accepted(ends.to);
@@ -529,7 +529,10 @@ impl GroupRecord {
     ) -> Result<(), NoLink> {
         if ends.is_inquiry() && (self.rivals.is_some() || self.copied.is_some()) {
             // The answer to the old hello does not tell how the other node stands.
-            self.copied.iter_mut().for_each(|it| it.told_by(ends.to, EntryId::ZERO));
+            if let Some(copied) = &mut self.copied {
+                copied.consent(ends.to);
+                copied.told_by(ends.to, EntryId::ZERO);
+            }
             return Err(NoLink::Silent);
         }
         self.moved.remove(&ends.to);
@@ -682,9 +685,7 @@ impl GroupRecord {
             Refusal::OtherFounders => {
                 "has a configuration file with other founders, `sessions` or `leases`".to_owned()
             }
-            Refusal::Outdated => {
-                "runs with a copy of a data folder, or with older data than before".to_owned()
-            }
+            Refusal::Outdated => RUNS_WITH_OLDER.to_owned(),
             Refusal::Hello(_) | Refusal::OnlyAsked(_) => return,
         };
         let address = crate::wire::address_book::written(*address);
@@ -737,6 +738,11 @@ impl GroupRecord {
             self.to_write.push(as_record(encode(&self.kept)));
         }
     }
+}
+
+/// Whether a run of a peer has less than this node remembers of it.
+fn is_older(peer: &Description, known: &Remembered) -> bool {
+    peer.run < known.run || (peer.run != known.run && peer.last < known.last)
 }
 
 /// Why a founder does not found a group.

@@ -334,9 +334,13 @@ fn a_lagging_member_accepts_one_that_joined_later_if_it_is_of_the_same_group() {
 /// Lets a node introduce itself to a member, and ask it how it stands.
 fn connect_and_ask(from: &mut Node, to: &mut Node) {
     connect(from, to).unwrap();
+    ask(from, to);
+}
+
+fn ask(from: &mut Node, to: &mut Node) {
     let (by, address) = (to.record.described(), String::new());
     let ends = Ends { group: GroupId::new(1), hello: Hello::Client, to: by.node.node, address };
-    let refusal = Some(Refusal::OnlyAsked(to.record.standing(&to.book)));
+    let refusal = Some(to.record.answer_inquiry(&to.book, &from.record.me));
     assert_eq!(from.record.hear(&from.book, &ends, &Answer { by, refusal }), Err(NoLink::Silent));
 }
 
@@ -350,8 +354,11 @@ fn a_copy_needs_every_member_and_then_the_newest_entry_that_one_of_them_has() {
     c.record.follow(own, false);
     let folder = tempfile::tempdir().unwrap();
     a.record.doubt_folder(folder.path().into());
-    connect_and_ask(&mut a, &mut b);
+    ask(&mut a, &mut b);
+    ask(&mut a, &mut c);
     assert_eq!(a.record.admission(at(0), &a.book, newest), Founding::Asks);
+    assert!(!a.record.is_on_trial());
+    connect_and_ask(&mut a, &mut b);
     assert_eq!(
         a.record.admission(at(900), &a.book, newest),
         Founding::Asks,
