@@ -1,16 +1,16 @@
 //! Names of scopes and of holders: short text, stored inline.
 
 use crate::codec::{Codec, Malformed, NoRoom, Sink, take};
+use core::cmp::Ordering;
 use core::fmt;
 
 /// The name of a scope or of a holder: 1 to 47 bytes of UTF-8, ordered as text.
 ///
 /// A client that restarts without the tokens of its leases should use another holder name. Include
 /// an incarnation number in the name if this matters.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Name {
-    // The bytes beyond the length are zero. This field comes first, so that the derived order is
-    // that of the text.
+    // The bytes beyond the length are zero, so their order is that of the text.
     bytes: [u8; Name::LONGEST],
     length: u8,
 }
@@ -54,6 +54,23 @@ impl Name {
     pub fn as_str(&self) -> &str {
         let bytes = self.bytes.get(..usize::from(self.length)).unwrap_or_default();
         core::str::from_utf8(bytes).unwrap_or_default()
+    }
+}
+
+impl Ord for Name {
+    /// Most names differ in their first eight bytes, for which no call to compare memory is needed.
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        let head = |it: &Self| it.bytes.first_chunk().copied().map(u64::from_be_bytes);
+        let whole = || self.bytes.cmp(&other.bytes).then(self.length.cmp(&other.length));
+        head(self).cmp(&head(other)).then_with(whole)
+    }
+}
+
+impl PartialOrd for Name {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 
@@ -145,7 +162,7 @@ mod tests {
 
     #[test]
     fn names_are_ordered_as_text_even_with_zero_bytes() {
-        let mut texts = ["b", "a\0b", "a", "ab", "a\0", "aa", "é", "\0"];
+        let mut texts = ["b", "a\0b", "a", "ab", "a\0", "é", "\0", "the same/b", "the same/a"];
         let mut names = texts.map(|text| Name::new(text).unwrap());
         texts.sort_unstable();
         names.sort_unstable();

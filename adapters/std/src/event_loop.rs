@@ -145,7 +145,7 @@ impl EventLoop {
                 break ended;
             }
             running.alarm = running.deadline();
-            wait = running.alarm.map(|at| at.since(self.clock.now().mono).into());
+            wait = running.alarm.map(|at| at.since(self.clock.mono()).into());
             drop(guard);
             wait = if self.has_mail() { Some(Duration::ZERO) } else { wait };
         };

@@ -28,22 +28,27 @@ impl Clock {
     /// The time.
     #[must_use]
     pub fn now(self) -> Now {
-        let micros = |span: Duration| u64::try_from(span.as_micros()).unwrap_or(u64::MAX);
-        let passed = uptime().saturating_sub(self.began);
         let since_epoch = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-        Now {
-            // Never zero, because the replica treats the origin as a deadline that is due at once.
-            mono: Instant::from_micros(micros(passed).saturating_add(1)),
-            wall: since_epoch.ok().map(|span| Wall::from_micros(micros(span))),
-        }
+        Now { mono: self.mono(), wall: since_epoch.ok().map(|it| Wall::from_micros(micros(it))) }
+    }
+
+    /// The monotonic time alone, which costs half as much.
+    #[must_use]
+    pub fn mono(self) -> Instant {
+        // Never zero, because the replica treats the origin as a deadline that is due at once.
+        Instant::from_micros(micros(uptime().saturating_sub(self.began)).saturating_add(1))
     }
 
     /// The operating system's time for an instant, rounded up so that the instant has passed by then.
     #[must_use]
     pub fn at(self, instant: Instant) -> std::time::Instant {
         let now = std::time::Instant::now();
-        now.checked_add(instant.since(self.now().mono).into()).unwrap_or(now)
+        now.checked_add(instant.since(self.mono()).into()).unwrap_or(now)
     }
+}
+
+fn micros(span: Duration) -> u64 {
+    span.as_secs().saturating_mul(1_000_000).saturating_add(span.subsec_micros().into())
 }
 
 /// A clock that keeps running while the computer is suspended, which the holder of a lease needs.

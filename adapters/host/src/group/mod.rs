@@ -10,3 +10,14 @@ pub(crate) mod stopped;
 pub(crate) mod trial;
 
 pub use stopped::Stopped;
+
+use quorate::time::Instant;
+
+/// The earlier of two deadlines.
+#[inline]
+pub(crate) fn earlier(one: Option<Instant>, other: Option<Instant>) -> Option<Instant> {
+    match (one, other) {
+        (Some(one), Some(other)) => Some(one.min(other)),
+        _ => one.or(other),
+    }
+}

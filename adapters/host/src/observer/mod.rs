@@ -286,7 +286,9 @@ impl Observer {
         let others = || book.others().map(|(slot, _)| (slot, at(heard, slot)));
         let waits = self.leadership.wait(now.mono, timeout, others, name);
         let silent = self.silence.look(now.mono, (raft.leads(), timeout), others, name);
-        waits.into_iter().chain(silent).for_each(|line| self.say(Some(line)));
+        if waits.is_some() || !silent.is_empty() {
+            waits.into_iter().chain(silent).for_each(|line| self.say(Some(line)));
+        }
         let clocks =
             self.clocks.line(now, replica, |slot| book.entry(slot).map(|entry| entry.node));
         (std::mem::take(&mut self.lines), clocks)

@@ -50,6 +50,14 @@ impl<T: Send + 'static, D: Send + 'static> Writer<T, D> {
         Self { perform: Some(Box::new(perform)), ..Self::default() }
     }
 
+    /// Moves these tasks to the end of those that wait.
+    #[inline]
+    pub(super) fn add(&mut self, tasks: &mut Vec<T>) {
+        if !tasks.is_empty() {
+            self.waiting.append(tasks);
+        }
+    }
+
     /// Begins a job, if tasks wait and none runs. Returns whether it has.
     fn flush(
         &mut self,

@@ -19,9 +19,10 @@ use crate::wire::protocol::LogWrite;
 use quorate::StateMachine;
 use quorate::id::{EntryId, Index, Term};
 use quorate::raft::{Snapshot, Write};
-use quorate::replica::{Entry, Replica};
+use quorate::replica::Replica;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::ser::{SerializeSeq as _, Serializer};
 use std::path::Path;
 
 /// The length of the log's files. Creating one fills it with zeros, and the event loop waits for that, so
@@ -117,7 +118,7 @@ where
 {
     match write {
         Write::Rebase { .. } => image_of(replica),
-        _ => encode(replica, std::iter::once(write)),
+        _ => encode(replica, &[write]),
     }
 }
 
@@ -126,24 +127,37 @@ pub(crate) fn image_of<S>(replica: &Replica<S>) -> Vec<u8>
 where
     S: StateMachine<Command: Serialize>,
 {
-    encode(replica, replica.image())
+    encode(replica, &Vec::from_iter(replica.image()))
 }
 
 /// How many bytes an entry usually takes at most.
 const USUAL_ENTRY: usize = 64;
 
-fn encode<S>(replica: &Replica<S>, writes: impl Iterator<Item = Write>) -> Vec<u8>
+/// So many items, which are encoded as a list without being collected.
+struct Listed<F>(usize, F);
+
+impl<F: Fn() -> I, I: Iterator<Item: Serialize>> Serialize for Listed<F> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let mut list = to.serialize_seq(Some(self.0))?;
+        self.1().try_for_each(|item| list.serialize_element(&item))?;
+        list.end()
+    }
+}
+
+fn encode<S>(replica: &Replica<S>, writes: &[Write]) -> Vec<u8>
 where
     S: StateMachine<Command: Serialize>,
 {
-    let with_entries = |write: Write| -> (Write, Vec<&Entry<S::Command>>) {
-        let entries = write.entries().map(|(first, last)| replica.entries(first, last));
-        (write, entries.into_iter().flatten().collect())
+    let entries_of = |write: &Write| {
+        let (first, last) = write.entries().unwrap_or((Index::new(1), Index::ZERO));
+        replica.entries(first, last)
     };
-    let writes: Vec<_> = writes.map(with_entries).collect();
+    let entries: usize = writes.iter().map(|it| entries_of(it).count()).sum();
+    let with_entries =
+        |write: Write| (write, Listed(entries_of(&write).count(), move || entries_of(&write)));
+    let writes = Listed(writes.len(), || writes.iter().copied().map(with_entries));
     // Encoding cannot fail, because every type in a record can be encoded. An empty record would be refused
     // at the next start.
-    let entries: usize = writes.iter().map(|(_, entries)| entries.len()).sum();
     let mut record = Vec::with_capacity(entries.saturating_add(1).saturating_mul(USUAL_ENTRY));
     crate::wire::frame::append(&writes, &mut record).map(|()| record).unwrap_or_default()
 }

@@ -22,6 +22,7 @@ pub(super) struct Inbox {
 }
 
 /// The length and the group of the first frame in these bytes, if it is whole. Its header is checked as soon as it is there.
+#[inline]
 fn first(
     bytes: &[u8],
     kind: Kind,
@@ -42,6 +43,7 @@ impl Inbox {
         (self.from, self.to) = (0, 0);
     }
 
+    #[inline]
     pub(super) fn has_frame(&self, kind: Kind, group: Option<GroupId>) -> Result<bool, Error> {
         first(self.unread(), kind, group).map(|it| it.is_some())
     }
@@ -70,13 +72,16 @@ impl Inbox {
         Ok(frames)
     }
 
-    /// Reads once.
+    /// Reads once. The end of the stream is an error.
+    #[inline]
     pub(super) fn fill(
         &mut self,
         read: impl FnOnce(&mut [u8]) -> io::Result<usize>,
-    ) -> Result<(), Error> {
+    ) -> io::Result<()> {
         let was_full = self.to == self.buffer.len();
-        if self.from > 0 {
+        if self.from == self.to {
+            self.clear();
+        } else if self.from > 0 {
             self.buffer.copy_within(self.from..self.to, 0);
             (self.from, self.to) = (0, self.to - self.from);
         }
@@ -84,7 +89,7 @@ impl Inbox {
             self.buffer.resize((2 * self.buffer.len()).max(FIRST), 0);
         }
         match read(self.buffer.get_mut(self.to..).unwrap_or_default())? {
-            0 => return Err(Error::Closed),
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
             count => self.to += count,
         }
         Ok(())

@@ -188,7 +188,10 @@ impl Stream {
         let mut has_taken = false;
         loop {
             if !self.inbox.has_frame(kind, group)? {
-                self.inbox.fill(|room| self.security.read(socket, room))?;
+                match self.inbox.fill(|room| self.security.read(socket, room)) {
+                    Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(false),
+                    filled => filled?,
+                }
             } else if has_taken {
                 return Ok(true);
             } else {

@@ -145,7 +145,7 @@ impl<D: Disk> Log<D> {
 
     fn encode(&mut self, kind: Kind, payload: &[u8]) {
         let record = self.next_record(kind);
-        self.chain = record.encode(self.segment.seed(), payload, &mut self.buffer);
+        self.chain = record.encode(self.seed, payload, &mut self.buffer);
         self.sequence = record.sequence;
         self.marked = record.synced;
         if kind != Kind::Mark {
@@ -183,7 +183,7 @@ impl<D: Disk> Log<D> {
     fn start_segment(&mut self, header: segment::Header, bytes: &[u8]) -> Result<D::File, Error> {
         let file = segment::create(&self.disk, &header, bytes)?;
         let former = std::mem::replace(&mut self.file, file);
-        self.segment = header;
+        (self.segment, self.seed) = (header, header.seed());
         self.written = bytes.len() as u64;
         self.marked = header.synced;
         Ok(former)

@@ -102,6 +102,8 @@ pub struct Log<D: Disk> {
     /// The last segment and its header.
     file: D::File,
     segment: segment::Header,
+    /// The seed of that segment's checksums.
+    seed: u32,
     /// Records that are encoded and not written yet. They belong at the offset `written` of the file.
     buffer: Vec<u8>,
     written: u64,

@@ -92,16 +92,18 @@ impl Header {
     /// [`u32::MAX`] bytes long.
     pub(super) fn encode(&self, seed: u32, payload: &[u8], into: &mut Vec<u8>) -> u32 {
         let start = into.len();
+        let mut header = [0; HEADER];
+        header[..4].copy_from_slice(&self.kind.code());
+        header[4..8].copy_from_slice(&(payload.len() as u32).to_le_bytes());
+        header[8..16].copy_from_slice(&self.sequence.to_le_bytes());
+        header[16..24].copy_from_slice(&self.synced.to_le_bytes());
+        header[24..28].copy_from_slice(&self.boot.to_le_bytes());
+        header[28..32].copy_from_slice(&self.chain.to_le_bytes());
+        header[32..36].copy_from_slice(&crc32c_append(seed, payload).to_le_bytes());
+        let checksum = crc32c_append(seed, &header[..36]);
+        header[36..].copy_from_slice(&checksum.to_le_bytes());
         into.reserve(size(payload.len()));
-        into.extend_from_slice(&self.kind.code());
-        into.extend_from_slice(&(payload.len() as u32).to_le_bytes());
-        into.extend_from_slice(&self.sequence.to_le_bytes());
-        into.extend_from_slice(&self.synced.to_le_bytes());
-        into.extend_from_slice(&self.boot.to_le_bytes());
-        into.extend_from_slice(&self.chain.to_le_bytes());
-        into.extend_from_slice(&crc32c_append(seed, payload).to_le_bytes());
-        let checksum = crc32c_append(seed, into.get(start..).unwrap_or_default());
-        into.extend_from_slice(&checksum.to_le_bytes());
+        into.extend_from_slice(&header);
         into.extend_from_slice(payload);
         into.resize(start.saturating_add(size(payload.len())), 0);
         checksum

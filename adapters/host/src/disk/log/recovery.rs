@@ -101,6 +101,7 @@ impl<D: Disk> Log<D> {
             disk,
             options,
             file,
+            seed: segment.seed(),
             segment,
             buffer: Vec::new(),
             written: reader.offset as u64,

@@ -115,6 +115,9 @@ impl<S: Service + Mergeable> Alone<S> {
         let mut out = Vec::new();
         let present = Present::of(replica);
         self.degraded.step(now, Input { present, happened }, &mut out)?;
+        if out.is_empty() {
+            return Ok(());
+        }
         for output in out {
             match output {
                 Output::StoreAll { number, document } => {

@@ -60,11 +60,7 @@ impl<S: Service, M: Core<S>> Core<S> for Degradable<S, M> {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.inner
-            .deadline()
-            .into_iter()
-            .chain(self.alone.as_ref().and_then(|it| it.deadline()))
-            .min()
+        super::earlier(self.inner.deadline(), self.alone.as_ref().and_then(|it| it.deadline()))
     }
 
     fn room_for_requests(&self) -> Option<usize> {

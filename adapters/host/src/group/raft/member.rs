@@ -161,7 +161,9 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
         if self.asks.is_none() && self.deadline().is_some_and(|at| at <= now.mono) {
             events.push(Event::Tick);
         }
-        events.extend(self.update_record(now));
+        if let Some(event) = self.update_record(now) {
+            events.push(event);
+        }
         // Followers take a new leader's identity from its introduction. So no entry may leave on a connection that has a former one.
         if self.host.record().take_change() {
             self.host.reconnect(self.driver.book());
@@ -276,8 +278,8 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
         if asks_others {
             self.host.inquire(self.driver.book());
         }
-        for (slot, entry) in newer {
-            self.driver.expect(slot, entry, &mut self.host);
+        if let Some(newer) = newer {
+            newer.into_iter().for_each(|(slot, it)| self.driver.expect(slot, it, &mut self.host));
         }
         if has_changed {
             self.host.reconnect(self.driver.book());

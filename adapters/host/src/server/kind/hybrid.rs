@@ -72,7 +72,6 @@ impl<S: Service<Command: Codec>> HybridNode<S> {
             self.lifecycle.found(io.now.mono, Box::new(generation));
         }
         Lifecycle::check(&self.member)?;
-        self.member.node.host.connections = io.connections.figures();
         let goes_on = self.member.turn(io.now, &mut self.inbox, &mut self.effects)?;
         if goes_on && let Some(line) = self.lifecycle.follow(io.now, &mut self.member)? {
             self.log.say(io, line);

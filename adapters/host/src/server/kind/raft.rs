@@ -32,8 +32,10 @@ pub(super) fn take<S: Service, M: Core<S>>(
 ) {
     match event {
         Event::Frames(id, peer, frames) => {
-            if matches!(peer, Peer::Stranger) {
-                member.note_stored();
+            match peer {
+                Peer::Stranger => member.note_stored(),
+                Peer::Client(_) => member.host.connections = io.connections.figures(),
+                _ => {}
             }
             let (book, record) = (member.driver.book(), &mut member.host.record);
             Door { group, book, record, accepts_members }.receive(
@@ -56,11 +58,13 @@ pub(super) fn take<S: Service, M: Core<S>>(
 /// Passes on what a member has for the disks and for the log.
 pub(super) fn write<S: Service, M: Core<S>>(io: &mut Io, member: &mut Served<S, M>) {
     let Outputs { record, tasks, .. } = &mut member.host;
-    io.disks.log.waiting.append(tasks);
-    io.disks.records.waiting.append(&mut record.to_write);
-    io.outputs.extend(record.to_log.drain(..).map(Output::Log));
+    io.disks.log.add(tasks);
+    io.disks.records.add(&mut record.to_write);
+    if !record.to_log.is_empty() {
+        io.outputs.extend(record.to_log.drain(..).map(Output::Log));
+    }
     if let Some(divergence) = member.driver.core_mut().disk() {
-        io.disks.divergence.waiting.append(&mut divergence.tasks);
+        io.disks.divergence.add(&mut divergence.tasks);
     }
     if member.driver.probe().is_wanted() {
         io.disks.probe.waiting.push(());
@@ -112,8 +116,7 @@ impl<S: Service> Node for RaftNode<S> {
     }
 
     fn settle(&mut self, io: &mut Io) -> Result<bool, Stopped> {
-        (self.inbox.gone, self.member.host.connections) =
-            (self.roster.gone, io.connections.figures());
+        self.inbox.gone = self.roster.gone;
         let goes_on = self.member.turn(io.now, &mut self.inbox);
         let Outputs { record, network, .. } = &mut self.member.host;
         for output in network.drain(..) {

@@ -23,6 +23,7 @@ use crate::config::Config;
 use crate::config::settings::Settings;
 use crate::disk::folder::StateLimits;
 use crate::group::agreement::Agreement;
+use crate::group::earlier;
 use crate::logging::Line;
 use crate::observer::recording::Recorder;
 use crate::observer::{Durations, Observed, Observer};
@@ -443,7 +444,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     /// [`has_handed_over`](Self::has_handed_over).
     pub fn deadline(&self) -> Option<Instant> {
         let round = self.agreement.as_ref().and_then(Agreement::deadline);
-        self.core.deadline().into_iter().chain(self.leaving).chain(round).min()
+        earlier(earlier(self.core.deadline(), self.leaving), round)
     }
 
     /// Whether the node was asked to stop and may: it knows another leader, or no member has taken over within an
@@ -510,54 +511,24 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.backup.drop_old(now.mono);
         self.recall(now, io);
         for event in events {
-            let event = match event {
-                Event::Request(connection, request) => {
-                    if let Some(why) = refused(self.core.replica(), &request.ask, self.has_boards) {
-                        let body = ReplyBody::Rejected(why.to_owned());
-                        self.reply(connection, request.number, body, io);
-                        continue;
-                    }
-                    let request = self.answer_alone(now, connection, request, io);
-                    let Some(request) = request else { continue };
-                    Event::Request(connection, request)
-                }
+            match event {
+                Event::Request(connection, request) => self.request(now, connection, request, io),
                 Event::Member(from, MemberMessage { header: BESIDE, chunk, .. })
                     if !chunk.is_empty() =>
                 {
-                    if short::is_meant(&chunk) {
-                        let answers = self.readers.hear(from, &chunk);
-                        answers.iter().for_each(|it| self.send_beside(from, it, io));
-                    } else if crate::group::agreement::is_meant(&chunk) {
-                        self.hear_rules(now, from, &chunk, io);
-                    } else {
-                        self.core.hear(now, from, &chunk);
-                    }
-                    continue;
+                    self.hear_beside(now, from, &chunk, io);
                 }
-                other => other,
-            };
-            let event = match event {
-                Event::Request(connection, Request { number, ask: Ask::Submit(request) }) => {
-                    self.batch.push(request);
-                    self.batch_from.push((connection, number));
-                    if self.batch.len() >= self.core.replica().raft().config().limits.batch {
-                        self.submit(now, io);
-                    }
-                    continue;
+                other => {
+                    self.begin_collected(now, io);
+                    self.take_one(now, other, io);
                 }
-                Event::Request(connection, Request { number, ask: Ask::Query(query) }) => {
-                    self.queries.push((connection, number, Reading::Query(query)));
-                    continue;
-                }
-                other => other,
-            };
-            self.submit(now, io);
-            self.read(now, io);
-            self.take_one(now, event, io);
+            }
         }
-        self.submit(now, io);
-        self.read(now, io);
-        self.run_errands(now, io);
+        self.begin_collected(now, io);
+        let errands = self.core.errands(now);
+        if !errands.is_empty() {
+            self.run_errands(now, errands, io);
+        }
         self.follow_quorum(now.mono, io);
         if now.mono >= self.health.look_at {
             self.follow_health(now.mono, io);
@@ -574,9 +545,64 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         }
     }
 
+    /// Collects a command or a query. Answers any other request.
+    #[inline(always)]
+    fn request(
+        &mut self,
+        now: Now,
+        connection: u64,
+        request: Request<S::Command, S::Query>,
+        io: &mut impl Io,
+    ) {
+        if let Some(why) = refused(self.core.replica(), &request.ask, self.has_boards) {
+            return self.reply(connection, request.number, ReplyBody::Rejected(why.to_owned()), io);
+        }
+        let Some(Request { number, ask }) = self.answer_alone(now, connection, request, io) else {
+            return;
+        };
+        match ask {
+            Ask::Submit(request) => {
+                self.batch.push(request);
+                self.batch_from.push((connection, number));
+                if self.batch.len() >= self.core.replica().raft().config().limits.batch {
+                    self.submit(now, io);
+                }
+            }
+            Ask::Query(query) => self.queries.push((connection, number, Reading::Query(query))),
+            other => {
+                self.begin_collected(now, io);
+                self.answer(now, (connection, number), other, io);
+            }
+        }
+    }
+
+    /// Submits the commands that were collected, and begins the reads.
+    #[inline]
+    fn begin_collected(&mut self, now: Now, io: &mut impl Io) {
+        if !(self.batch.is_empty() && self.held.is_empty()) {
+            self.submit(now, io);
+        }
+        if !self.queries.is_empty() {
+            self.read(now, io);
+        }
+    }
+
+    /// Takes bytes of a member that are not for the replica.
+    fn hear_beside(&mut self, now: Now, from: Slot, chunk: &[u8], io: &mut impl Io) {
+        if short::is_meant(chunk) {
+            let answers = self.readers.hear(from, chunk);
+            answers.iter().for_each(|it| self.send_beside(from, it, io));
+        } else if crate::group::agreement::is_meant(chunk) {
+            self.hear_rules(now, from, chunk, io);
+        } else {
+            self.core.hear(now, from, chunk);
+        }
+    }
+
     /// Does what the machine wants beside the outputs of its replica.
-    fn run_errands(&mut self, now: Now, io: &mut impl Io) {
-        for errand in self.core.errands(now) {
+    #[cold]
+    fn run_errands(&mut self, now: Now, errands: Vec<Errand<S>>, io: &mut impl Io) {
+        for errand in errands {
             match errand {
                 Errand::Send { to, bytes } => self.send_beside(to, &bytes, io),
                 Errand::Reply { connection, number, body } => {
@@ -638,9 +664,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 }
                 return self.introduce(now, io);
             }
-            Event::Request(connection, Request { number, ask }) => {
-                return self.answer(now, (connection, number), ask, io);
-            }
+            Event::Request(..) => return, // `take` passes these to `request`.
         };
         // Only a stopped replica refuses these inputs, and it has no outputs.
         if stepped.is_ok() {
@@ -717,7 +741,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         io: &mut impl Io,
     ) {
         match ask {
-            Ask::Submit(_) | Ask::Query(_) => {} // `take` collects these.
+            Ask::Submit(_) | Ask::Query(_) => {} // `request` collects these.
             Ask::Status if part_asked(number).is_some_and(|part| part > 0) => {
                 let part = part_asked(number).unwrap_or_default();
                 let part = self.backup.part(connection, part);
@@ -991,9 +1015,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
 
     /// Makes the clients of the submitted batch wait for their entries, which begin at `first`.
     fn wait_from(&mut self, first: Index) {
-        let from = std::mem::take(&mut self.batch_from);
         let (mut index, since) = (first, self.turn);
-        for ((connection, number), request) in from.into_iter().zip(&self.batch) {
+        for ((connection, number), request) in self.batch_from.drain(..).zip(&self.batch) {
             let (client, sequence) = session_of(request);
             let waits_for = WaitsFor::Session(client, sequence);
             self.waiting.push_back(Waiter { index, since, connection, number, waits_for });

@@ -296,8 +296,9 @@ impl GroupRecord {
     }
 
     /// The members that connected although this node's log lacks the entries with which they joined.
-    pub(crate) fn take_newer(&mut self) -> BTreeMap<Slot, Entry> {
-        std::mem::take(&mut self.newer)
+    #[inline]
+    pub(crate) fn take_newer(&mut self) -> Option<BTreeMap<Slot, Entry>> {
+        (!self.newer.is_empty()).then(|| std::mem::take(&mut self.newer))
     }
 
     /// Whether a peer has proved that it belongs to this node's group.

@@ -322,7 +322,7 @@ fn a_lagging_member_accepts_one_that_joined_later_if_it_is_of_the_same_group() {
     newer.book = Book::new(me, Address::default(), BTreeMap::new(), newer.book.page().clone());
     (newer.record.me.node, newer.record.me.slot) = (me.0, me.1);
     connect(&mut newer, &mut lagging).unwrap();
-    let expected = lagging.record.take_newer();
+    let expected = lagging.record.take_newer().unwrap();
     assert_eq!(expected[&me.1].incarnation, Some(me.0.incarnation));
     assert!(lagging.book.expect(me.1, expected[&me.1].clone()));
     assert!(lagging.book.hello(me.1).is_some(), "the lagging member can answer the leader");
