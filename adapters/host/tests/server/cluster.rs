@@ -2,7 +2,8 @@
 
 use crate::harness::peers::{introduction, status};
 use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
-use quorate::id::NodeId;
+use quorate::id::{NodeId, Slot};
+use quorate_host::group::cluster::directory::DIRECTORY;
 use quorate_host::group::cluster::known::{Answer, Hello, Refusal};
 use quorate_host::group::cluster::wire::{Item, NODES};
 use quorate_host::wire::frame::{self, Kind};
@@ -205,4 +206,65 @@ fn a_new_node_that_takes_the_place_of_another_one_stops_in_order_to_start_again(
     world.start(KIND, 1, computer);
     world.settle();
     assert_eq!(world.answer(7_002).take::<Hello>(Kind::Hello, NODES).life.slot.number(), 2);
+}
+
+#[test]
+fn how_much_log_another_node_has_is_written_every_100_ms_at_most() {
+    for (pause, is_written) in [(99, false), (100, true)] {
+        let (mut world, mut hello) = (alone(Elsewhere::Answers), hello());
+        let link = world.answer(7_002);
+        link.send(Kind::Hello, NODES, &Answer::Accepted(hello.life));
+        let end = world.say(7_001, &encoded(&hello));
+        for (pause, last) in [(1, 50), (pause, 100)] {
+            world.jump(pause);
+            end.send(Kind::Member, NODES, &Item::<()>::Last(last));
+            world.settle();
+        }
+        let computer = world.crash(1);
+        world.start(KIND, 1, computer);
+        hello.life.run.starts += 1;
+        for (last, is_refused) in [(49, true), (99, is_written)] {
+            hello.life.last = last;
+            assert_eq!(world.say(7_001, &encoded(&hello)).is_closed(), is_refused, "{pause}");
+        }
+    }
+}
+
+#[test]
+fn a_meeting_whose_connection_has_ended_meanwhile_counts_for_nothing() {
+    let mut world = alone(Elsewhere::Answers);
+    world[1].holds = |_| true;
+    let (link, end) = (world.answer(7_002), world.say(7_001, &encoded(&hello())));
+    link.send(Kind::Hello, NODES, &Answer::Accepted(hello().life));
+    world.pass(5_000);
+    assert!(link.is_closed() && end.is_closed());
+    world[1].release();
+    let client = world.client(7_001);
+    client.send(
+        Kind::Request,
+        DIRECTORY,
+        &protocol::Request { number: 1, ask: protocol::Ask::<(), ()>::Status },
+    );
+    world.pass(100);
+    let reply: Reply<(), ()> = client.take(Kind::Reply, DIRECTORY);
+    assert_eq!((reply.body, end.count()), (ReplyBody::NotLeader { leader: None }, 0));
+}
+
+#[test]
+fn a_node_that_knows_of_fewer_replacements_is_told_them_once() {
+    let (mut world, mut hello) = (alone(Elsewhere::Answers), hello());
+    let replaced = Refusal::OtherSlot(vec![NodeId::new(2)]);
+    for refusal in [replaced.clone(), Refusal::OtherSlot(Vec::new())] {
+        let computer = world.crash(1);
+        world.start(KIND, 1, computer);
+        world.settle();
+        let end = world.answer(7_002);
+        end.send(Kind::Hello, NODES, &Answer::Refused(refusal));
+        world.settle();
+    }
+    hello.life.slot = Slot::new(2);
+    let [first, second] =
+        [(); 2].map(|()| world.say(7_001, &encoded(&hello)).take(Kind::Hello, NODES));
+    assert!(matches!(first, Answer::Refused(it) if it == replaced));
+    assert!(matches!(second, Answer::Accepted(_)));
 }

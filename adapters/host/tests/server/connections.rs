@@ -2,13 +2,17 @@
 
 use crate::harness::peers::{introduction, status};
 use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
-use quorate::id::GroupId;
+use quorate::id::{GroupId, Term};
+use quorate::raft::Message;
 use quorate_host::clock::Pulse;
 use quorate_host::config::settings::Settings;
+use quorate_host::group::cluster::wire::NODES;
+use quorate_host::observer::health::Readiness;
 use quorate_host::server::Input;
+use quorate_host::wire::diagnostics::READY;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::introduction::{Answer, FirstFrame};
-use quorate_host::wire::protocol::{Hello, Welcome};
+use quorate_host::wire::protocol::{Hello, MemberMessage, Welcome};
 
 fn with_files(kind: Of, files: usize) -> World {
     let (mut world, computer) = (World::new(Elsewhere::Refuses), Computer::new(1));
@@ -164,16 +168,23 @@ fn a_client_of_another_group_learns_the_right_one() {
 }
 
 #[test]
-fn an_invalid_body_ends_the_connection_of_a_client_and_of_a_member() {
-    let mut world = World::of(Of::Raft(3), [1], Elsewhere::Hangs);
-    let member = world.say(7_001, &introduction(Of::Raft(3), 2, 1));
-    for (end, kind) in [(world.client(7_001), Kind::Request), (member, Kind::Member)] {
-        world.pass(1_000);
-        end.send(kind, GROUP, &[200_u8; 3]);
-        world.settle();
-        assert!(end.is_closed());
+fn an_invalid_body_ends_the_connection_of_a_stranger_of_a_client_and_of_a_member() {
+    for (of, group) in [(Of::Raft(3), GROUP), (Of::Cluster(3), NODES)] {
+        let mut world = World::of(of, [1], Elsewhere::Hangs);
+        for (kind, group) in [(Kind::Hello, group), (Kind::Request, GROUP), (Kind::Member, group)] {
+            let end = match kind {
+                Kind::Hello => world.connect(7_001),
+                Kind::Request => world.client(7_001),
+                _ => world.say(7_001, &introduction(of, 2, 1)),
+            };
+            world.pass(1_000);
+            assert!(!end.is_closed());
+            end.send(kind, group, &[200_u8; 3]);
+            world.settle();
+            assert!(end.is_closed());
+        }
+        assert_eq!(world[1].said("unexpected content"), 3);
     }
-    assert_eq!(world[1].said("unexpected content"), 2);
 }
 
 #[test]
@@ -213,4 +224,37 @@ fn a_node_shows_its_pulse_each_second() {
     world[1].holds = str::is_empty;
     world.pass(2_999);
     assert_eq!((world[1].held.len(), pulse.silence().is_some()), (3, true));
+}
+
+// They may come from an earlier run, and acknowledge entries that the new one lacks.
+#[test]
+fn messages_that_arrive_just_before_a_new_introduction_of_their_sender_are_dropped() {
+    let mut world = World::running(Of::Raft(3));
+    (2..=3).for_each(|id| drop(world.crash(id)));
+    let [two, three] = [2, 3].map(|it| world.say(7_001, &introduction(Of::Raft(3), it, 1)));
+    let (again, mut message) = (world.connect(7_001), MemberMessage::<()>::empty());
+    for (end, term) in [(&two, 60), (&three, 50)] {
+        message.header.message = Message::Stale { term: Term::new(term) };
+        end.send(Kind::Member, GROUP, &message);
+    }
+    again.put(&introduction(Of::Raft(3), 2, 1));
+    world.settle();
+    assert_eq!((world[1].server.raft().unwrap().term().number(), two.is_closed()), (50, true));
+}
+
+#[test]
+fn a_node_is_not_ready_while_its_probe_fails() {
+    for kind in [Of::Raft(1), Of::Hybrid] {
+        let mut world = World::running(kind);
+        let client = world.client(7_001);
+        for fails in [Some("/probe"), None] {
+            world[1].computer.state().fails = fails;
+            world.inquire(&client, READY);
+            world.pass(100);
+            let answer = world.inquire(&client, READY);
+            assert_eq!(answer.contains("it is broken"), fails.is_some(), "{answer}");
+            assert_eq!(Readiness::read(&answer) == Readiness::Ready, fails.is_none(), "{answer}");
+            world.pass(1_000);
+        }
+    }
 }

@@ -1,15 +1,16 @@
 //! The connections that a Raft node opens.
 
 use crate::harness::files::{raft_config, raft_file};
-use crate::harness::peers::introduction;
+use crate::harness::peers::{introduction, status};
 use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
-use quorate::id::NodeId;
+use quorate::id::{Incarnation, NodeId};
 use quorate_host::config::settings::Settings;
 use quorate_host::server::Builder;
 use quorate_host::service::lease::table;
-use quorate_host::wire::frame::Kind;
-use quorate_host::wire::introduction::FirstFrame;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::introduction::{Answer, FirstFrame, Refusal};
 use quorate_host::wire::protocol::{Ask, Request, Welcome};
+use std::io::ErrorKind;
 
 fn alone(elsewhere: Elsewhere) -> World {
     let mut world = World::of(Of::Raft(2), [1], elsewhere);
@@ -201,4 +202,106 @@ fn the_connections_of_a_member_that_has_left_are_closed() {
     world.suspended = None;
     world.pass(3_000);
     assert_eq!(world[leaves].stopped, Some(Ok(())));
+}
+
+#[test]
+fn a_node_stops_for_good_when_most_others_know_a_later_incarnation_of_it() {
+    let mut world = World::running(Of::Raft(3));
+    let inquiry = frame::encode(Kind::Hello, GROUP, &FirstFrame::Inquiry).unwrap();
+    let answers = [7_002, 7_003]
+        .map(|port| (port, world.say(port, &inquiry).take::<Answer>(Kind::Hello, GROUP)));
+    (2..=3).for_each(|id| drop(world.crash(id)));
+    world.elsewhere = Elsewhere::Answers;
+    world.pass(50);
+    for (port, mut answer) in answers {
+        assert_eq!(world[1].stopped, None);
+        answer.refusal = Some(Refusal::Hello(Welcome::Outlived { by: Incarnation::new(7) }));
+        let end = world.answer(port);
+        end.send(Kind::Hello, GROUP, &answer);
+        world.settle();
+    }
+    assert_eq!(world[1].said("node 2 at 127.0.0.1:7002: it says that a later incarnation"), 1);
+    let why = world[1].failure();
+    assert!(
+        why.starts_with("a later incarnation") && why.ends_with("a restart alone does not help")
+    );
+}
+
+#[test]
+fn the_old_hello_is_repeated_after_a_busy_or_an_invalid_answer_and_only_the_latter_is_logged() {
+    let full = frame::encode(Kind::Hello, GROUP, &Welcome::Full).unwrap();
+    let invalid = frame::encode(Kind::Hello, GROUP, &[200_u8; 3]).unwrap();
+    for (answer, lines) in [(full, 0), (invalid, 1)] {
+        let mut world = alone(Elsewhere::Answers);
+        let end = as_old_program(&mut world);
+        end.put(&answer);
+        world.pass(50);
+        assert!(end.is_closed() && is_old(&world.answer(7_002)));
+        assert_eq!(world[1].said("node 2 at 127.0.0.1:7002: "), lines);
+    }
+}
+
+#[test]
+fn a_link_whose_socket_fails_logs_the_error_and_is_connected_anew() {
+    for (error, line) in
+        [(ErrorKind::WriteZero, "write zero"), (ErrorKind::HostUnreachable, "host unreachable")]
+    {
+        let (mut world, end) = linked();
+        end.fail_write(error);
+        world.pass(2_000);
+        assert_eq!((end.is_closed(), world[1].said(line)), (true, 1), "{:?}", world[1].log);
+        assert!(!world.answer(7_002).is_closed());
+    }
+}
+
+#[test]
+fn an_introduction_waits_for_a_socket_that_takes_nothing_at_first() {
+    let mut world = World::of(Of::Raft(2), [1], Elsewhere::Answers);
+    while world.dialed.is_empty() {
+        assert!(world.turn(1));
+    }
+    let end = world.answer(7_002);
+    end.allow(Some(0));
+    world.pass(4_000);
+    end.allow(None);
+    world.closes_after(&end, 1_000);
+    assert!(!is_old(&end));
+}
+
+#[test]
+fn the_refusal_at_one_address_is_not_hidden_by_silence_at_the_next() {
+    let mut world = with_name(&[8_008, 8_009], Elsewhere::Answers);
+    world.settle();
+    let end = world.answer(8_008);
+    end.send(Kind::Hello, GROUP, &Welcome::Full);
+    world.settle();
+    drop(world.answer(8_009));
+    world.settle();
+    assert_eq!(world[1].said("node 2 at two:7002: it has no room"), 1);
+}
+
+#[test]
+fn a_name_without_addresses_is_resolved_again() {
+    let mut world = with_name(&[8_008], Elsewhere::Hangs);
+    let found = world[1].computer.state().names.insert("two:7002".to_owned(), Vec::new());
+    world.pass(75);
+    world[1].computer.state().names.insert("two:7002".to_owned(), found.unwrap());
+    world.pass(75);
+    assert_eq!(world.attempts, [(100, 8_008)]);
+}
+
+#[test]
+fn a_node_that_ends_does_not_connect_to_a_name_that_is_resolved_late() {
+    let mut world = with_name(&[8_008], Elsewhere::Refuses);
+    world[1].holds = |it| it.contains("two:");
+    let slow = world.client(7_001);
+    slow.allow(Some(0));
+    slow.put(&status());
+    world.stop(1);
+    while !world.connect(7_001).is_closed() {
+        world.pass(100);
+    }
+    world[1].release();
+    world.pass(1_000);
+    assert_eq!((world.attempts.len(), &world[1].stopped), (0, &Some(Ok(()))));
 }

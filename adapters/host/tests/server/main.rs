@@ -5,14 +5,20 @@ mod any_input;
 mod cluster;
 mod connections;
 mod copies;
+mod groups;
 mod harness;
+mod hybrid;
+mod lanes;
 mod links;
+mod members;
 mod promises;
 mod queues;
 mod signed;
+mod starting;
 mod stopping;
 mod streams;
 mod tls;
+mod verification;
 
 #[test]
 fn a_server_of_each_kind_takes_any_input() {

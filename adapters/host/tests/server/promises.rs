@@ -2,9 +2,9 @@
 
 use crate::harness::peers::{introduction, open_and_acquire, status};
 use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
-use quorate_host::wire::frame::Kind;
+use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::introduction::Answer;
-use quorate_host::wire::protocol::Hello;
+use quorate_host::wire::protocol::{Hello, MemberMessage};
 
 fn alone(files: usize) -> World {
     let (mut world, computer) = (World::new(Elsewhere::Hangs), Computer::new(1));
@@ -23,11 +23,13 @@ fn promise(world: &mut World) -> End {
 
 /// Sends requests until the node lets no more inputs wait.
 fn flood(world: &mut World, client: &End) {
-    for _ in 0..70_000 {
+    let is_closed = |_: &u32| {
         client.put(&status());
         world.turn(1);
-    }
-    assert!(client.is_closed(), "the inputs that wait have a limit");
+        client.is_closed()
+    };
+    let sent = (0..70_000).find(is_closed).expect("the inputs that wait have a limit");
+    assert!((65_530..65_540).contains(&sent), "each counts as 1 KiB of 64 MiB: {sent}");
 }
 
 #[test]
@@ -37,9 +39,12 @@ fn answers_wait_for_the_record_however_long_it_takes() {
     let member = promise(&mut world);
     client.put(&status());
     let attempts = world.attempts.len();
-    world.pass(60_000);
+    for (pause, lines) in [(4_999, 0), (1, 1), (55_000, 1)] {
+        world.pass(pause);
+        assert_eq!(world[1].said("answers nobody"), lines);
+    }
     assert_eq!((member.count(), client.count(), world.attempts.len()), (0, 0, attempts));
-    assert_eq!((world[1].server.deadline(), world[1].said("answers nobody")), (None, 1));
+    assert_eq!(world[1].server.deadline(), None);
     world[1].release();
     world.settle();
     assert_eq!(member.take::<Answer>(Kind::Hello, GROUP).refusal, None);
@@ -106,10 +111,11 @@ fn connections_keep_their_limit_meanwhile() {
     let _member = promise(&mut world);
     let all = Vec::from_iter((0..20).map(|_| world.connect(7_001)));
     assert_eq!(all.iter().filter(|it| !it.is_closed()).count(), 7);
+    let in_the_last_step = world.try_connect(7_001).unwrap();
     world[1].release();
     all[0].send(Kind::Hello, GROUP, &Hello::Client);
     world.settle();
-    assert_eq!(all[0].count(), 1);
+    assert_eq!((all[0].count(), in_the_last_step.is_closed()), (1, true));
 }
 
 #[test]
@@ -127,4 +133,19 @@ fn no_connection_is_left_behind_when_too_many_inputs_wait() {
     world.settle();
     assert!(leaves.is_closed(), "the end of its requests was dropped");
     assert_eq!(world.figure(&observer, "connections "), 2);
+}
+
+#[test]
+fn long_inputs_that_wait_count_with_their_length() {
+    let mut world = alone(100);
+    let floods = world.say(7_001, &introduction(Of::Raft(3), 3, 1));
+    let _member = promise(&mut world);
+    let mut message = MemberMessage::<()>::empty();
+    message.chunk = vec![0; 1 << 20];
+    let long = frame::encode(Kind::Member, GROUP, &message).unwrap();
+    for sent in 1..=65 {
+        floods.put(&long);
+        world.settle();
+        assert_eq!(floods.is_closed(), sent == 65);
+    }
 }

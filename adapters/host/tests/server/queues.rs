@@ -38,14 +38,17 @@ fn a_member_of_a_council_whose_log_hangs_checks_nothing_until_it_goes_on() {
     let sends = world.prove(Of::Council, client(11));
     world[2].holds = |it| it.contains("/log/");
     let read = Asked::<(), _>::Read(list()).to_bytes().unwrap();
-    for sequence in 1..=150 {
-        sends.put(&signed_request(Of::Council, 11, sequence, &read));
-        world.pass(1);
-    }
     let asks = world.prove_to(Of::Council, 2, client(12));
-    asks.put(&signed_status(Of::Council, 12));
-    world.settle();
-    assert_eq!((sends.count(), asks.count()), (150, 0));
+    let is_unanswered = |sequence: &u64| {
+        sends.put(&signed_request(Of::Council, 11, *sequence, &read));
+        world.pass(1);
+        asks.put(&signed_status(Of::Council, 12));
+        world.settle();
+        asks.count() == 0
+    };
+    let sent = (1..=150).find(is_unanswered).unwrap();
+    assert_eq!(sent, 256 / 3 + 1, "256 tasks may wait, and each request makes three");
+    assert_eq!(sends.count() as u64, sent, "the others go on");
     world[2].release();
     world.pass(100);
     assert_eq!(asks.count(), 1);

@@ -1,13 +1,14 @@
 //! The port and the links of a council, and the quotas for the packets that wait to be checked.
 
 use crate::harness::computer::keys;
-use crate::harness::files::{CLIENTS, SHARED};
+use crate::harness::files::{CLIENTS, SHARED, council_config};
 use crate::harness::peers::{client, member, scope, signed_request, signed_status};
 use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
 use quorate::id::{Digest, Slot};
+use quorate_host::config::settings::Settings;
 use quorate_host::group::council::{Asked, Packet};
-use quorate_host::server::Input;
-use quorate_host::service::lease::Query;
+use quorate_host::server::{Builder, Input};
+use quorate_host::service::lease::{Query, table};
 use quorate_host::signing::Hello;
 use quorate_host::wire::frame::{self, Kind};
 
@@ -25,7 +26,7 @@ fn closed(all: &[End]) -> Vec<usize> {
 }
 
 /// A packet that is checked in a job of its own.
-fn large() -> Vec<u8> {
+pub(crate) fn large() -> Vec<u8> {
     frame::encode(Kind::Member, GROUP, &Packet::NeedPayload(Digest::new([7; 32]))).unwrap()
 }
 
@@ -257,4 +258,37 @@ fn the_log_names_a_member_that_closes_three_connections_at_once() {
         world.pass(100);
         assert_eq!(world[1].said("refuses the connections of this member"), lines);
     }
+}
+
+#[test]
+fn an_invalid_body_ends_the_connection_of_a_stranger_of_a_client_and_of_a_member() {
+    for (kind, port) in [(KIND, 7_001), (Of::Hybrid, 7_101)] {
+        let mut world = World::of(kind, [1], Elsewhere::Hangs);
+        let all =
+            [world.connect(port), world.prove(kind, client(11)), world.prove(kind, member(1))];
+        assert!(closed(&all).is_empty());
+        for (end, kind) in all.iter().zip([Kind::Hello, Kind::Request, Kind::Member]) {
+            end.send(kind, GROUP, &[200_u8; 3]);
+        }
+        world.settle();
+        assert_eq!(closed(&all), [0, 1, 2]);
+    }
+}
+
+#[test]
+fn a_logger_gets_the_lines_about_a_primary_that_is_replaced() {
+    let (mut world, computer) = (World::of(KIND, [1, 3, 4], Elsewhere::Refuses), Computer::new(2));
+    let (tell, told) = std::sync::mpsc::channel();
+    let builder = Builder::council(council_config(2), Settings::default(), table());
+    let builder = builder.logging_to(Box::new(move |it| tell.send(it.to_owned()).unwrap()));
+    world.add(2, builder.open_on(&computer, world.now()).unwrap(), computer);
+    world.pass(1_000);
+    world.crash(1);
+    let read = Asked::<(), _>::Read(Query::List { prefix: String::new() }).to_bytes().unwrap();
+    let ends = [2, 3, 4].map(|id| world.prove_to(KIND, id, client(11)));
+    ends.iter().for_each(|it| it.put(&signed_request(KIND, 11, 1, &read)));
+    world.pass(3_000);
+    assert!(told.try_iter().any(|it| it == "view 1 begins; member 1 proposes"));
+    assert_eq!((world[2].log.len(), world[3].said("member 2: view 1 begins")), (0, 1));
+    assert_eq!(ends.map(|it| it.count()), [1; 3]);
 }

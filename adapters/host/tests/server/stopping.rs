@@ -1,17 +1,14 @@
 //! How a node ends: when it is asked to, when its disk fails, and when a job panics.
 
 use crate::harness::files::raft_file;
-use crate::harness::peers::{client, open_and_acquire, signed_request, status};
+use crate::harness::peers::{client, introduction, open_and_acquire, signed_request, status};
 use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
-use quorate::lease::Name;
 use quorate_host::config::Config;
 use quorate_host::config::settings::Settings;
-use quorate_host::group::council::Asked;
+use quorate_host::group::council::{Asked, LOST_DISK};
 use quorate_host::server::{Builder, Input};
-use quorate_host::service::lease::{Answer, Query, table};
+use quorate_host::service::lease::{Query, table};
 use quorate_host::wire::diagnostics::{READY, request_under};
-use quorate_host::wire::frame::Kind;
-use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
 
 fn is_log(touched: &str) -> bool {
     touched.contains("/log/")
@@ -89,12 +86,7 @@ fn a_lease_is_granted_only_when_it_is_durable_and_outlasts_the_power() {
     let computer = world.crash(1);
     world.start(Of::Raft(1), 1, computer);
     world.pass(3_000);
-    let (client, scope) = (world.client(7_001), Name::new("7").unwrap());
-    let ask = Ask::<(), _>::Query(Query::One { scope });
-    client.send(Kind::Request, GROUP, &Request { number: 1, ask });
-    world.pass(100);
-    let reply: Reply<(), Answer> = client.take(Kind::Reply, GROUP);
-    assert!(matches!(reply.body, ReplyBody::Answer(Answer::Lease(Some(_)))), "{reply:?}");
+    assert!(world.has_lease(GROUP, 7));
 }
 
 #[test]
@@ -204,6 +196,19 @@ fn a_probe_that_hangs_does_not_keep_a_node_running() {
 }
 
 #[test]
+fn the_next_file_of_the_log_is_prepared_after_a_second() {
+    let mut world = World::of(Of::Raft(1), [1], Elsewhere::Refuses);
+    world[1].holds = |it| it.contains("/ahead");
+    let client = world.client(7_001);
+    for (pause, jobs) in [(999, 0), (1, 1), (1_000, 1)] {
+        world.jump(pause);
+        client.put(&status());
+        world.settle();
+        assert_eq!(world[1].held.len(), jobs);
+    }
+}
+
+#[test]
 fn a_node_goes_on_if_the_next_file_of_its_log_cannot_be_prepared() {
     let mut world = World::of(Of::Raft(1), [1], Elsewhere::Refuses);
     world[1].computer.state().fails = Some("/ahead");
@@ -243,4 +248,38 @@ fn the_log_says_if_the_last_write_of_a_node_that_was_asked_to_stop_fails() {
     world.settle();
     assert!(world[1].said("it is broken; the node stops") > 0);
     assert_eq!(world[1].stopped, Some(Ok(())));
+}
+
+#[test]
+fn it_also_says_so_of_the_log_of_a_council_and_of_many_groups() {
+    let (mut council, mut cluster) =
+        (World::running(Of::Council), World::of(Of::Cluster(2), [1], Elsewhere::Hangs));
+    let read = Asked::<(), _>::Read(Query::List { prefix: String::new() }).to_bytes().unwrap();
+    let (asks, meets) = (council.prove(Of::Council, client(11)), cluster.connect(7_001));
+    asks.put(&signed_request(Of::Council, 11, 1, &read));
+    meets.put(&introduction(Of::Cluster(2), 2, 1));
+    for world in [&mut council, &mut cluster] {
+        world[1].holds = is_log;
+        world[1].computer.state().fails = Some("/log/");
+        world.settle();
+        world.stop(1);
+        world[1].release();
+        world.settle();
+        assert!(world[1].said("it is broken; the node stops") > 0);
+        assert_eq!(world[1].stopped, Some(Ok(())));
+    }
+}
+
+#[test]
+fn a_member_that_has_voted_and_lost_its_disk_stops() {
+    let read = Asked::<(), _>::Read(Query::List { prefix: String::new() }).to_bytes().unwrap();
+    for (kind, why) in [(Of::Council, LOST_DISK), (Of::Hybrid, "its data were lost")] {
+        let mut world = World::running(kind);
+        let end = world.prove(kind, client(11));
+        end.put(&signed_request(kind, 11, 1, &read));
+        world.pass(100);
+        world.start(kind, 2, Computer::new(2));
+        world.pass(1_000);
+        assert!(world[2].failure().contains(why), "{}", world[2].failure());
+    }
 }

@@ -4,6 +4,7 @@ use crate::harness::peers::{introduction, status};
 use crate::harness::{Elsewhere, GROUP, Of, World};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Hello, MemberMessage, Welcome};
+use std::io::ErrorKind::{Interrupted, TimedOut, WriteZero};
 
 #[test]
 fn frames_arrive_and_leave_one_byte_at_a_time() {
@@ -68,4 +69,28 @@ fn the_longest_frame_of_a_member_is_read_and_a_longer_one_is_refused_by_its_head
     member.put(&longest[..16]);
     world.settle();
     assert!(member.is_closed());
+}
+
+#[test]
+fn a_read_or_a_write_that_a_signal_interrupts_is_repeated_at_once() {
+    let mut world = World::running(Of::Raft(1));
+    let client = world.client(7_001);
+    client.fail_read(Interrupted);
+    client.fail_write(Interrupted);
+    client.put(&status());
+    world.settle();
+    assert_eq!((client.count(), client.is_closed()), (1, false));
+}
+
+#[test]
+fn a_socket_that_fails_or_takes_no_byte_is_closed() {
+    let mut world = World::running(Of::Raft(1));
+    let [observer, all @ ..] = [(); 4].map(|()| world.client(7_001));
+    all[0].fail_read(TimedOut);
+    all[1].fail_write(TimedOut);
+    all[2].fail_write(WriteZero);
+    all.iter().for_each(|it| it.put(&status()));
+    world.settle();
+    assert_eq!(all.map(|it| (it.count(), it.is_closed())), [(0, true); 3]);
+    assert_eq!(world.figure(&observer, "connections "), 1);
 }

@@ -12,7 +12,7 @@ use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Hello, Reply, ReplyBody};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use std::fs;
-use std::io::{Read as _, Write as _};
+use std::io::{ErrorKind, Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 
 struct Authority {
@@ -211,4 +211,33 @@ fn a_key_is_not_enough_for_a_council_with_tls() {
     }
     assert_eq!(world[1].said("member 1 is refused: its certificate is not that of a node"), 1);
     assert_eq!(world[1].said("a command of client 11 is refused"), 1);
+}
+
+#[test]
+fn tls_goes_on_after_a_signal_and_ends_if_the_socket_takes_no_byte() {
+    let authority = Authority::new();
+    let mut world = group(Of::Raft(1), [Some(authority.node(1))]);
+    let mut client = Secure::connect(&mut world, &authority.identity(&["read"]));
+    for request in [hello(), status()] {
+        client.0.sock.fail_read(ErrorKind::Interrupted);
+        client.0.sock.fail_write(ErrorKind::Interrupted);
+        assert!(!client.ask(&mut world, &request).is_empty());
+    }
+    client.0.sock.fail_write(ErrorKind::WriteZero);
+    assert!(client.ask(&mut world, &status()).is_empty() && client.is_closed());
+}
+
+#[test]
+fn a_peer_that_has_begun_with_tls_never_counts_as_one_without() {
+    let authority = Authority::new();
+    let mut world = group(Of::Council, [Some(authority.node(1).allowing_plain())]);
+    let mut slow = Secure::connect(&mut world, &authority.node(2));
+    slow.0.conn.write_tls(&mut slow.0.sock).unwrap();
+    let (begins, spoils) =
+        (world.say(7_001, &[0x16]), world.say(7_001, &[0x16, 3, 1, 0, 4, 99, 0, 0, 0]));
+    assert_eq!((spoils.is_closed(), world[1].said("was dropped: TLS")), (true, 1));
+    world.pass(1_000);
+    assert!(frame::value_of::<u64>(&slow.ask(&mut world, &[]), Kind::Hello, GROUP).is_ok());
+    world.closes_after(&begins, 1_000);
+    assert!(begins.arrived().is_empty());
 }

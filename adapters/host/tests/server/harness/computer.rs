@@ -27,6 +27,8 @@ pub(crate) struct State {
     /// Writes to paths that contain this fail, or panic.
     pub(crate) fails: Option<&'static str>,
     pub(crate) panics: Option<&'static str>,
+    /// How many more folders can be opened before that fails once.
+    pub(crate) opens: Option<usize>,
     /// The paths that the present job has written, or the name that it has resolved.
     pub(crate) touched: String,
     /// How many bytes were written in all.
@@ -50,6 +52,7 @@ impl Computer {
             names: BTreeMap::new(),
             fails: None,
             panics: None,
+            opens: None,
             touched: String::new(),
             written: 0,
         })))
@@ -72,6 +75,13 @@ impl Computer {
     /// Whether anything can still write to the disk.
     pub(crate) fn is_in_use(&self) -> bool {
         Arc::strong_count(&self.state().handles) > 1
+    }
+
+    /// The names of the files in a folder, in order.
+    pub(crate) fn files(&self, folder: &str) -> Vec<String> {
+        let mut names = self.state().folders[Path::new(folder)].list().unwrap();
+        names.sort();
+        names
     }
 
     /// Loses all that is not synced.
@@ -99,6 +109,11 @@ impl Platform for Computer {
 
     fn open(&self, folder: &Path) -> Result<Watched, Error> {
         let mut state = self.state();
+        let left = state.opens;
+        state.opens = left.and_then(|it| it.checked_sub(1));
+        if left == Some(0) {
+            return Err(Error::new("open", "a folder", io::Error::other("it is broken")));
+        }
         let disk = state.folders.entry(folder.to_owned()).or_default().clone();
         let (path, _handle) = (folder.display().to_string(), Arc::clone(&state.handles));
         Ok(Watched { disk, path, computer: self.clone(), _handle })

@@ -1,11 +1,13 @@
 //! The configuration of each kind of node. Node N listens on port 7000 + N, and a hybrid one also on 7100 + N.
 
 use super::computer::{Computer, keys};
+use quorate::lease::custody;
 use quorate::time::Now;
 use quorate_host::config::settings::Settings;
 use quorate_host::config::{Config, cluster, council, hybrid};
 use quorate_host::server::{Builder, Listener, Server};
 use quorate_host::service::{data::Beside, lease};
+use quorate_host::start::StartError;
 use std::path::Path;
 use std::sync::LazyLock;
 
@@ -52,20 +54,36 @@ pub(crate) fn council_config(id: u8) -> council::Config {
 }
 
 pub(crate) fn hybrid_config(id: u8) -> hybrid::Config {
-    static ALL: LazyLock<[hybrid::Config; 4]> = LazyLock::new(|| [1, 2, 3, 4].map(load_hybrid));
+    static ALL: LazyLock<[hybrid::Config; 4]> =
+        LazyLock::new(|| [1, 2, 3, 4].map(|id| parse_hybrid(&hybrid_file(id, 4))));
     ALL[usize::from(id) - 1].clone()
 }
 
-fn load_hybrid(id: u8) -> hybrid::Config {
+/// The operator has the keys with the number 0.
+pub(crate) fn hybrid_file(id: u8, members: u8) -> String {
     let member = |id| {
         let addresses = format!("address = '127.0.0.1:700{id}'\ncouncil = '127.0.0.1:710{id}'");
         format!("[[member]]\nid = {id}\n{addresses}\nkey = '{}'\n", keys(id).public())
     };
-    let group = "[consensus_group]\ntolerates = 'byzantine'\n";
-    let file = raft_file(id, 0) + group + &(1..=4).map(member).collect::<String>() + &clients();
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("node.toml"), file).unwrap();
-    hybrid::Config::load(&folder.path().join("node.toml")).unwrap().unwrap()
+    let group =
+        format!("[consensus_group]\ntolerates = 'byzantine'\noperator = '{}'\n", keys(0).public());
+    raft_file(id, 0) + &group + &(1..=members).map(member).collect::<String>() + &clients()
+}
+
+pub(crate) fn parse_hybrid(file: &str) -> hybrid::Config {
+    hybrid::Config::parse("node.toml", file, Path::new("/memory")).unwrap().unwrap()
+}
+
+/// The state of a hybrid group.
+pub(crate) type Both = Beside<custody::Custody>;
+
+pub(crate) fn both() -> Both {
+    Beside::new(lease::custody([]).unwrap())
+}
+
+pub(crate) fn cluster_config(id: u8, members: u8) -> cluster::Config {
+    let file = raft_file(id, members) + "[groups]\n";
+    cluster::Config::parse("node.toml", &file, Path::new("/memory")).unwrap().unwrap()
 }
 
 pub(crate) fn open(
@@ -73,24 +91,20 @@ pub(crate) fn open(
     settings: Settings,
     computer: &Computer,
     now: Now,
-) -> (Server, Vec<Listener>) {
-    let opened = match kind {
+) -> Result<(Server, Vec<Listener>), StartError> {
+    match kind {
         Of::Raft(members) => {
             let config = raft_config(&raft_file(id, members));
             Builder::raft(config, settings, lease::table()).open_on(computer, now)
         }
         Of::Cluster(members) => {
-            let file = raft_file(id, members) + "[groups]\n";
-            let config = cluster::Config::parse("node.toml", &file, Path::new("/memory"));
-            Builder::cluster(config.unwrap().unwrap(), lease::table).open_on(computer, now)
+            Builder::cluster(cluster_config(id, members), lease::table).open_on(computer, now)
         }
         Of::Council => {
             Builder::council(council_config(id), settings, lease::table()).open_on(computer, now)
         }
         Of::Hybrid => {
-            let state = Beside::new(lease::custody([]).unwrap());
-            Builder::hybrid(hybrid_config(id), settings, state).mergeable().open_on(computer, now)
+            Builder::hybrid(hybrid_config(id), settings, both()).mergeable().open_on(computer, now)
         }
-    };
-    opened.unwrap()
+    }
 }

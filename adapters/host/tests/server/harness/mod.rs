@@ -85,6 +85,8 @@ pub(crate) enum Elsewhere {
 pub(crate) struct World {
     /// The time in microseconds.
     micros: u64,
+    /// By how many milliseconds all civil clocks were set forward.
+    pub(crate) set_forward: u64,
     nodes: BTreeMap<u8, Node>,
     pub(crate) elsewhere: Elsewhere,
     /// A node that does nothing for now.
@@ -112,7 +114,7 @@ impl std::ops::IndexMut<u8> for World {
 impl World {
     pub(crate) fn new(elsewhere: Elsewhere) -> Self {
         let (nodes, attempts, dialed) = Default::default();
-        Self { micros: 0, nodes, elsewhere, suspended: None, attempts, dialed }
+        Self { micros: 0, set_forward: 0, nodes, elsewhere, suspended: None, attempts, dialed }
     }
 
     /// These nodes, which have not taken a step yet.
@@ -131,7 +133,8 @@ impl World {
     }
 
     pub(crate) fn now(&self) -> Now {
-        let wall = Wall::from_micros(1_800_000_000_000_000 + self.micros);
+        let wall =
+            Wall::from_micros(1_800_000_000_000_000 + self.micros + 1_000 * self.set_forward);
         Now::both(Instant::from_micros(1_000_000 + self.micros), wall)
     }
 
@@ -144,7 +147,7 @@ impl World {
     }
 
     pub(crate) fn start_with(&mut self, kind: Of, id: u8, settings: Settings, computer: Computer) {
-        self.add(id, files::open((kind, id), settings, &computer, self.now()), computer);
+        self.add(id, files::open((kind, id), settings, &computer, self.now()).unwrap(), computer);
     }
 
     pub(crate) fn add(&mut self, id: u8, opened: (Server, Vec<Listener>), computer: Computer) {

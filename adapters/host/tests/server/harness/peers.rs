@@ -3,15 +3,17 @@
 use super::computer::keys;
 use super::files::{SHARED, council_config, hybrid_config};
 use super::{Elsewhere, End, GROUP, Of, World};
-use quorate::id::{ClientId, Slot};
+use quorate::id::{ClientId, GroupId, Slot};
 use quorate::lease::{Command, Name};
 use quorate::pbft::Scope;
 use quorate::replica;
 use quorate::time::Span;
+use quorate_host::service::lease::{Answer, Query};
 use quorate_host::signing::{self, Keys, Speaker};
 use quorate_host::wire::diagnostics::{FIGURES, named_in, request_under};
 use quorate_host::wire::frame::{self, Kind};
-use quorate_host::wire::protocol::{Ask, Hello, Reply, Request, Welcome};
+use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request, Welcome};
+use serde::Serialize;
 use std::sync::LazyLock;
 
 /// The first frame that a new node sends to another one.
@@ -28,11 +30,21 @@ pub(crate) fn status() -> Vec<u8> {
 
 /// The request that opens the session of a client, and one for the lease with the client's number.
 pub(crate) fn open_and_acquire(client: u64) -> [Vec<u8>; 2] {
-    let (name, client) = (Name::new(&client.to_string()).unwrap(), ClientId::new(client));
-    let command = Command::Acquire { scope: name, holder: name, duration: Span::secs(3_600) };
+    open_and(GROUP, client, acquire(client))
+}
+
+/// Asks for the lease with this number, for an hour.
+pub(crate) fn acquire(number: u64) -> Command {
+    let name = Name::new(&number.to_string()).unwrap();
+    Command::Acquire { scope: name, holder: name, duration: Span::secs(3_600) }
+}
+
+/// The requests that open the session of a client, and that submit its first command.
+pub(crate) fn open_and(group: GroupId, client: u64, command: impl Serialize) -> [Vec<u8>; 2] {
+    let client = ClientId::new(client);
     [replica::Request::Open { client }, replica::Request::Command { client, sequence: 1, command }]
         .map(|it| Request::<_, ()> { number: 1, ask: Ask::Submit(it) })
-        .map(|it| frame::encode(Kind::Request, GROUP, &it).unwrap())
+        .map(|it| frame::encode(Kind::Request, group, &it).unwrap())
 }
 
 /// What signatures cover in a council, or in a hybrid group.
@@ -94,11 +106,30 @@ impl World {
         end
     }
 
+    /// Asks one of the questions that have a number of their own.
+    pub(crate) fn inquire(&mut self, client: &End, number: u64) -> String {
+        client.put(&request_under(number, GROUP).unwrap());
+        self.settle();
+        named_in(client.take::<Reply<(), ()>>(Kind::Reply, GROUP).body).unwrap()
+    }
+
+    /// Asks the leader whether a group has the lease with this number.
+    #[track_caller]
+    pub(crate) fn has_lease(&mut self, group: GroupId, number: u64) -> bool {
+        let client = self.client(7_000 + u16::from(self.leader()));
+        let ask =
+            Ask::<(), _>::Query(Query::One { scope: Name::new(&number.to_string()).unwrap() });
+        client.send(Kind::Request, group, &Request { number: 1, ask });
+        self.pass(100);
+        match client.take::<Reply<(), Answer>>(Kind::Reply, group).body {
+            ReplyBody::Answer(Answer::Lease(lease)) => lease.is_some(),
+            other => panic!("{other:?}"),
+        }
+    }
+
     /// Asks for one of the node's figures.
     pub(crate) fn figure(&mut self, client: &End, name: &str) -> u64 {
-        client.put(&request_under(FIGURES, GROUP).unwrap());
-        self.settle();
-        let all = named_in(client.take::<Reply<(), ()>>(Kind::Reply, GROUP).body).unwrap();
+        let all = self.inquire(client, FIGURES);
         all.lines().find_map(|it| it.strip_prefix(name)?.trim().parse().ok()).unwrap()
     }
 

@@ -16,6 +16,9 @@ struct Way {
     /// How many more bytes it takes. `None`: any number.
     room: Option<usize>,
     is_shut: bool,
+    /// What the next read fails with, and the next write.
+    read_error: Option<ErrorKind>,
+    write_error: Option<ErrorKind>,
 }
 
 /// One end, which never blocks. Dropping it closes the connection.
@@ -46,6 +49,16 @@ impl End {
     /// Lets the other end write only so many more bytes.
     pub(crate) fn allow(&self, room: Option<usize>) {
         self.incoming.borrow_mut().room = room;
+    }
+
+    /// Makes the next read of the other end fail.
+    pub(crate) fn fail_read(&self, error: ErrorKind) {
+        self.outgoing.borrow_mut().read_error = Some(error);
+    }
+
+    /// Makes the next write of the other end fail. With `WriteZero` it succeeds, and takes no byte.
+    pub(crate) fn fail_write(&self, error: ErrorKind) {
+        self.incoming.borrow_mut().write_error = Some(error);
     }
 
     /// How many of the bytes that were sent the other end has not read.
@@ -88,7 +101,9 @@ impl End {
 impl Read for End {
     fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
         let mut way = self.incoming.borrow_mut();
-        if way.bytes.is_empty() && !way.is_shut && !self.is_closed() {
+        if let Some(error) = way.read_error.take() {
+            return Err(error.into());
+        } else if way.bytes.is_empty() && !way.is_shut && !self.is_closed() {
             return Err(ErrorKind::WouldBlock.into());
         }
         way.bytes.read(to).inspect(|count| self.moved += count)
@@ -99,7 +114,9 @@ impl Write for End {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let mut way = self.outgoing.borrow_mut();
         let count = way.room.map_or(bytes.len(), |room| room.min(bytes.len()));
-        if self.is_closed() {
+        if let Some(error) = way.write_error.take() {
+            return if error == ErrorKind::WriteZero { Ok(0) } else { Err(error.into()) };
+        } else if self.is_closed() {
             return Err(ErrorKind::BrokenPipe.into());
         } else if count == 0 {
             return Err(ErrorKind::WouldBlock.into());
