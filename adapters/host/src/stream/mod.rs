@@ -6,6 +6,8 @@
 mod inbox;
 mod outbox;
 mod security;
+#[cfg(test)]
+mod tests;
 
 use crate::server::io::{Happened, Report, Told};
 use crate::server::{ConnectionId, Dial, Input, Listener, Order};
