@@ -107,6 +107,20 @@ fn a_node_that_has_missed_a_change_finds_it_with_its_first_search() {
     assert_eq!((generation(&mut world, 4), &world[4].stopped), (1, &None));
 }
 
+#[test]
+fn a_search_pauses_while_too_few_members_confirm_a_change() {
+    let mut world = missed();
+    world.crash(5);
+    restart(&mut world, 1);
+    world.attempts.clear();
+    world.pass(20_000);
+    assert_eq!(world[4].stopped, None);
+    assert!((2..=16).contains(&world.attempts_on(7_001).len()), "{:?}", world.attempts_on(7_001));
+    restart(&mut world, 2);
+    world.pass(20_000);
+    assert_eq!(world[4].failure(), MEMBERS_CHANGED);
+}
+
 /// The port that the search of the only node has just connected to, and the other end.
 #[track_caller]
 fn searched(world: &mut World) -> (u16, End) {

@@ -285,6 +285,7 @@ impl Search {
         let bytes = std::mem::take(&mut self.bytes);
         let found = postcard::from_bytes::<Generation>(&bytes).ok().filter(|_| has_more);
         (self.parts, self.length) = (0, 0);
+        let has_hurried = self.hurries > 0;
         self.hurries = self.hurries.saturating_sub(1);
         self.at = self.at.saturating_add(1).checked_rem(self.nodes.len()).unwrap_or(0);
         let found = found.filter(|it| {
@@ -294,7 +295,8 @@ impl Search {
         if self.known.is_none() || self.is_confirmed(&found) {
             return Some(found);
         }
-        if self.hurries == 0 {
+        // A pause follows each round, because the others may be down for long.
+        if !has_hurried {
             self.hurries = self.nodes.len();
         }
         None
