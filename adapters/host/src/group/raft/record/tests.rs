@@ -354,8 +354,10 @@ fn a_copy_needs_every_member_and_then_the_newest_entry_that_one_of_them_has() {
     c.record.follow(own, false);
     let folder = tempfile::tempdir().unwrap();
     a.record.doubt_folder(folder.path().into());
+    assert_eq!(a.record.admission(at(0), &a.book, newest), Founding::Asks);
     ask(&mut a, &mut b);
     ask(&mut a, &mut c);
+    assert!(a.record.is_on_trial());
     assert_eq!(a.record.admission(at(0), &a.book, newest), Founding::Asks);
     assert!(!a.record.is_on_trial());
     connect_and_ask(&mut a, &mut b);
