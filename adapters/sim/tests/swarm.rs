@@ -89,7 +89,8 @@ mod nodes {
         let of_processes = [StoppedInOrder, StartInterrupted, Frozen, Absent, Outage, Fetched];
         let of_disks = [JobHung, DiskFailed, CopyKeptOut, NoticedCopy, CopyAccepted, ChangedAlone];
         let of_network = [Reset, TimedOut, Blocked, SlowReaderDropped, StrangerDropped];
-        let of_servers = [&of_processes[..], &of_disks, &of_network].concat();
+        let of_restores = [Restored, GaveWay, Forked];
+        let of_servers = [&of_processes[..], &of_disks, &of_network, &of_restores].concat();
         meets(Kind::Raft, &[0, 2, 1, 27], &[of_data, of_addresses, usual].concat(), &of_servers);
     }
 

@@ -2,7 +2,7 @@
 
 use super::platform::{read_file, replace_file};
 use crate::disk::transient::repeat;
-use crate::disk::{self, Disk, RealDisk};
+use crate::disk::{self, Disk};
 use crate::wire::introduction::Run;
 use quorate::id::{EntryId, Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
@@ -40,9 +40,12 @@ pub(crate) struct Remembered {
 }
 
 /// Writes the file of a node that begins a new group with this identity.
-pub(crate) fn begin(data: &Path, identity: u64, founders: Vec<NodeId>) -> Result<(), disk::Error> {
+pub(crate) fn begin(
+    disk: &impl Disk,
+    identity: u64,
+    founders: Vec<NodeId>,
+) -> Result<(), disk::Error> {
     let kept = Kept { identity: Some(identity), founders, ..Kept::default() };
-    let disk = RealDisk::open(data)?;
     let file = disk.create(FILE, 0)?;
     disk.write_at(&file, 0, &encode(&kept))?;
     disk.sync(&file)

@@ -75,9 +75,9 @@ impl Site {
         self.counter.forget_changes_of(at);
         self.log(|| format!("the data folder of {} is damaged: {damage:?}", self_name(at)));
         self.marks.hit(match damage {
-            Damage::Emptied => Mark::Emptied,
             Damage::RolledBack => Mark::RolledBack,
             Damage::Copied => Mark::Copied,
+            _ => Mark::Emptied,
         });
         match damage {
             Damage::RolledBack if self.nodes[at].data.is_copy() => {
@@ -98,7 +98,7 @@ impl Site {
                 self.marks.note_times(ServerMark::CopyKeptOut, is_known.into());
             }
             Damage::Copied => return self.run_copy(at),
-            Damage::Emptied => {}
+            _ => {}
         }
         Ok(())
     }

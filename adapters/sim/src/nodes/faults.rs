@@ -1,4 +1,4 @@
-//! The first phase of a run: what goes wrong, and how often.
+//! What goes wrong, and how often.
 
 use super::Kind;
 use super::files::GROUP;
@@ -86,13 +86,14 @@ impl Kind {
 }
 
 impl Site {
-    pub(super) fn inject_faults(&mut self) -> Verdict {
+    /// Lets faults happen for one part in so many of the usual time.
+    pub(super) fn inject_faults(&mut self, parts: u64) -> Verdict {
         let kind = self.settings.kind;
         // Each run has some of the faults, and some of them often.
         let rates = FAULTS.map(|(fault, weight)| {
             (fault, u64::from(kind.meets(fault)) * weight * self.rng.below(3) * self.rng.below(12))
         });
-        let mut left = kind.span();
+        let mut left = kind.span() / parts;
         while left > 0 {
             let pause = self.rng.below(60_000);
             left = left.saturating_sub(pause);
@@ -111,6 +112,16 @@ impl Site {
             }
         }
         Ok(())
+    }
+
+    /// Sometimes lets a fault happen to a node that leaves its data and its file as they are.
+    pub(super) fn disturb(&mut self, at: usize) -> Verdict {
+        use Fault::{AskToStop, CutOff, Freeze, HangDisk, Kill, LosePower, Reconnect, Reset};
+        let faults = [Kill, LosePower, AskToStop, Freeze, CutOff, Reconnect, Reset, HangDisk];
+        match faults.get(self.rng.below(150) as usize) {
+            Some(fault) => self.fault(*fault, at),
+            None => self.repair(at),
+        }
     }
 
     /// Sometimes puts right what is wrong with a node.

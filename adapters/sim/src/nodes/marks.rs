@@ -77,9 +77,12 @@ pub enum ServerMark {
     Convicted,
     DirectoryChanged,
     TookPlace,
+    Restored,
+    GaveWay,
+    Forked,
 }
 
-const SERVER_WORDS: [&str; 22] = [
+const SERVER_WORDS: [&str; 25] = [
     "nodes that stopped when they were asked to",
     "starts during which the power failed",
     "processes that took no step for seconds",
@@ -102,6 +105,9 @@ const SERVER_WORDS: [&str; 22] = [
     "lies that a member proved",
     "changes of the directory of a cluster",
     "nodes of a cluster that took the place of one that lost its data",
+    "nodes on which a backup was restored",
+    "restored nodes that gave way to another one",
+    "runs in which restored nodes that could not reach each other both led",
 ];
 
 const COUNT: usize = WORDS.len() + SERVER_WORDS.len();

@@ -14,6 +14,7 @@
 //! | N6 | after the faults have ended and the operator has replaced damaged nodes, every group works again |
 //! | N7 | signed requests take effect in one order that fits their answers, and only a liar is accused |
 //! | N8 | a change that was answered without a quorum is merged, once |
+//! | N9 | of several restored nodes exactly one goes on; if they reach each other, no other one ever leads |
 //!
 //! A lying leader can forge normal commands, so N1, N2, N3 and N8 hold only in runs without a liar. At most one node of a group has a
 //! damaged data folder at a time. `docs/simulator.md` lists the faults.
@@ -32,14 +33,15 @@ mod node;
 mod operator;
 mod platform;
 mod recovery;
+mod restores;
 mod runtime;
 mod signed;
 mod site;
 mod state;
 mod tcp;
 
-use crate::swarm::oracle::Violation;
-use marks::Marks;
+use crate::swarm::oracle::{Verdict, Violation};
+use marks::{Mark, Marks};
 use site::Site;
 use std::fmt;
 
@@ -121,11 +123,21 @@ pub fn run(seed: u64, with_story: bool) -> Report {
 #[must_use]
 pub fn run_kind(seed: u64, kind: Kind, with_story: bool) -> Report {
     let mut site = Site::new(seed, kind, with_story);
-    let violation = site
-        .set_up()
-        .and_then(|()| site.inject_faults())
-        .and_then(|()| site.require_progress())
-        .err();
+    let violation = phases(&mut site).err();
     let Site { now, skipped, events, hash, marks, story, .. } = site;
     Report { seed, kind, events, hash, span: now - skipped, marks, violation, story }
+}
+
+fn phases(site: &mut Site) -> Verdict {
+    site.set_up()?;
+    site.inject_faults(1)?;
+    site.require_progress()?;
+    if site.settings.kind == Kind::Raft && site.rng.below(3) == 0 {
+        site.restore()?;
+        site.require_progress()?;
+        site.inject_faults(4)?;
+        site.require_progress()?;
+    }
+    site.marks.hit(Mark::Healed);
+    Ok(())
 }

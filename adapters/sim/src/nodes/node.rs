@@ -20,6 +20,10 @@ pub(super) enum Damage {
     RolledBack,
     /// A copy runs on another machine.
     Copied,
+    /// A backup was restored in it, and perhaps in those of other nodes too.
+    Restored,
+    /// It is empty or of a group that was lost, and another node was restored.
+    OfLostGroup,
 }
 
 /// A node, whether it runs or not.

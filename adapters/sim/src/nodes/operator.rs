@@ -1,10 +1,11 @@
-//! The operator: replaces nodes whose data folder is damaged, with the requests of `quorate replace`.
+//! The operator: replaces nodes whose data folder is damaged, with the requests of `quorate replace`, and lets nodes join a
+//! restored group.
 
 use super::Kind;
 use super::files::GROUP;
 use super::lines::Who;
 use super::marks::Mark;
-use super::node::Node;
+use super::node::{Damage, Node};
 use super::platform::{DATA, DataFolder, resolved};
 use super::site::{Site, self_name};
 use crate::disk::SimDisk;
@@ -166,10 +167,12 @@ impl Site {
         }
         let ReplyBody::Members(members) = answer else { return Ok(()) };
         let of_node = members.iter().filter(|it| it.node == node.id);
-        let Some(lost) = of_node.filter_map(|it| it.life).max() else {
+        let lost = of_node.filter_map(|it| it.life).max();
+        let is_new = matches!(node.damage, Some(Damage::Restored | Damage::OfLostGroup));
+        if lost.is_none() && !is_new {
             // The member that answered has never met this node. The operator starts it, and tries again later.
             return self.start(task.at);
-        };
+        }
         let (of, data) = (Identity { group: GROUP.number(), node: node.id }, Path::new(DATA));
         let computer = self.computer(task.at);
         let log = computer.data.disk(&data.join("log"));
@@ -177,7 +180,7 @@ impl Site {
         let joining =
             opened.and_then(|(it, config)| Joining::open_on(config, it, |_| Ok(log)).ok());
         let Some(mut joining) = joining.flatten() else { return Ok(()) };
-        if joining.replace(Incarnation::new(lost)).is_ok() {
+        if lost.is_none_or(|it| joining.replace(Incarnation::new(it)).is_ok()) {
             task.request = joining.request(&self.addresses_beside(task.at), PATIENCE);
             (task.began, task.joining) = (self.now, Some(joining));
             self.operator.task = Some(task);

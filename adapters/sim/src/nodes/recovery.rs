@@ -1,6 +1,6 @@
-//! The second phase of a run: the faults end, the operator replaces damaged nodes, and every group must work again.
+//! The faults end, the operator replaces damaged nodes, and every group must work again.
 
-use super::marks::{Mark, ServerMark};
+use super::marks::ServerMark;
 use super::site::{Site, self_name};
 use crate::swarm::linear;
 use crate::swarm::oracle::{Verdict, Violation};
@@ -30,10 +30,10 @@ impl Site {
                 return Err(violation);
             }
         }
-        self.marks.hit(Mark::Healed);
-        // A lying leader can forge normal commands.
+        // A lying leader can forge normal commands. Of two restored groups, one gives way with what it has answered.
+        let is_true = self.liar.is_none() && !self.restores.have_forked();
         let histories = self.callers.all.iter().map(|it| it.history + 1).max();
-        (0..histories.filter(|_| self.liar.is_none()).unwrap_or(0)).try_for_each(|group| {
+        (0..histories.filter(|_| is_true).unwrap_or(0)).try_for_each(|group| {
             let processes: Vec<_> = self.clients(group).map(|it| it.process.clone()).collect();
             linear::check(&processes).map(drop).map_err(|Violation { what, .. }| Violation {
                 oracle: "N3",
@@ -44,7 +44,7 @@ impl Site {
 
     /// Ends all faults, and writes the present addresses into all configuration files. Copies of data folders are removed; the
     /// operator replaces their originals later. A node whose file stays as it is goes on running, so that no restart hides its state.
-    fn end_faults(&mut self) {
+    pub(super) fn end_faults(&mut self) {
         self.log(|| "the faults end".to_owned());
         self.cut_off.clear();
         self.marks.note_times(ServerMark::Lied, self.liar.as_ref().map_or(0, |it| it.end()));

@@ -2,6 +2,7 @@
 
 use super::Kind;
 use super::marks::{Mark, ServerMark};
+use super::node::Damage;
 use super::platform::{Computer, resolved};
 use super::site::{Due, Site, self_name};
 use super::state::State;
@@ -261,7 +262,7 @@ impl Site {
         self.exchange(&mut process);
         process.server.step(now, process.inputs.drain(..), &mut outputs);
         self.hash = fold(self.hash, &(at, now.mono, outputs.len()));
-        self.watch(&mut process);
+        self.watch(at, &mut process);
         let mut stopped = None;
         for output in outputs {
             ensure(stopped.is_none(), "N5", || format!("{} goes on after its end", self_name(at)))?;
@@ -295,9 +296,13 @@ impl Site {
     }
 
     /// Notes what the Raft member of a process has become.
-    fn watch(&mut self, process: &mut Process) {
+    fn watch(&mut self, at: usize, process: &mut Process) {
         let Some(raft) = process.server.raft() else { return };
         self.is_wild |= raft.leads() && process.is_misled;
+        if raft.leads() && self.nodes[at].damage == Some(Damage::Restored) {
+            self.restores.leaders.insert(at);
+            self.is_wild |= self.restores.have_forked();
+        }
         self.hash = fold(self.hash, &(raft.term(), raft.commit(), raft.log().last()));
         // Its own snapshots lie within the log that it has had.
         if !process.has_fetched && raft.log().start() == raft.log().last() {

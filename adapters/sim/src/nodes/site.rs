@@ -11,6 +11,7 @@ use super::marks::Marks;
 use super::node::Node;
 use super::operator::Operator;
 use super::platform::name_of;
+use super::restores::Restores;
 use super::signed::Signers;
 use super::tcp::{Connections, End, Packet};
 use crate::swarm::oracle::Verdict;
@@ -81,10 +82,12 @@ pub(super) struct Site {
     pub(super) counter: Counter,
     pub(super) operator: Operator,
     pub(super) directory: Directory,
+    pub(super) restores: Restores,
     pub(super) liar: Option<Liar>,
     /// How far all civil clocks were set forward, in microseconds.
     pub(super) forward: i64,
-    /// Whether leases may overlap, because a leader could not notice that all civil clocks were set forward.
+    /// Whether leases may overlap, because a leader could not notice that all civil clocks were set forward, or two
+    /// restored groups could not reach each other.
     pub(super) is_wild: bool,
     /// The machines that are cut off from all others.
     pub(super) cut_off: BTreeSet<IpAddr>,
@@ -113,6 +116,7 @@ impl Site {
             counter: Counter::default(),
             operator: Operator::default(),
             directory: Directory::default(),
+            restores: Restores::default(),
             liar: None,
             forward: 0,
             is_wild: false,

@@ -1,37 +1,26 @@
 //! Begins a new group on the disk of one node: from a backup, or from what the node still has.
 
 use super::file::Backup;
+use super::first_folder::{FirstFolder, first_member};
 use super::overlay::Overlay;
 use super::replacing::{finish, replace};
-use crate::clock::random;
 use crate::config::Config;
-use crate::disk::folder::{self, Folder, Identity, LOCK, Lock, Membership, StateLimits};
+use crate::disk::folder::{self, Folder, Identity, LOCK, Lock, StateLimits};
 use crate::disk::log::Options;
-use crate::disk::origin;
-use crate::disk::snapshot::Snapshots;
 use crate::service::Service;
-use crate::storage::files::keep;
-use crate::storage::store::{
-    self, Disks, OpenError, address_of, bytes_of_page, open_log, replica_config,
-};
+use crate::storage::platform::{Os, Platform};
+use crate::storage::store::{self, Disks, OpenError, replica_config};
 use crate::storage::unmerged::Changes;
-use crate::wire::address_book::{Book, Entry, Page, written};
-use crate::wire::protocol::LogWrite;
-use crate::wire::state_limits::founder_for;
+use crate::wire::address_book::{Book, written};
 use quorate::crdt::Document;
 use quorate::group::Mergeable;
-use quorate::hlc;
-use quorate::id::{Incarnation, Index, Members, NodeId, Slot};
+use quorate::id::{Index, NodeId};
 use quorate::limits::Limits;
-use quorate::raft::Write;
 use quorate::replica::{Replica, base_of};
-use quorate::time::{Now, Wall};
+use quorate::time::Now;
 use std::fmt;
 use std::fs::File;
 use std::path::PathBuf;
-
-/// The slot of the member with which a group begins.
-const FIRST: Slot = Slot::new(0);
 
 /// Why no new group began. The data folder is unchanged.
 #[derive(Debug)]
@@ -300,6 +289,24 @@ pub fn restore_within<S: Service>(
     begin(config, limits, replica_of(config, limits, backup, state)?, |_| Ok(()), 0, now)
 }
 
+/// Like [`restore`], on the disks of a simulator. It writes the folder in place, so the disks must not fail meanwhile.
+///
+/// # Errors
+/// [`Error`].
+#[doc(hidden)]
+pub fn restore_on<S: Service>(
+    platform: &impl Platform,
+    config: &Config,
+    backup: &Backup,
+    state: S,
+    now: Now,
+) -> Result<(), Error> {
+    let limits = StateLimits::default();
+    let replica = replica_of(config, limits, backup, state)?;
+    let first = FirstFolder::of(platform, config, limits, replica, |_| Ok(()), now)?;
+    first.write(platform, &config.node.data, 0)
+}
+
 /// A replica with the state in a backup.
 pub(crate) fn replica_of<S: Service>(
     config: &Config,
@@ -317,92 +324,17 @@ pub(crate) fn replica_of<S: Service>(
     replica.map_err(|_| Error::State)
 }
 
-/// The membership of the node with which a group begins.
-fn first_member(replication_factor: u32, heartbeat_timeout_ms: u64) -> Membership {
-    let founders = Members::first(1).bits();
-    Membership {
-        slot: FIRST.number(),
-        since: 0,
-        founders,
-        replication_factor,
-        heartbeat_timeout_ms,
-    }
-}
-
-/// Writes the data folder of a node that is the first member of a new group, with the state of this replica. `former` is the
+/// Replaces the data folder by that of the first member of a new group, with the state of this replica. `former` is the
 /// last incarnation of the node.
 fn begin<S: Service>(
     config: &Config,
     limits: StateLimits,
-    mut replica: Replica<S>,
+    replica: Replica<S>,
     prepare: impl FnOnce(&mut S) -> Result<(), Error>,
     former: u64,
     now: Now,
 ) -> Result<Begun, Error> {
-    let at = Index::new(now.wall.map(Wall::as_micros).ok_or(Error::Clock)?);
-    let behind = replica.clock().ahead_by(now).unwrap_or_default();
-    // A clock that is behind would give fencing tokens a second time.
-    if at <= replica.applied().entry.index || behind > hlc::Config::default().max_offset {
-        return Err(Error::Clock);
-    }
-    let state = first_state(&mut replica, at, prepare)?;
-    let identity = random();
-    let address = written(address_of(&config.node)?);
-    let former = replace(&config.node.data, |path| {
-        let of = Identity { group: config.group.id, node: config.node.id };
-        let mut folder = Folder::open(path, of)?;
-        folder.raise_incarnation(former)?;
-        folder.expect_limits(limits)?;
-        write_state(&mut folder, &state)?;
-        // A copy that is made before the first start must be noticed too.
-        origin::accept(path);
-        let me = Entry {
-            node: NodeId::new(config.node.id),
-            incarnation: Some(Incarnation::new(folder.incarnation())),
-            since: Index::ZERO,
-            address,
-            leaves: false,
-        };
-        let members = [(FIRST, me)].into();
-        let page = Page { as_of: Index::ZERO, belong: Members::first(1), members };
-        folder.keep_members(&bytes_of_page(&page))?;
-        let founders =
-            [Some(NodeId::new(config.node.id)), founder_for(&limits.and(Limits::default()))];
-        crate::storage::group_file::begin(
-            path,
-            identity,
-            founders.into_iter().flatten().collect(),
-        )?;
-        let timeout = replica.raft().config().election_timeout.as_millis();
-        let voters = replica.roster_config().replication_factor;
-        Ok(folder.set_membership(first_member(voters, timeout))?)
-    })?;
-    Ok(Begun { identity, former, unmerged: None })
-}
-
-/// The first snapshot of a group whose positions begin after `at`.
-pub(super) fn first_state<S: Service>(
-    replica: &mut Replica<S>,
-    at: Index,
-    prepare: impl FnOnce(&mut S) -> Result<(), Error>,
-) -> Result<Vec<u8>, Error> {
-    replica.begin_group(at, prepare)?;
-    let mut state = Vec::new();
-    replica.write_backup(&mut state).map_err(|_| Error::State)?;
-    if state.len() > Limits::default().snapshot { Err(Error::State) } else { Ok(state) }
-}
-
-/// Saves the first snapshot of a group, and begins a log that continues after it.
-pub(super) fn write_state(folder: &mut Folder, state: &[u8]) -> Result<(), Error> {
-    let base = base_of(state).map_err(|_| Error::State)?;
-    let snapshots = Snapshots::open(folder.disk("snapshots")?).map_err(OpenError::Snapshot)?;
-    keep(&snapshots, &base.snapshot, state).map_err(OpenError::Snapshot)?;
-    let disk = folder.disk("log")?;
-    let options = Options { salt: random(), ..Options::default() };
-    let (mut log, _) = open_log::<LogWrite<()>, _>(folder, disk, options)?;
-    let term = base.snapshot.boundary.term;
-    let writes: [LogWrite<()>; 1] = [(Write::Rebase { term, vote: None, base }, Vec::new())];
-    let record = postcard::to_stdvec(writes.as_slice()).map_err(|_| Error::State)?;
-    log.rebase(&record).and_then(|_| log.sync()).map_err(OpenError::Log)?;
-    Ok(())
+    let first = FirstFolder::of(&Os, config, limits, replica, prepare, now)?;
+    let former = replace(&config.node.data, |path| first.write(&Os, path, former))?;
+    Ok(Begun { identity: first.identity, former, unmerged: None })
 }

@@ -1,7 +1,8 @@
 //! Moves the positions of a group that has never run to the present. Another group may have been restored, and have given tokens,
 //! since this one was.
 
-use super::begin::{Error, Survivor, begun_alone, first_state, write_state};
+use super::begin::{Error, Survivor, begun_alone};
+use super::first_folder::{first_state, write_state};
 use super::overlay::Overlay;
 use super::positions::{LONG_AGO, is_from_clock, is_new};
 use crate::config::Config;
@@ -11,6 +12,7 @@ use crate::disk::snapshot::Snapshots;
 use crate::logging::{Level, Line};
 use crate::observer::readable;
 use crate::service::Service;
+use crate::storage::platform::Os;
 use quorate::group::Mergeable;
 use quorate::id::Index;
 use quorate::time::{Now, Span};
@@ -47,7 +49,7 @@ pub fn begin_now<S: Service + Mergeable>(config: &Config, state: S, now: Now) ->
     let state = first_state(&mut replica, at, |_| Ok(()))?;
     let identity = Identity { group: config.group.id, node: config.node.id };
     let disk = RealDisk::open(data).map_err(folder::Error::from)?;
-    write_state(&mut Folder::open_at(data.clone(), disk, identity, 0)?, &state)?;
+    write_state(&Os, (&mut Folder::open_at(data.clone(), disk, identity, 0)?, data), &state)?;
     let passed = Span::micros(at.number() - began.number());
     if passed > LONG_AGO {
         let line = format!(

@@ -20,6 +20,7 @@
 
 mod begin;
 pub(crate) mod file;
+mod first_folder;
 mod first_start;
 pub(crate) mod overlay;
 pub(crate) mod positions;
@@ -28,7 +29,8 @@ pub(crate) mod transfer;
 
 pub(crate) use begin::replica_of;
 pub use begin::{
-    Begun, Error, Survivor, begun_alone, finish_interrupted, limits_of, restore, restore_within,
+    Begun, Error, Survivor, begun_alone, finish_interrupted, limits_of, restore, restore_on,
+    restore_within,
 };
 pub use file::{Backup, Damaged};
 pub use first_start::begin_now;
