@@ -31,7 +31,9 @@ impl Actor {
     }
 
     /// The position of a command that this actor applies without a quorum.
-    pub(crate) fn position(self, stamp: Stamp) -> Position {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn position(self, stamp: Stamp) -> Position {
         Position { entry: EntryId::new(Position::ASIDE, Index::new(self.0)), stamp }
     }
 

@@ -123,6 +123,7 @@ impl<S: Mergeable> Degraded<S> {
     pub fn restored(mut self, state: &S, document: Document<S::Place, S::Data>) -> Self {
         let mut copy = state.clone();
         *copy.document_mut() = document;
+        copy.document_changed();
         self.copy = Some(Copied::new(copy, state.document()));
         self
     }
@@ -387,6 +388,7 @@ impl<S: Mergeable> Degraded<S> {
                 core::mem::swap(state.document_mut(), copy.state.document_mut());
                 (copy.state, copy.applied) = (state, present.applied);
             }
+            copy.state.document_changed();
             if !present.leads {
                 self.exchange.set_peers(present.others);
                 let mut split = Split { out, has_joined: false, part: None };

@@ -23,6 +23,9 @@ pub trait Mergeable: StateMachine + Clone + 'static {
     /// The document, to change.
     fn document_mut(&mut self) -> &mut Document<Self::Place, Self::Data>;
 
+    /// The document may have changed through [`document_mut`](Self::document_mut). A state that derives something from it follows here.
+    fn document_changed(&mut self) {}
+
     /// Whether a member may apply this command without a quorum. Say no if the command changes anything but the document, or
     /// if its answer is a promise to the client, such as a lease.
     fn may_diverge(command: &Self::Command) -> bool;

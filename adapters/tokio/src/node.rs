@@ -1,6 +1,7 @@
 //! A running node of any kind.
 
 use crate::client::critical::{CRITICAL_WITHIN, CriticalHandle};
+use crate::client::group::Group;
 use crate::client::handle::{Handle, WITHIN};
 use crate::event_loop::EventLoop;
 use crate::task::boxed;
@@ -15,6 +16,7 @@ use quorate_host::group::council::Monitor;
 use quorate_host::observer::recording::Recorder;
 use quorate_host::server::{Builder, Contact, Input};
 use quorate_host::service::Service;
+use quorate_host::service::application::{Application, Hosted};
 use quorate_host::signing::Keys;
 use quorate_host::start::StartError;
 use std::io;
@@ -189,6 +191,14 @@ impl<S: Service> Node<S> {
         let ended = self.ended.clone();
         drop(self);
         outcome(ended).await
+    }
+}
+
+impl<A: Application> Node<Hosted<A>> {
+    /// The handle for the commands and queries of the application. It sends a request to this node first.
+    #[must_use]
+    pub fn group(&self) -> Group<A> {
+        Group::new(self.contact.clone(), self.handle())
     }
 }
 

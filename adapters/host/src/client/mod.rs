@@ -3,6 +3,7 @@
 pub mod admin;
 pub mod backup;
 pub mod degraded;
+pub mod guarantee;
 pub(crate) mod identities;
 pub mod join;
 pub mod lease;

@@ -15,7 +15,7 @@ use super::{ConnectionId, Io, Listener, Output, Phase, Server};
 use crate::client::session::KnownGroup;
 use crate::clock::Pulse;
 use crate::config::settings::Settings;
-use crate::config::{self, Config};
+use crate::config::{self, Config, ServerConfig};
 use crate::disk::{self, log::Options};
 use crate::group::cluster::admission::Admission;
 use crate::group::council::{self, Beginning};
@@ -29,6 +29,7 @@ use crate::group::raft::record::GroupRecord;
 use crate::logging::Logger;
 use crate::observer::recording::Recorder;
 use crate::service::Service;
+use crate::service::application::{Application, Hosted};
 use crate::signing::words::Names;
 use crate::start::{self, StartError};
 use crate::storage::platform::{Os, Platform};
@@ -95,11 +96,13 @@ pub struct Contact {
     pub known: KnownGroup,
     /// The configuration, if the group has Raft and PBFT.
     pub hybrid: Option<config::hybrid::Config>,
+    /// The configuration, if the group has PBFT alone.
+    pub council: Option<config::council::Config>,
 }
 
 impl Contact {
     fn new(nodes: Vec<String>, group: GroupId, identity: Option<Identity>) -> Self {
-        Self { nodes, group, identity, known: KnownGroup::default(), hybrid: None }
+        Self { nodes, group, identity, known: KnownGroup::default(), hybrid: None, council: None }
     }
 
     fn of(book: &Book, group: GroupId, identity: Option<Identity>) -> Self {
@@ -121,6 +124,23 @@ impl<S: Service> Builder<S> {
     /// [`StartError`].
     pub fn open(self, now: Now) -> Result<(Server, Vec<Listener>), StartError> {
         self.open_on(&Os, now)
+    }
+}
+
+impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
+    /// A node of any kind that runs an application. A Raft node and a hybrid one take its mergeable commands without a quorum.
+    #[must_use]
+    pub fn application(config: ServerConfig) -> Self {
+        match config {
+            ServerConfig::Raft(it, settings) => {
+                Self::raft(it, settings, Hosted::new(false)).mergeable()
+            }
+            ServerConfig::Hybrid(it, settings) => {
+                Self::hybrid(*it, settings, Hosted::new(true)).mergeable()
+            }
+            ServerConfig::Council(it, settings) => Self::council(it, settings, Hosted::new(false)),
+            ServerConfig::Cluster(it) => Self::cluster(it, || Hosted::new(false)),
+        }
     }
 }
 
@@ -458,6 +478,7 @@ fn council<S: Service, P: Platform>(
     };
     let node = CouncilNode::new(&io, member, (port, links, log), choices.council_liar);
     let contact = Contact::new(vec![config.listen.clone()], config.group, identity.cloned());
+    let contact = Contact { council: Some(config.clone()), ..contact };
     server(Box::new(node), io, &[&config.listen], contact, settings.pulse.clone())
 }
 

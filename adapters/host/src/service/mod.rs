@@ -3,6 +3,7 @@
 //! For a state machine of your own, implement [`app::App`].
 
 pub mod app;
+pub mod application;
 pub mod codec;
 pub mod data;
 pub mod either;

@@ -2,6 +2,7 @@
 //! of its code is compiled for each.
 
 mod anyway;
+mod application;
 mod book;
 mod clocks;
 mod council;

@@ -3,6 +3,7 @@
 pub(crate) mod ask;
 pub mod council;
 pub(crate) mod critical;
+pub(crate) mod group;
 pub(crate) mod handle;
 pub(crate) mod lease;
 mod secure;

@@ -18,7 +18,7 @@ use tokio::time::{sleep, timeout};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The configurations of four members. The key in the file `client` belongs to three clients.
-fn configs(folder: &Path) -> Vec<Config> {
+pub(crate) fn configs(folder: &Path) -> Vec<Config> {
     let addresses = free_addresses(4);
     let key = |file: &str| Keys::open(&folder.join(file)).unwrap().public();
     let mut group = String::new();

@@ -20,7 +20,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 /// The configurations of four nodes, and a client whose key is in the file `client`.
-fn configs(folder: &Path) -> Vec<Config> {
+pub(crate) fn configs(folder: &Path) -> Vec<Config> {
     let addresses = free_addresses(8);
     let address = |place: usize| addresses[place];
     let key = |file: &str| Keys::open(&folder.join(file)).unwrap().public();

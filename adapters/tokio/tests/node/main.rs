@@ -2,6 +2,7 @@
 
 #![allow(deprecated, reason = "the types of earlier releases are tested here too")]
 
+mod application;
 mod asking;
 mod council;
 mod ending;

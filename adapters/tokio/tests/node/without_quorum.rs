@@ -21,7 +21,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 type State = Beside<Table>;
 
 /// The configuration files of three nodes, and the nodes' addresses.
-fn files(folder: &Path) -> (Vec<String>, Vec<String>) {
+pub(crate) fn files(folder: &Path) -> (Vec<String>, Vec<String>) {
     let addresses: Vec<_> = free_addresses(3).iter().map(ToString::to_string).collect();
     let mut group = String::new();
     for (id, address) in (1..).zip(&addresses) {

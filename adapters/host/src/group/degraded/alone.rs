@@ -126,7 +126,10 @@ impl<S: Service + Mergeable> Alone<S> {
                 }
                 Output::Store { number, delta } => {
                     self.written = number;
-                    self.disk.append(number, bytes_of(&delta));
+                    match self.degraded.document().filter(|_| self.disk.is_long()) {
+                        Some(document) => self.disk.replace(number, bytes_of(document)),
+                        None => self.disk.append(number, bytes_of(&delta)),
+                    }
                 }
                 Output::Forget => self.forget(replica, 0),
                 Output::Keep { values, document } => self.disk.keep(values, bytes_of(&document)),

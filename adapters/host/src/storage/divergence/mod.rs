@@ -24,6 +24,8 @@ use std::path::{Path, PathBuf};
 pub(crate) const FOLDER: &str = "aside";
 /// The length of a file. Most nodes never write to it.
 const SEGMENT: u64 = 1 << 20;
+/// After so many bytes of changes the whole document is written anew.
+const APPENDED: usize = 64 << 20;
 /// Begins the record that says since which entry the group has all changes. No document that begins so is that short.
 const MERGED_AT: &[u8] = b"merged at ";
 
@@ -91,6 +93,8 @@ pub(crate) struct Divergence {
     has_failed: bool,
     /// Whether the disk has failed since it was last given a document to begin anew with.
     needs_document: bool,
+    /// How many bytes of changes follow the last whole document.
+    appended: usize,
 }
 
 impl Divergence {
@@ -112,7 +116,13 @@ impl Divergence {
     }
 
     pub(crate) fn replace(&mut self, number: u64, document: Vec<u8>) {
+        self.appended = 0;
         self.tasks.push(Task::Replace(number, document));
+    }
+
+    /// Whether the whole document should replace the changes.
+    pub(crate) const fn is_long(&self) -> bool {
+        self.appended >= APPENDED
     }
 
     /// Replaces everything by the entry up to which the group's log contains all changes. One record, so that no crash divides it.
@@ -124,6 +134,7 @@ impl Divergence {
     }
 
     pub(crate) fn append(&mut self, number: u64, change: Vec<u8>) {
+        self.appended = self.appended.saturating_add(change.len());
         self.tasks.push(Task::Append(number, change));
     }
 

@@ -1,0 +1,36 @@
+//! What a read promises about its answer.
+
+use quorate::time::Span;
+use std::time::Duration;
+
+/// What a client demands of the answer to a query.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+#[non_exhaustive]
+pub enum Guarantee {
+    /// The answer shows every command that a quorum had acknowledged before the call. It needs a quorum.
+    #[default]
+    Linearizable,
+    /// The same while the group has a quorum. A node without one answers from its own state, and says how old that is.
+    PossiblyStale,
+    /// `f + 1` members sign the answer, so no liar can change it. In a group with Raft and PBFT it shows the state at the beginning of
+    /// the present epoch, and says how old that is.
+    Signed,
+}
+
+/// The answer to a query.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Read<T> {
+    /// The answer.
+    pub answer: T,
+    /// How old the state is from which it was made. `None` if the state was current.
+    pub age: Option<Duration>,
+}
+
+impl<T> Read<T> {
+    /// For runtimes.
+    #[doc(hidden)]
+    pub fn new(answer: T, age: Option<Span>) -> Self {
+        Self { answer, age: age.map(Duration::from) }
+    }
+}

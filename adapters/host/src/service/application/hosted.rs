@@ -1,0 +1,203 @@
+//! Makes a [`Service`] of an [`Application`].
+//!
+//! Changes without a quorum travel in a [`Document`] with one register. After each such change a node writes there all fields of its
+//! state that merge. That replaces the values which it has seen, because it has merged them. Values that nodes write at the same time
+//! stay side by side, and every state merges each value that arrives in its document.
+
+use super::messages::{Command, Response};
+use super::{Application, Class, mergeable_part};
+use crate::service::Service;
+use crate::service::codec::{Serde, encode};
+use postcard::ser_flavors::Size;
+use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all, digest};
+use quorate::crdt::{Delta, Document};
+use quorate::group::Mergeable;
+use quorate::id::Index;
+use quorate::limits::{LARGEST_DOCUMENT, SERVER};
+use quorate::rules::RulesNumber;
+use quorate::{Position, StateMachine};
+use serde::Serialize;
+use std::fmt;
+
+/// A node without a quorum takes no change once the fields of its state that [merge](Application::merge) have so many bytes. It writes
+/// all of them for each change.
+pub const MERGEABLE_BYTES: usize = 256 << 10;
+/// The most bytes of those fields after the change.
+const LONGEST: usize = 2 * MERGEABLE_BYTES;
+
+const _: () = assert!(2 * LONGEST <= SERVER.batch_bytes as usize, "a command can merge a value");
+const _: () = assert!(SERVER.members * LONGEST < LARGEST_DOCUMENT, "a document is never full");
+
+/// The rules of the document, whatever those of the group are. No program with earlier ones has run an application.
+const OF_DOCUMENT: RulesNumber = RulesNumber::new(3).expect("this program knows them");
+
+/// An [`Application`] as a node runs it. [`Builder::application`](crate::server::Builder::application) makes one.
+#[derive(Clone)]
+pub struct Hosted<A> {
+    state: A,
+    /// Whether the group has both Raft and PBFT.
+    is_hybrid: bool,
+    rules: RulesNumber,
+    document: Document<(), Vec<u8>>,
+    /// The digest of the document when its values were last merged, and the digest of each.
+    merged: (u64, Vec<u64>),
+}
+
+impl<A> fmt::Debug for Hosted<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Hosted").finish_non_exhaustive()
+    }
+}
+
+fn size_of(value: &impl Serialize) -> usize {
+    postcard::serialize_with_flavor(value, Size::default()).unwrap_or(usize::MAX)
+}
+
+impl<A: Application> Hosted<A> {
+    /// The state with which a group begins.
+    pub(crate) fn new(is_hybrid: bool) -> Self {
+        let mut document = Document::with_rules(OF_DOCUMENT);
+        document.set_limit(LARGEST_DOCUMENT);
+        let (rules, merged) = (RulesNumber::FIRST, (document.digest(), Vec::new()));
+        Self { state: A::default(), is_hybrid, rules, document, merged }
+    }
+
+    /// The state of the application.
+    pub const fn state(&self) -> &A {
+        &self.state
+    }
+
+    /// Records that the state contains all values of the document.
+    fn note_merged(&mut self) {
+        let values = self.document.all(&()).map(|it| digest(it));
+        self.merged = (self.document.digest(), values.collect());
+    }
+
+    /// Applies a command without a quorum.
+    fn apply_alone(&mut self, at: Position, command: &A::Command) -> Response<A> {
+        if size_of(&mergeable_part(&self.state)) >= MERGEABLE_BYTES {
+            return Response::TooLarge;
+        }
+        let response = self.state.apply(at, command);
+        let part = postcard::to_stdvec(&mergeable_part(&self.state)).ok();
+        // A change that is too long stays in this copy of the state, which then takes no other. So it never reaches the log.
+        let change = part.filter(|it| it.len() <= LONGEST);
+        let change = change.and_then(|it| self.document.write_at(at, &(), it).ok());
+        if change.is_none_or(|it| self.document.join(&it).is_err()) {
+            return Response::TooLarge;
+        }
+        self.note_merged();
+        Response::Own(response)
+    }
+}
+
+impl<A: Application> StateMachine for Hosted<A> {
+    type Command = Command<A>;
+    type Response = Response<A>;
+
+    fn apply(&mut self, at: Position, command: &Command<A>) -> Response<A> {
+        match command {
+            Command::Own(own) if at.is_aside() => self.apply_alone(at, own),
+            // A lying leader can forge any command that PBFT has not ordered.
+            Command::Own(own)
+                if self.is_hybrid && !at.is_certified() && A::class(own) == Class::Critical =>
+            {
+                Response::NotCertified
+            }
+            Command::Own(own) => Response::Own(self.state.apply(at, own)),
+            Command::Merge(part) => {
+                // The leader asks again for a part that the document does not take.
+                let _ = self.document.join(part);
+                self.document_changed();
+                Response::Done
+            }
+            Command::RaiseRules(to) => {
+                self.rules = self.rules.max(*to);
+                Response::Done
+            }
+        }
+    }
+
+    fn weight(command: &Command<A>) -> u64 {
+        size_of(command) as u64
+    }
+
+    fn group_begins(&mut self, _: Index) {
+        self.document.group_begins();
+    }
+
+    fn rules_number(&self) -> Option<RulesNumber> {
+        Some(self.rules)
+    }
+
+    fn set_rules_number(&mut self, rules: RulesNumber) {
+        self.rules = rules;
+    }
+
+    fn raise_rules(to: RulesNumber) -> Option<Command<A>> {
+        Some(Command::RaiseRules(to))
+    }
+
+    fn rules_raised_by(command: &Command<A>) -> Option<RulesNumber> {
+        if let Command::RaiseRules(to) = command { Some(*to) } else { None }
+    }
+
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        self.document.encode(sink)?;
+        encode(&(self.rules, &self.state), sink)
+    }
+
+    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+        let (document, Serde((rules, state))) = decode_all(bytes)?;
+        (self.document, self.rules, self.state) = (document, rules, state);
+        self.note_merged();
+        Ok(())
+    }
+}
+
+impl<A: Application> Mergeable for Hosted<A> {
+    type Place = ();
+    type Data = Vec<u8>;
+
+    fn document(&self) -> &Document<(), Vec<u8>> {
+        &self.document
+    }
+
+    fn document_mut(&mut self) -> &mut Document<(), Vec<u8>> {
+        &mut self.document
+    }
+
+    fn document_changed(&mut self) {
+        if self.merged.0 == self.document.digest() {
+            return;
+        }
+        for value in self.document.all(&()).filter(|it| !self.merged.1.contains(&digest(it))) {
+            // Only a forged value is no state, and every replica ignores it.
+            postcard::from_bytes(value).iter().for_each(|other| self.state.merge(other));
+        }
+        self.note_merged();
+    }
+
+    fn may_diverge(command: &Command<A>) -> bool {
+        matches!(command, Command::Own(own) if A::class(own) == Class::Mergeable)
+    }
+
+    fn merge(part: Delta<(), Vec<u8>>) -> Command<A> {
+        Command::Merge(part)
+    }
+}
+
+impl<A: Application> Service for Hosted<A> {
+    type Query = A::Query;
+    type Answer = A::Answer;
+
+    const KIND: &'static str = A::KIND;
+
+    fn answer(&self, query: &A::Query) -> A::Answer {
+        self.state.answer(query)
+    }
+
+    fn duplicate(&self) -> Option<Self> {
+        Some(Self::new(self.is_hybrid))
+    }
+}

@@ -1,0 +1,123 @@
+//! One trait for a replicated state machine in every kind of group: [`Application`].
+//!
+//! ```
+//! use quorate::Position;
+//! use quorate_host::service::application::{Application, Class, Counter, laws};
+//! use serde::{Deserialize, Serialize};
+//!
+//! #[derive(Clone, Default, Serialize, Deserialize)]
+//! struct Shop {
+//!     stock: u32,
+//!     visits: Counter,
+//! }
+//!
+//! #[derive(Clone, Debug, Serialize, Deserialize)]
+//! enum Command {
+//!     Deliver(u32),
+//!     Sell,
+//!     Visit,
+//! }
+//!
+//! impl Application for Shop {
+//!     type Command = Command;
+//!     type Response = ();
+//!     type Query = ();
+//!     type Answer = (u32, i64);
+//!
+//!     fn apply(&mut self, at: Position, command: &Command) {
+//!         match command {
+//!             Command::Deliver(count) => self.stock = self.stock.saturating_add(*count),
+//!             Command::Sell => self.stock = self.stock.saturating_sub(1),
+//!             Command::Visit => self.visits.add(at, 1),
+//!         }
+//!     }
+//!     fn answer(&self, (): &()) -> (u32, i64) {
+//!         (self.stock, self.visits.get())
+//!     }
+//!     fn class(command: &Command) -> Class {
+//!         match command {
+//!             Command::Deliver(_) => Class::Critical,
+//!             Command::Sell => Class::Normal,
+//!             Command::Visit => Class::Mergeable,
+//!         }
+//!     }
+//!     fn merge(&mut self, other: &Self) {
+//!         self.visits.merge(&other.visits);
+//!     }
+//! }
+//!
+//! laws::check::<Shop>(&[Command::Deliver(3), Command::Sell, Command::Visit]).unwrap();
+//! ```
+
+mod fields;
+mod hosted;
+pub mod laws;
+mod messages;
+
+pub use fields::{Counter, Register, Set};
+pub use hosted::{Hosted, MERGEABLE_BYTES};
+#[doc(hidden)]
+pub use messages::{Command, Response};
+
+use quorate::Position;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::fmt::Debug;
+
+/// How a group takes a command. The state machine says that, so a caller cannot choose the wrong way.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
+pub enum Class {
+    /// A quorum orders it. In a group with Raft and PBFT, Raft does.
+    Normal,
+    /// No lying member can forge it or take it back. In a group with Raft and PBFT, PBFT orders it, and a client must sign it. Every
+    /// other group has one protocol, which orders all commands.
+    Critical,
+    /// A node without a quorum may apply it, and the group [merges](Application::merge) the change later. So its response is no promise,
+    /// and it may change only what `merge` takes over. With a quorum it is a normal command.
+    Mergeable,
+}
+
+/// A replicated state machine. See [the module](self) for an example.
+///
+/// A group begins with the [`Default`]. serde encodes the state and all four types, within the limits of
+/// [`Serde`](super::codec::Serde).
+pub trait Application: Clone + Default + Serialize + DeserializeOwned + Send + 'static {
+    /// A change that clients ask for.
+    type Command: Clone + Debug + Serialize + DeserializeOwned + Send + 'static;
+    /// The response to a command.
+    type Response: Clone + Debug + Serialize + DeserializeOwned + Send + 'static;
+    /// A question about the state.
+    type Query: Clone + Serialize + DeserializeOwned + Send + 'static;
+    /// The answer to a query.
+    type Answer: Serialize + DeserializeOwned + Send + 'static;
+
+    /// See [`Service::KIND`](super::Service::KIND).
+    const KIND: &'static str = "unnamed application";
+
+    /// Applies a command. Every node applies the same commands in the same order, and must reach the same state. So the result must
+    /// not depend on a clock, a random number or the order of a `HashMap`. Use `at.stamp` as the time.
+    fn apply(&mut self, at: Position, command: &Self::Command) -> Self::Response;
+
+    /// Answers a query from the present state.
+    fn answer(&self, query: &Self::Query) -> Self::Answer;
+
+    /// How the group takes this command. Logs are replayed with it, so it must never change for a command.
+    #[must_use]
+    fn class(_: &Self::Command) -> Class {
+        Class::Normal
+    }
+
+    /// Takes over what [mergeable](Class::Mergeable) commands have changed in another state, and leaves all other fields alone.
+    ///
+    /// A node merges states in any order and more than once, so neither may matter. [`Counter`], [`Register`] and [`Set`] have such a
+    /// function, and [`laws::check`] tests one of your own. These fields may take [`MERGEABLE_BYTES`] in all.
+    fn merge(&mut self, _other: &Self) {}
+}
+
+/// The fields of a state that merge.
+fn mergeable_part<A: Application>(state: &A) -> A {
+    let mut part = A::default();
+    part.merge(state);
+    part
+}

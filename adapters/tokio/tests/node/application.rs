@@ -1,0 +1,173 @@
+//! One application in every kind of single group.
+
+use crate::group::LONG;
+use crate::{council, hybrid, without_quorum};
+use quorate_host::config::settings::Settings;
+use quorate_host::signing::Keys;
+use quorate_tokio::application::{self, Counter, Hosted, MERGEABLE_BYTES, Set};
+use quorate_tokio::{
+    Application, Builder, Class, Failure, Group, Guarantee, Node, Position, ServerConfig,
+};
+use serde::{Deserialize, Serialize};
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Shop {
+    stock: u32,
+    visits: Counter,
+    wishes: Set<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+enum Command {
+    Deliver(u32),
+    Sell,
+    Visit(i64),
+    Wish(String),
+}
+
+impl Application for Shop {
+    type Command = Command;
+    type Response = u32;
+    type Query = ();
+    type Answer = (u32, i64, usize);
+
+    fn apply(&mut self, at: Position, command: &Command) -> u32 {
+        match command {
+            Command::Deliver(count) => self.stock += count,
+            Command::Sell => self.stock = self.stock.saturating_sub(1),
+            Command::Visit(count) => self.visits.add(at, *count),
+            Command::Wish(item) => self.wishes.insert(at, item.clone()),
+        }
+        self.stock
+    }
+
+    fn answer(&self, (): &()) -> Self::Answer {
+        (self.stock, self.visits.get(), self.wishes.iter().len())
+    }
+
+    fn class(command: &Command) -> Class {
+        match command {
+            Command::Deliver(_) => Class::Critical,
+            Command::Sell => Class::Normal,
+            Command::Visit(_) | Command::Wish(_) => Class::Mergeable,
+        }
+    }
+
+    fn merge(&mut self, other: &Self) {
+        self.visits.merge(&other.visits);
+        self.wishes.merge(&other.wishes);
+    }
+}
+
+async fn start(config: ServerConfig) -> Node<Hosted<Shop>> {
+    Node::run(Builder::application(config)).await.unwrap()
+}
+
+/// Waits until the group has a quorum and this state.
+async fn becomes(group: &Group<Shop>, state: (u32, i64, usize)) {
+    let began = Instant::now();
+    loop {
+        let read = group.read((), Guarantee::Linearizable).await;
+        if read.as_ref().is_ok_and(|it| (it.answer, it.age) == (state, None)) {
+            return;
+        }
+        assert!(began.elapsed() < LONG, "{read:?}");
+        sleep(Duration::from_millis(20)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn changes_that_a_node_takes_alone_survive_its_restart_and_are_merged_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let files = without_quorum::files(folder.path()).0;
+    let start = |nth: usize| start(ServerConfig::load(files[nth].as_ref()).unwrap());
+    let nodes = [start(0).await, start(1).await, start(2).await];
+    let group = nodes[0].group().within(LONG);
+    assert_eq!(group.propose(Command::Deliver(5)).await, Ok(5), "Raft orders all commands here");
+    assert_eq!(group.propose(Command::Visit(1)).await, Ok(5));
+    assert!(matches!(group.read((), Guarantee::Signed).await, Err(Failure::Refused(_))));
+    let [first, second, third] = nodes;
+    second.shutdown().await.unwrap();
+    third.shutdown().await.unwrap();
+
+    group.propose(Command::Visit(10)).await.unwrap();
+    assert!(group.within(Duration::from_millis(200)).propose(Command::Sell).await.is_err());
+    first.shutdown().await.unwrap();
+    let first = start(0).await;
+    let group = first.group().within(LONG);
+    group.propose(Command::Visit(100)).await.unwrap();
+    let read = group.read((), Guarantee::PossiblyStale).await.unwrap();
+    assert!(read.answer == (5, 111, 0) && read.age.is_some(), "{read:?}");
+
+    // The fields that merge reach their limit.
+    let long = |nth: usize| Command::Wish(format!("{nth:>15000}"));
+    let fitting = MERGEABLE_BYTES.div_ceil(15_000);
+    for nth in 0..fitting {
+        group.propose(long(nth)).await.unwrap();
+    }
+    let refused = group.propose(long(fitting)).await.unwrap_err().to_string();
+    assert!(refused.contains(&MERGEABLE_BYTES.to_string()), "{refused}");
+
+    let nodes = [first, start(1).await, start(2).await];
+    becomes(&group, (5, 111, fitting)).await;
+    group.propose(long(fitting)).await.unwrap();
+    for node in nodes {
+        node.shutdown().await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hybrid_group_applies_a_critical_command_only_if_pbft_has_ordered_it() {
+    let (folder, mut nodes) = (tempfile::tempdir().unwrap(), Vec::new());
+    for config in hybrid::configs(folder.path()) {
+        nodes.push(start(ServerConfig::Hybrid(Box::new(config), Settings::default())).await);
+    }
+    let unsigned = nodes[0].group().within(LONG);
+    let refused = unsigned.propose(Command::Deliver(1)).await.unwrap_err().to_string();
+    assert!(refused.contains("signed_by"), "{refused}");
+    let forged = application::Command::Own(Command::Deliver(100));
+    let forged = nodes[0].handle().within(LONG).propose(forged).await.unwrap().own();
+    assert!(forged.unwrap_err().contains("has arrived as a normal one"));
+
+    let group = unsigned.signed_by(Keys::open(&folder.path().join("client")).unwrap()).unwrap();
+    assert_eq!(group.propose(Command::Deliver(5)).await, Ok(5));
+    assert_eq!(group.read((), Guarantee::Signed).await.unwrap().answer, (5, 0, 0));
+    assert_eq!(group.propose(Command::Sell).await, Ok(4));
+
+    for node in nodes.split_off(2) {
+        node.shutdown().await.unwrap();
+    }
+    while unsigned.read((), Guarantee::PossiblyStale).await.unwrap().age.is_none() {}
+    group.propose(Command::Visit(3)).await.unwrap();
+    for config in hybrid_again(folder.path()) {
+        nodes.push(start(config).await);
+    }
+    becomes(&group, (4, 3, 0)).await;
+    for node in nodes {
+        node.shutdown().await.unwrap();
+    }
+}
+
+/// The files of the nodes that were stopped.
+fn hybrid_again(folder: &std::path::Path) -> [ServerConfig; 2] {
+    [3, 4].map(|id| ServerConfig::load(&folder.join(format!("{id}.toml"))).unwrap())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_council_orders_commands_of_every_class() {
+    let (folder, mut nodes) = (tempfile::tempdir().unwrap(), Vec::new());
+    for config in council::configs(folder.path()) {
+        nodes.push(start(ServerConfig::Council(config, Settings::default())).await);
+    }
+    let keys = Keys::open(&folder.path().join("client")).unwrap();
+    let group = nodes[0].group().signed_by(keys).unwrap();
+    for command in [Command::Deliver(5), Command::Sell, Command::Visit(2)] {
+        group.propose(command).await.unwrap();
+    }
+    becomes(&group, (4, 2, 0)).await;
+    for node in nodes {
+        node.shutdown().await.unwrap();
+    }
+}
