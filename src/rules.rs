@@ -9,6 +9,7 @@
 //! | 1 | Those of version 0.1.0. A snapshot without a number has these. |
 //! | 2 | No normal command frees a lease that a critical one has granted, and a migration can name its token: see [`custody`](crate::lease::custody). Members report before the council has ordered a critical command. A snapshot contains the number, so version 0.1.0 refuses it. |
 //! | 3 | The clients of a group with Raft and PBFT, and their holders, are part of its state: see [`Clients`](crate::group::Clients). The guard time of its leases is twice as long. A [document](crate::crdt) takes a merge whole or not at all, and has a limit of its own; its snapshot contains its removals. |
+//! | 4 | The members of a group with Raft and PBFT, with their keys and addresses, are part of its state once the operator has named them: see [`Seat`](crate::group::Seat). |
 //!
 //! [`Custody`](crate::lease::Custody), [`Data`](crate::data::Data) and [`Charter`](crate::group::Charter) have a number.
 //!
@@ -50,9 +51,11 @@ impl RulesNumber {
     pub(crate) const SECOND: Self = Self(2);
     /// The rules with which a group lists its clients.
     pub(crate) const THIRD: Self = Self(3);
+    /// The rules with which a group lists its members.
+    pub(crate) const FOURTH: Self = Self(4);
     /// The newest rules that this program knows. A later version may have a higher number here, so store the number with
     /// which a log begins.
-    pub const NEWEST: Self = Self(3);
+    pub const NEWEST: Self = Self(4);
 
     /// The rules of this number. `None` if this program does not know them.
     #[must_use]

@@ -11,6 +11,7 @@ use super::opening::{
     is_listable, member_listing_as, member_of,
 };
 use super::point::{HashFunction, Point};
+use super::seats::{self, Seats};
 use crate::bounded::{List, Map};
 use crate::codec::{Codec, Count, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
@@ -68,6 +69,7 @@ pub struct Charter<C, H> {
     /// The members whose report is idle, and the last epoch with which the group has returned to civil time.
     idle: Members,
     returned_in: u32,
+    seats: Seats,
     hash: PhantomData<fn() -> H>,
 }
 
@@ -98,6 +100,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             own_sequence: 0,
             idle: Members::NONE,
             returned_in: 0,
+            seats: Seats::new(),
             hash: PhantomData,
         }
     }
@@ -147,6 +150,12 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
     #[must_use]
     pub const fn clients(&self) -> &Clients {
         &self.clients
+    }
+
+    /// The nodes that are or were members, and those of a change that is under way. Empty until the first [`Decree::Seat`].
+    #[must_use]
+    pub const fn seats(&self) -> &Seats {
+        &self.seats
     }
 
     /// The last epoch with which the group has returned to civil time, or zero.
@@ -288,6 +297,37 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         Answer::Noted
     }
 
+    /// Takes a change that names no nodes. Once nodes are listed, it can only remove members.
+    fn change_slots(&mut self, members: Members) -> Answer {
+        if self.seats.is_empty() {
+            self.plan_change(members)
+        } else if self.change.is_some() {
+            Answer::Overtaken
+        } else if members.minus(self.members).is_empty() {
+            self.plan_change(members)
+        } else {
+            Answer::Taken
+        }
+    }
+
+    /// Plans a change, and lists its nodes (C22). It cannot be taken back, so the list changes only with the generation.
+    fn seat(&mut self, generation: u32, members: Members, named: &Seats) -> Answer {
+        if generation != self.generation || self.change.is_some() {
+            return Answer::Overtaken;
+        }
+        if members == self.members {
+            return Answer::Noted;
+        }
+        let Some(seats) = seats::extended(&self.seats, named, self.members, members) else {
+            return Answer::Taken;
+        };
+        let answer = self.plan_change(members);
+        if answer == Answer::Noted {
+            self.seats = seats;
+        }
+        answer
+    }
+
     fn take_wish(&mut self, member: Slot, epoch: u32) -> Answer {
         if epoch == self.opening.epoch {
             self.wishes = self.wishes.with(member);
@@ -412,7 +452,12 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             (Decree::EarlyReport { report, .. }, Some(member)) => {
                 self.take_wish(member, report.epoch)
             }
-            (Decree::Change { members }, None) if client == OPERATOR => self.plan_change(*members),
+            (Decree::Change { members }, None) if client == OPERATOR => self.change_slots(*members),
+            (Decree::Seat { generation, members, seats }, None)
+                if client == OPERATOR && self.rules >= RulesNumber::FOURTH =>
+            {
+                self.seat(*generation, *members, seats)
+            }
             (Decree::List(it), None) if client == OPERATOR && it.client != ClientId::ZERO => {
                 let refusal = self.check_listings(core::slice::from_ref(it)).err();
                 refusal.unwrap_or_else(|| self.list(at, it, true))
@@ -478,6 +523,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         match decree {
             Decree::EarlyReport { .. } => RulesNumber::SECOND,
             Decree::List(_) | Decree::Offer(_) | Decree::IdleReport(_) => RulesNumber::THIRD,
+            Decree::Seat { .. } => RulesNumber::FOURTH,
             _ => RulesNumber::FIRST,
         }
     }
@@ -501,6 +547,9 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         if self.rules >= RulesNumber::THIRD {
             (self.own_sequence, self.idle, self.returned_in).encode(sink)?;
             self.clients.encode(sink)?;
+        }
+        if self.rules >= RulesNumber::FOURTH {
+            encode_list(&self.seats, sink)?;
         }
         self.rules.encode_at_end(sink)
     }
@@ -527,9 +576,12 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         } else {
             ((0, Members::NONE, 0), Clients::default())
         };
+        let has_seats = bytes.len() > 1;
+        let seats = if has_seats { decode_list(bytes)? } else { Seats::new() };
         let rules = RulesNumber::decode_at_end(bytes)?;
         if is_numbered != (rules > RulesNumber::FIRST)
             || has_clients != (rules >= RulesNumber::THIRD)
+            || has_seats != (rules >= RulesNumber::FOURTH)
             || due > queue.len()
         {
             return Err(Malformed);
@@ -537,7 +589,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         ((self.own_sequence, self.idle, self.returned_in), self.clients) = listed;
         (self.rules, self.raise, self.cause) = (rules, raise, cause);
         (self.members, self.generation, self.change) = (members, generation, change);
-        self.former = former;
+        (self.former, self.seats) = (former, seats);
         (self.opening, self.checkpoints) = (opening, checkpoints);
         (self.queue, self.due) = (queue, due);
         (self.wishes, self.reports) = (wishes, reports);

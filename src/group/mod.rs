@@ -48,6 +48,7 @@
 //!   [`Group::with_time_held_back`], [`Decree::IdleReport`].
 //! - **C20** Only the operator or `f + 1` members together list a client: [`Clients`].
 //! - **C21** A signed read shows the state at an opening, which no liar can change: [`CertifiedState`].
+//! - **C22** Only the operator lists a member, and a listed slot keeps its node and its key: `Charter::seat`.
 //!
 //! **Changing the members** ends an epoch, and the opening of the next one puts the new members into force. The council
 //! ends there too ([`Council::has_ended`](crate::council::Council::has_ended)). The next council has the new members, and
@@ -69,6 +70,7 @@ mod opening;
 mod outbox;
 mod point;
 mod reading;
+mod seats;
 mod time;
 mod watch;
 
@@ -81,6 +83,7 @@ pub use mergeable::Mergeable;
 pub use opening::{COMMANDS, Checkpoint, Critical, OPERATOR, Opening, client_of, lister_of};
 pub use point::{HashFunction, Point};
 pub use reading::CertifiedState;
+pub use seats::{Seat, Seats};
 
 use crate::bounded::List;
 use crate::event::{Event, Ignored};

@@ -126,3 +126,60 @@ fn only_the_raiser_raises_a_charter_and_the_command_of_the_replicas_waits_for_ro
     }
     assert!(restored.opening().epoch == 1 && is_queued(&restored));
 }
+
+#[test]
+fn only_the_operator_lists_members_and_a_slot_keeps_its_node_and_its_key() {
+    use quorate::group::{OPERATOR, Report, Seat, Seats, client_of};
+    let seat = |generation, members, nodes: &[(u64, u8)]| {
+        let mut seats = Seats::new();
+        for (node, key) in nodes {
+            seats
+                .push(
+                    Seat::new(quorate::id::NodeId::new(*node), [*key; 32], ["a:1", "a:2"]).unwrap(),
+                )
+                .unwrap();
+        }
+        Decree::Seat { generation, members: Members::from_bits(members), seats }
+    };
+    let open = |state: &mut Charter<_, _>| {
+        let mut report: Report = decode_all(&[0; 18]).unwrap();
+        report.epoch = state.opening().epoch;
+        for member in Members::first(4).iter() {
+            state.apply_for(client_of(member), at(5), &Decree::Report(report.clone()));
+        }
+    };
+    let five = [(1, 1), (2, 2), (3, 3), (4, 4), (7, 7)];
+    let (mut state, add) = (charter(NEWEST), seat(0, 0b11111, &five));
+    assert_eq!(
+        charter(RulesNumber::new(3).unwrap()).apply_for(OPERATOR, at(1), &add),
+        Answer::NotAllowed
+    );
+    for client in [ClientId::new(1), client_of(quorate::id::Slot::new(0)), RAISER] {
+        assert_eq!(state.apply_for(client, at(1), &add), Answer::NotAllowed);
+    }
+    for last in [&[][..], &[(4, 7)], &[(7, 4)]] {
+        let decree = seat(0, 0b11111, &[&five[..4], last].concat());
+        assert_eq!(state.apply_for(OPERATOR, at(1), &decree), Answer::Taken);
+    }
+    assert_eq!(state, charter(NEWEST), "a refusal changes nothing");
+    assert_eq!(state.apply_for(OPERATOR, at(2), &add), Answer::Noted);
+    let back = Decree::Change { members: Members::first(4) };
+    assert_eq!(
+        [&add, &back].map(|it| state.apply_for(OPERATOR, at(3), it)),
+        [Answer::Overtaken; 2]
+    );
+    open(&mut state);
+    assert_eq!(state.apply_for(OPERATOR, at(6), &seat(0, 0b1111, &five)), Answer::Overtaken);
+    let listed = state.seats().clone();
+    assert_eq!(
+        state.apply_for(OPERATOR, at(7), &seat(1, 0b1111, &five.map(|it| (it.0, 9)))),
+        Answer::Noted
+    );
+    open(&mut state);
+    for again in [seat(2, 0b11111, &five), Decree::Change { members: Members::first(5) }] {
+        assert_eq!(state.apply_for(OPERATOR, at(8), &again), Answer::Taken);
+    }
+    let mut restored = charter(FIRST);
+    restored.restore(&snapshot(&state)).unwrap();
+    assert_eq!((restored.seats(), restored.generation()), (&listed, 2));
+}

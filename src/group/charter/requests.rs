@@ -6,6 +6,7 @@ use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::group::clients::{Listing, Offer};
 use crate::group::opening::{decode_list, encode_list};
 use crate::group::point::Point;
+use crate::group::seats::Seats;
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Digest, Members};
 use crate::rules::RulesNumber;
@@ -55,6 +56,15 @@ pub enum Decree<C> {
     /// A report of a member that holds the group's time back although its state measures nothing. If all reports are such, and the next
     /// epoch begins without a command, the members return to civil time with it. It needs rules 3.
     IdleReport(Report),
+    /// From the operator: the next epoch has these members, and the charter lists who they are. It needs rules 4.
+    Seat {
+        /// The [generation](super::Charter::generation) that the operator means to change.
+        generation: u32,
+        /// The next members.
+        members: Members,
+        /// The nodes from the first slot on. Of those that are listed already only the id counts, and must be the same.
+        seats: Seats,
+    },
 }
 
 /// What a member's log holds when it leaves an epoch.
@@ -132,6 +142,11 @@ pub enum Answer {
     /// These members cannot take over. There must be at least four, and a quorum of them must be members already,
     /// because new ones first fetch the log.
     TooManyNew,
+    /// Another change of the members is under way, or has come first. Look who the members are then, and try again.
+    Overtaken,
+    /// The nodes do not suit those that are [listed](crate::group::Seat). A new member needs a new slot, an id above all others, and
+    /// a key of its own.
+    Taken,
 }
 
 impl Codec for Answer {
@@ -143,6 +158,8 @@ impl Codec for Answer {
             Self::TooLarge => 3,
             Self::NotAllowed => 4,
             Self::TooManyNew => 5,
+            Self::Overtaken => 6,
+            Self::Taken => 7,
         }
         .encode(sink)
     }
@@ -155,6 +172,8 @@ impl Codec for Answer {
             3 => Self::TooLarge,
             4 => Self::NotAllowed,
             5 => Self::TooManyNew,
+            6 => Self::Overtaken,
+            7 => Self::Taken,
             _ => return Err(Malformed),
         })
     }
