@@ -124,6 +124,11 @@ impl<D: Disk> Joining<D> {
         AdminRequest::new(nodes, Ask::Join { life, address, replaces }, within)
     }
 
+    /// Who asks to join, and where the others reach it.
+    pub(super) const fn applicant(&self) -> (MemberId, Address) {
+        (self.id, self.address)
+    }
+
     /// The former name of [`request`](Joining::request).
     #[deprecated(note = "renamed to `request`")]
     #[must_use]

@@ -2,12 +2,14 @@
 
 pub mod admin;
 pub mod backup;
+pub mod changes;
 pub mod degraded;
 pub mod guarantee;
 pub(crate) mod identities;
 pub mod join;
 pub mod lease;
 pub mod links;
+pub mod members;
 pub mod session;
 pub mod signed;
 

@@ -54,6 +54,8 @@ struct Pending {
     numbered_at: Option<Instant>,
     /// The signed request, and the name in its answers.
     signed: Option<(Arc<Request>, Digest)>,
+    /// The name that it had under the same number in the council before.
+    former_name: Option<Digest>,
     refusals: BTreeMap<Slot, Refusal>,
     /// How often it was sent with a new number.
     attempts: u32,
@@ -94,6 +96,8 @@ pub struct Caller {
     answered_at: Option<Instant>,
     /// Whether no member has answered the last question for a number: then all may be of the first release.
     is_unheard: bool,
+    /// Whether a command waits until `f + 1` members have answered that question.
+    insists: bool,
     pending: Option<Pending>,
 }
 
@@ -135,6 +139,7 @@ impl Caller {
             seen: Index::ZERO,
             answered_at: None,
             is_unheard: false,
+            insists: false,
             pending: None,
             group,
         }
@@ -163,6 +168,51 @@ impl Caller {
         Self::of(self.group.clone(), client, first, seed)
     }
 
+    /// The same client for a hybrid group, whose members may have changed. It numbers a command only when `f + 1` members have
+    /// answered, because the next council cannot say whether the one before has executed a low number.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_changing_members(self) -> Self {
+        Self { insists: true, ..self }
+    }
+
+    /// Goes on with the council that follows a change of the members. The request that is under way keeps its number, so it takes
+    /// effect once even if the council before has executed it. The runtime must connect anew.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    #[doc(hidden)]
+    pub fn follow(
+        &mut self,
+        now: Now,
+        config: &Config,
+        out: &mut Vec<Call>,
+    ) -> Result<(), RollError> {
+        let (keys, give_up) = (Arc::clone(&self.group.keys), self.group.give_up);
+        self.group = Self::new(config, keys, self.client, 0, give_up, 0)?.group;
+        let Some(pending) = &mut self.pending else { return Ok(()) };
+        pending.refusals.clear();
+        if let Some((signed, name)) = pending.signed.take() {
+            self.number = signed.sequence.saturating_sub(1);
+            self.send_anew(now, out);
+            self.pending.iter_mut().for_each(|it| it.former_name = Some(name));
+        }
+        Ok(())
+    }
+
+    /// Asks for the last number again, if a command must wait for more answers. Returns whether it has.
+    fn insist(&mut self, now: Now, out: &mut Vec<Call>) -> bool {
+        let liars = quorum::liars(self.group.members.len());
+        let waits = |it: &&mut Pending| it.refusals.len() <= liars && now.mono < it.give_up_at;
+        let Some(pending) = self.pending.as_mut().filter(waits).filter(|_| self.insists) else {
+            return false;
+        };
+        pending.numbered_at =
+            Some(now.mono.after(self.group.resend.divided(4)).min(pending.give_up_at));
+        out.extend(self.question().map(|it| Call::Send(self.group.members, it)));
+        true
+    }
+
     /// Signs the hello with which this client connects to a member.
     pub fn greeter(&self) -> impl Fn(Slot, u64) -> Hello + Send + Sync + use<> {
         let (group, who) = (self.group.clone(), Speaker::Client(self.client));
@@ -188,13 +238,14 @@ impl Caller {
             give_up_at: now.mono.after(self.group.give_up),
             numbered_at: (!is_known).then(|| now.mono.after(self.group.resend.divided(4))),
             signed: None,
+            former_name: None,
             refusals: BTreeMap::new(),
             attempts: 0,
             hurried_at: now.mono,
         });
         if is_known {
             self.send_anew(now, out);
-        } else if let Some(question) = self.sign(0, &[]) {
+        } else if let Some(question) = self.question() {
             out.push(Call::Send(self.group.members, question));
         }
         true
@@ -211,7 +262,11 @@ impl Caller {
     pub fn tick(&mut self, now: Now, out: &mut Vec<Call>) {
         match self.pending.as_ref().map(|it| it.numbered_at) {
             Some(Some(at)) if now.mono >= at => {
-                self.is_unheard = self.pending.as_ref().is_some_and(|it| it.refusals.is_empty());
+                if self.insist(now, out) {
+                    return;
+                }
+                self.is_unheard =
+                    !self.insists && self.pending.as_ref().is_some_and(|it| it.refusals.is_empty());
                 self.adopt_last_number();
                 self.send_anew(now, out);
             }
@@ -271,13 +326,13 @@ impl Caller {
         let (kind, question) = (pending.kind, pending.numbered_at.is_some());
         let is_of_log = reads_the_log(&pending.command);
         let Some((signed, name)) = pending.signed.as_ref().filter(|_| !question) else {
-            if question && reply.is_stale && reply.sequence == 0 {
-                let name = self.sign(0, &[]).map(|it| self.group.verifier.name_of(&it));
+            if question && reply.is_stale && reply.sequence == self.number_of_question() {
+                let name = self.question().map(|it| self.group.verifier.name_of(&it));
                 self.note_refusal(now, reply, name, out);
             }
             return None;
         };
-        let (sequence, name) = (signed.sequence, *name);
+        let (sequence, name, former_name) = (signed.sequence, *name, pending.former_name);
         if reply.sequence != sequence {
             if reply.sequence > sequence && !reply.is_stale {
                 self.hurry(now, out);
@@ -293,7 +348,7 @@ impl Caller {
             let split =
                 postcard::take_from_bytes::<Answered<S::Response, S::Answer>>(&reply.result);
             let (_, rest) = split.ok()?;
-            if rest.is_empty() || rest == name.bytes() {
+            if rest.is_empty() || [name].iter().chain(&former_name).any(|it| rest == it.bytes()) {
                 return Some(reply.result.len().saturating_sub(rest.len()));
             }
             self.hurry(now, out);
@@ -380,7 +435,7 @@ impl Caller {
     /// Sends the request with the next number.
     fn send_anew(&mut self, now: Now, out: &mut Vec<Call>) {
         let Some(pending) = &mut self.pending else { return };
-        (pending.numbered_at, pending.signed) = (None, None);
+        (pending.numbered_at, pending.signed, pending.former_name) = (None, None, None);
         pending.refusals.clear();
         let (kind, give_up) = (pending.kind, pending.give_up_at.since(now.mono));
         let (members, resend) = (self.group.members, self.group.resend);
@@ -420,6 +475,16 @@ impl Caller {
                 }
             }
         }
+    }
+
+    /// The question for the last number. Members answer it under any number, and never order it.
+    fn question(&self) -> Option<Arc<Request>> {
+        self.sign(self.number_of_question(), &[])
+    }
+
+    /// A client that insists must not count the old answers that another program with its key has got.
+    const fn number_of_question(&self) -> u64 {
+        if self.insists { self.number } else { 0 }
     }
 
     fn sign(&self, sequence: u64, command: &[u8]) -> Option<Arc<Request>> {

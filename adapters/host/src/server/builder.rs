@@ -9,8 +9,10 @@ use super::handshake::signed_links::SignedLinks;
 use super::kind::Node;
 use super::kind::cluster::ClusterNode;
 use super::kind::council::{CouncilLog, CouncilNode};
-use super::kind::hybrid::HybridNode;
+use super::kind::hybrid::{HybridNode, Left};
+use super::kind::newcomer::Newcomer;
 use super::kind::raft::RaftNode;
+use super::renewal::Renewal;
 use super::{ConnectionId, Io, Listener, Output, Phase, Server};
 use crate::client::session::KnownGroup;
 use crate::clock::Pulse;
@@ -47,9 +49,12 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
+const NOT_JOINING: &str = "only a hybrid node joins while it runs; leave out `joining`. A Raft node joins before it starts, with `Node::join`";
+
 type Opened = Result<(Server, Vec<Listener>), StartError>;
 type Merged<S> = Result<Box<dyn Merging<S>>, OpenError>;
 type Merge<S, P> = fn(&P, (&Path, degraded::Config), &Replica<S>, &mut Disks) -> Merged<S>;
+type Reopen<S, P> = Box<dyn FnMut(Choices<S, P>, &P, Now) -> Opened + Send>;
 type Open<S, P> = Box<dyn FnOnce(Choices<S, P>, &P, Now) -> Opened + Send>;
 
 /// Makes a [`Server`]. There is one function for each kind of node, so a program contains only the kinds that it runs.
@@ -79,6 +84,10 @@ struct Choices<S: Service, P> {
     logger: Option<Logger>,
     council_liar: Option<council::PacketRewriter>,
     hybrid_liar: Option<hybrid::PacketRewriter<S::Command>>,
+    /// What the run before has left to a hybrid node.
+    accepted: hybrid::AllAccepted,
+    /// The address of a member, if the node is no founder.
+    member: Option<String>,
 }
 
 /// What clients in the node's process need to reach its group.
@@ -98,11 +107,14 @@ pub struct Contact {
     pub hybrid: Option<config::hybrid::Config>,
     /// The configuration, if the group has PBFT alone.
     pub council: Option<config::council::Config>,
+    /// Whether the node has many groups.
+    pub is_cluster: bool,
 }
 
 impl Contact {
     fn new(nodes: Vec<String>, group: GroupId, identity: Option<Identity>) -> Self {
-        Self { nodes, group, identity, known: KnownGroup::default(), hybrid: None, council: None }
+        let known = KnownGroup::default();
+        Self { nodes, group, identity, known, hybrid: None, council: None, is_cluster: false }
     }
 
     fn of(book: &Book, group: GroupId, identity: Option<Identity>) -> Self {
@@ -129,18 +141,46 @@ impl<S: Service> Builder<S> {
 
 impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
     /// A node of any kind that runs an application. A Raft node and a hybrid one take its mergeable commands without a quorum.
+    /// When the members change, the node goes on by itself.
     #[must_use]
     pub fn application(config: ServerConfig) -> Self {
         match config {
             ServerConfig::Raft(it, settings) => {
                 Self::raft(it, settings, Hosted::new(false)).mergeable()
             }
-            ServerConfig::Hybrid(it, settings) => {
-                Self::hybrid(*it, settings, Hosted::new(true)).mergeable()
+            ServerConfig::Hybrid(it, mut settings) => {
+                Self::renewing(move |mut choices, platform, now| {
+                    // The listeners keep their certificate, so all runs must have the same.
+                    settings = it.complete(settings.clone()).map_err(StartError::Hybrid)?;
+                    let files = ((*it).clone(), settings.clone());
+                    if let Some(member) = choices.member.take()
+                        && start::hybrid::newest_generation(platform, &it)
+                            .map_err(StartError::Hybrid)?
+                            .is_none()
+                    {
+                        return newcomer(choices, platform, now, files, member);
+                    }
+                    settings.accept_copy = false;
+                    hybrid(choices, platform, now, files, Hosted::new(true))
+                })
+                .mergeable()
             }
             ServerConfig::Council(it, settings) => Self::council(it, settings, Hosted::new(false)),
-            ServerConfig::Cluster(it) => Self::cluster(it, || Hosted::new(false)),
+            ServerConfig::Cluster(it) => Self::renewing(move |choices, platform, now| {
+                cluster(choices, platform, now, &it, || Hosted::new(false))
+            }),
         }
+    }
+
+    /// Says that a hybrid node founds no group. Until it is a member it serves nobody, and asks the node at this address and those in
+    /// its configuration whether the operator has added it. From then on this has no effect.
+    ///
+    /// The configuration lists the node itself, and the founders or the present members. The node trusts their keys, and not the
+    /// node that it asks.
+    #[must_use]
+    pub fn joining(mut self, member: &str) -> Self {
+        self.choices.member = Some(member.to_owned());
+        self
     }
 }
 
@@ -152,8 +192,15 @@ impl<S: Service, P: Platform> Builder<S, P> {
             logger: None,
             council_liar: None,
             hybrid_liar: None,
+            accepted: hybrid::AllAccepted::new(),
+            member: None,
         };
         Self { open: Box::new(open), choices }
+    }
+
+    /// A node that [goes on](super::renewal) by itself. `open` recovers it for each run.
+    fn renewing(open: impl FnMut(Choices<S, P>, &P, Now) -> Opened + Send + 'static) -> Self {
+        Self::new(move |choices, platform, now| renewing(choices, platform, now, Box::new(open)))
     }
 
     /// A node of a group that tolerates crashes. If `config` was read from a file with `[tls]`, the node has that certificate.
@@ -261,10 +308,39 @@ impl<S: Service, P> Choices<S, P> {
             (_, true) => {
                 "only a node of a group that tolerates crashes can be recorded; leave out `record`"
             }
+            _ if self.member.is_some() => NOT_JOINING,
             _ => return Ok(()),
         };
         Err(StartError::Unsupported(what))
     }
+}
+
+/// Opens a node, and tells its server how to do that again.
+fn renewing<S: Service, P: Platform>(
+    choices: Choices<S, P>,
+    platform: &P,
+    now: Now,
+    mut open: Reopen<S, P>,
+) -> Opened {
+    let mut next = Choices {
+        recorder: None,
+        logger: None,
+        council_liar: None,
+        hybrid_liar: None,
+        accepted: hybrid::AllAccepted::new(),
+        member: None,
+        ..choices
+    };
+    let (mut server, listeners) = open(choices, platform, now)?;
+    let platform = platform.clone();
+    server.renewal.recover = Some(Box::new(move |now, leftover| {
+        if let Some(left) = leftover.and_then(|it| it.downcast::<Left<S>>().ok()) {
+            (next.logger, next.hybrid_liar, next.accepted) =
+                (left.logger, left.liar, left.accepted);
+        }
+        renewing(next, &platform, now, open).map(|it| it.0)
+    }));
+    Ok((server, listeners))
 }
 
 /// The parts that every server has.
@@ -301,7 +377,8 @@ fn server(
     };
     let listeners = addresses.iter().enumerate().map(listener).collect();
     let pulse = pulse.map(|it| (it, Instant::ORIGIN));
-    Ok((Server { node, io, phase: Phase::Runs, deferred: None, pulse, contact }, listeners))
+    let (phase, renewal) = (Phase::Runs, Renewal::default());
+    Ok((Server { node, io, phase, deferred: None, pulse, contact, renewal }, listeners))
 }
 
 fn unusable(error: disk::Error) -> OpenError {
@@ -315,6 +392,7 @@ fn raft<S: Service, P: Platform>(
     (config, settings): (&Config, Settings),
     state: S,
 ) -> Opened {
+    choices.check(true, true)?;
     let settings = settings.complete(config).map_err(StartError::Settings)?;
     let settings =
         if choices.merge.is_some() { settings } else { settings.without_merging(config) };
@@ -370,8 +448,16 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
         state,
         now,
     );
-    let start::hybrid::Opened { core: inner, store, book, council, config, generation, held_back } =
-        opened.map_err(StartError::Hybrid)?;
+    let start::hybrid::Opened {
+        core: inner,
+        store,
+        book,
+        council,
+        config,
+        generation,
+        held_back,
+        present,
+    } = opened.map_err(StartError::Hybrid)?;
     let (data, group, identity) =
         (&config.node.node.data, GroupId::new(config.node.group.id), settings.identity.as_ref());
     let failed = |error| StartError::Hybrid(hybrid::StartError::Node(error));
@@ -400,6 +486,7 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
     let council =
         council.0.with_rules_policy(settings.rules).with_probe(config.council.data.clone());
     let member = hybrid::Member::new(group, council, node).with_tables(Tables::of(&config));
+    let member = member.inheriting(choices.accepted);
 
     // Each port has half of the files.
     let files = platform.connections();
@@ -424,7 +511,7 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
         (config.clone(), Search::beginning_at(&config, Some(generation), platform.random()));
     let node = HybridNode::new(
         &io,
-        (member, Lifecycle::new(held_back)),
+        (member, Lifecycle::new(held_back).in_generation(present)),
         (port, links, log),
         search,
         choices.hybrid_liar,
@@ -432,6 +519,40 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
     server(
         Box::new(node),
         io,
+        &[&config.node.node.listen, &config.council.listen],
+        contact,
+        settings.pulse.clone(),
+    )
+}
+
+fn newcomer<S: Service<Command: Codec>, P: Platform>(
+    choices: Choices<S, P>,
+    platform: &P,
+    now: Now,
+    (config, settings): (config::hybrid::Config, Settings),
+    member: String,
+) -> Opened {
+    choices.check(true, false)?;
+    let unclear = "`joining` needs the address of a member, as HOST:PORT";
+    let member = config::address(&member).map_err(|_| StartError::Unsupported(unclear))?;
+    let (data, group, identity) =
+        (&config.council.data, GroupId::new(config.node.group.id), settings.identity.as_ref());
+    let failed = |it| StartError::Hybrid(hybrid::StartError::Node(unusable(it)));
+    let disks = Disks::new(platform, data, data).map_err(failed)?;
+    let ports = [(); 2].map(|()| Port::signed(group, identity, platform.connections())).into();
+    let own_first = |it: &&config::Member| it.id != config.node.node.id;
+    let mut nodes = Vec::from_iter(&config.node.members);
+    nodes.sort_by_key(own_first);
+    let mut nodes = Vec::from_iter(nodes.into_iter().map(|it| it.address.clone()));
+    nodes.extend(Some(member.clone()).filter(|it| !nodes.contains(it)));
+    let contact =
+        Contact { hybrid: Some(config.clone()), ..Contact::new(nodes, group, identity.cloned()) };
+    let search = Search::beginning_at(&config, None, 0).of_newcomer(member);
+    let left =
+        Left::<S> { logger: choices.logger, liar: choices.hybrid_liar, accepted: choices.accepted };
+    server(
+        Box::new(Newcomer::new(now.mono, config.clone(), search, left)),
+        io(platform, now, identity, ports, disks),
         &[&config.node.node.listen, &config.council.listen],
         contact,
         settings.pulse.clone(),
@@ -510,5 +631,11 @@ fn cluster<S: Service, P: Platform>(
     nodes.sort_by_key(|it| it.node != me);
     let contact =
         Contact::new(nodes.into_iter().map(|it| it.address).collect(), GroupId::new(1), None);
-    server(Box::new(node), io, &[&config.node.listen], contact, None)
+    server(
+        Box::new(node),
+        io,
+        &[&config.node.listen],
+        Contact { is_cluster: true, ..contact },
+        None,
+    )
 }

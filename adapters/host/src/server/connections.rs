@@ -172,6 +172,11 @@ impl Connections {
         }
     }
 
+    /// Ends the pause of the listeners when an earlier run would have.
+    pub(super) const fn accept_as(&mut self, earlier: &Self) {
+        self.accept_at = earlier.accept_at;
+    }
+
     /// What the first port has refused, how many connections it has, and how many it may have.
     pub(super) fn figures(&self) -> (Refusals, usize, usize) {
         self.ports.first().map(|it| (it.refusals, it.open, it.most)).unwrap_or_default()

@@ -181,6 +181,11 @@ impl Links {
         Self { all: BTreeMap::new(), identity, resolve, last: ConnectionId::first(None) }
     }
 
+    /// Uses none of the numbers that an earlier run has given. No link may have taken a step yet.
+    pub(super) const fn count_on_from(&mut self, earlier: &Self) {
+        self.last = earlier.last;
+    }
+
     /// Whether bulk data for this link would be dropped.
     pub(super) fn is_full(&self, id: LinkId) -> bool {
         self.all.get(&id).is_none_or(|it| it.is_full || !matches!(it.state, State::Open(..)))

@@ -4,6 +4,7 @@ use super::disks::{Durable, Written};
 use crate::group::Stopped;
 use crate::group::council::TakeStatus;
 use crate::logging::Line;
+use crate::start::StartError;
 use crate::tls::rustls::pki_types::ServerName;
 use crate::tls::{Guest, Identity};
 use crate::wire::frame::{self, Frames, Kind};
@@ -65,6 +66,8 @@ pub(crate) enum Happened {
     /// A report of a disk whose writer is back already.
     Durable(Durable),
     Verified(Box<dyn Any + Send>),
+    /// The next run of a node that goes on by itself.
+    Recovered(Box<Result<super::Server, StartError>>),
     /// A job has panicked. `was_awaited` if it was one for which a node that ends would wait.
     Panicked {
         was_awaited: bool,

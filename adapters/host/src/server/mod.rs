@@ -16,6 +16,7 @@ mod disks;
 mod handshake;
 pub(crate) mod io;
 mod kind;
+mod renewal;
 mod verification;
 
 pub use builder::{Builder, Contact};
@@ -83,6 +84,7 @@ pub struct Server {
     deferred: Option<Deferred>,
     pulse: Option<(Pulse, Instant)>,
     contact: Contact,
+    renewal: renewal::Renewal,
 }
 
 /// The inputs that wait for a promise.
@@ -102,6 +104,8 @@ enum Phase {
     Runs,
     /// It waits until its writes are durable, and its clients have their replies.
     Ends(Result<(), Stopped>),
+    /// A job [recovers](renewal) it anew. Meanwhile it closes each new connection.
+    Recovers,
     Over,
 }
 
@@ -181,7 +185,7 @@ impl Server {
         }
         match self.phase {
             Phase::Runs => Some(self.node.deadline().map_or(own, |at| at.min(own))),
-            Phase::Ends(_) => Some(own),
+            Phase::Ends(_) | Phase::Recovers => Some(own),
             Phase::Over => None,
         }
     }
@@ -208,6 +212,7 @@ impl Server {
     }
 
     fn take(&mut self, happened: Happened) {
+        self.renewal.is_stopped |= matches!(happened, Happened::Stop);
         let event = match happened {
             Happened::Written(written) => return self.take_written(written),
             Happened::Panicked { was_awaited } => {
@@ -215,6 +220,7 @@ impl Server {
                 return self.abandon(Stopped("the node has panicked".to_owned()));
             }
             Happened::Nothing => return,
+            Happened::Recovered(next) => return self.renew(*next),
             _ if self.deferred.is_some() => return self.defer(happened),
             Happened::Stream(id, report) if id.port().is_some() => {
                 self.io.hear_accepted(id, report)
@@ -301,7 +307,7 @@ impl Server {
             && let Phase::Ends(how) = mem::replace(&mut self.phase, Phase::Over)
         {
             self.io.disks = Disks::default();
-            out.push(Output::Stopped(how));
+            self.finish(how, out);
         }
     }
 

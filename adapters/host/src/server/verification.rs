@@ -31,6 +31,8 @@ pub(super) type Valid<S> = (Slot, Heard<S>);
 
 /// The result of a job.
 struct Checked<S: Service> {
+    /// The council whose keys have checked it.
+    group: GroupId,
     valid: Vec<Valid<S>>,
     freed: Vec<(Speaker, usize)>,
     /// The senders of the batch, and those of them that have spoiled it.
@@ -134,14 +136,17 @@ impl<S: Service> Verification<S> {
 
     /// Takes the result of a job.
     pub(super) fn take(&mut self, io: &mut Io, result: Box<dyn Any + Send>) {
-        if let Ok(checked) = result.downcast() {
+        // A job can outlast a change of the members.
+        if let Ok(checked) = result.downcast::<Checked<S>>()
+            && checked.group == self.verifier.scope().group
+        {
             self.running -= 1;
             self.finish(io, *checked);
         }
     }
 
     fn finish(&mut self, io: &mut Io, checked: Checked<S>) {
-        let Checked { mut valid, freed, senders, forgers, rest } = checked;
+        let Checked { mut valid, freed, senders, forgers, rest, .. } = checked;
         self.valid.append(&mut valid);
         for (from, weight) in freed {
             let left = self.taken.remove(&from).unwrap_or(0).saturating_sub(weight);
@@ -184,5 +189,5 @@ fn checked<S: Service>(
             Err(_) => {}
         }
     }
-    Checked { valid, freed, senders, forgers, rest }
+    Checked { group: verifier.scope().group, valid, freed, senders, forgers, rest }
 }

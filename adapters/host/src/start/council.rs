@@ -357,6 +357,7 @@ impl From<super::StartError> for StartError {
             Any::Settings(error) => Self::Hybrid(hybrid::StartError::Settings(error)),
             Any::Listen { address, error } => Self::Listen(address, error),
             Any::Threads(error) => Self::Threads(error),
+            Any::Join(error) => Self::Open(OpenError::Config(ConfigError(error.to_string()))),
             Any::Unsupported(what) => Self::Open(OpenError::Config(ConfigError(what.to_owned()))),
         }
     }

@@ -27,6 +27,8 @@ pub enum StartError {
     Hybrid(crate::group::hybrid::StartError),
     /// This kind of node cannot do what was asked for. The text says what to leave out.
     Unsupported(&'static str),
+    /// The node could not join its group.
+    Join(Box<crate::client::join::NotJoined>),
 }
 
 impl StartError {
@@ -53,6 +55,7 @@ impl fmt::Display for StartError {
             Self::Settings(error) => error.fmt(f),
             Self::Council(error) => error.fmt(f),
             Self::Hybrid(error) => error.fmt(f),
+            Self::Join(error) => error.fmt(f),
             Self::Unsupported(what) => f.write_str(what),
             Self::Listen { address, error } => {
                 write!(f, "cannot listen on {address}: {error}; choose another address or port")

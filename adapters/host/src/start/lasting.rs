@@ -31,6 +31,7 @@ impl Lasting for StartError {
             Self::Open(error) => error.lasts(),
             Self::Council(error) => error.lasts(),
             Self::Hybrid(error) => error.lasts(),
+            Self::Join(error) => error.lasts(),
             Self::Settings(_) | Self::Unsupported(_) => true,
             Self::Listen { .. } | Self::Threads(_) => false,
         }

@@ -21,3 +21,8 @@ pub(crate) const fn is_generation_of(group: GroupId, council: GroupId) -> bool {
     let generation = council.number().wrapping_sub(group.number()).wrapping_mul(INVERSE);
     generation <= u32::MAX as u64
 }
+
+/// The generation of this group whose council has this number. Zero if there is none.
+pub(crate) fn generation_of(group: GroupId, council: GroupId) -> u32 {
+    u32::try_from(council.number().wrapping_sub(group.number()).wrapping_mul(INVERSE)).unwrap_or(0)
+}

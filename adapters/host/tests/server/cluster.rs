@@ -209,6 +209,21 @@ fn a_new_node_that_takes_the_place_of_another_one_stops_in_order_to_start_again(
 }
 
 #[test]
+fn such_a_node_of_an_application_goes_on_by_itself() {
+    let (mut world, computer) = (World::new(Elsewhere::Answers), Computer::new(1));
+    let config =
+        quorate_host::config::ServerConfig::Cluster(crate::harness::files::cluster_config(1, 2));
+    let builder = quorate_host::server::Builder::<crate::renewal::State, _>::application(config);
+    world.add(1, builder.open_on(&computer, world.now()).unwrap(), computer);
+    world.settle();
+    let end = world.answer(7_002);
+    end.send(Kind::Hello, NODES, &Answer::Refused(Refusal::OtherSlot(vec![NodeId::new(1)])));
+    world.settle();
+    assert_eq!(world[1].stopped, None);
+    assert_eq!(world.answer(7_002).take::<Hello>(Kind::Hello, NODES).life.slot.number(), 2);
+}
+
+#[test]
 fn how_much_log_another_node_has_is_written_every_100_ms_at_most() {
     for (pause, is_written) in [(99, false), (100, true)] {
         let (mut world, mut hello) = (alone(Elsewhere::Answers), hello());

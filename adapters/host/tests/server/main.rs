@@ -13,6 +13,7 @@ mod links;
 mod members;
 mod promises;
 mod queues;
+mod renewal;
 mod signed;
 mod starting;
 mod stopping;

@@ -1,13 +1,14 @@
 //! Which members take part, and the proof of it.
 //!
-//! The configuration file lists all nodes that may belong to the group. PBFT decides which of them do. Each change ends the
-//! council and begins the next *generation* of it, with the new members, from the last state of the old one. A node that
-//! finds out about a new generation writes it down, stops, and must be started again: [`MEMBERS_CHANGED`].
+//! PBFT decides which nodes belong to the group. Each change ends the council and begins the next *generation* of it, with the new
+//! members, from the last state of the old one. That state says who they are, or else the configuration file does. A node that
+//! finds out about a new generation writes it down and ends with [`MEMBERS_CHANGED`]. Then it is recovered anew.
 //!
-//! A generation is believed if more members have signed the last checkpoint than may lie, by the keys in this node's file.
-//! So a node that joins, or that was away, can get it from any other node ([`Search`]).
+//! A generation is believed if more trusted members have signed the last checkpoint than may lie. A node trusts the members of its
+//! own generation, or those in its file, and then those of each generation that it believes. A generation keeps the earlier ones for
+//! that. So a node that joins, or that was away, can get it from any other node ([`Search`]).
 
-use super::{Rules, StartError};
+use super::{Rules, StartError, seating};
 use crate::config::council::Config as CouncilConfig;
 use crate::config::hybrid::{Config, as_client};
 use crate::group::council::{self, Beginning};
@@ -31,6 +32,8 @@ pub const MEMBERS_CHANGED: &str = "the members of the group have changed; start 
 const PART: usize = 64 << 10;
 /// The most parts that a node fetches.
 const PARTS: u64 = 256;
+/// The most earlier generations that one keeps. A group that lists its members has fewer.
+const EARLIER: usize = 2 * Members::MOST;
 
 /// The members that take part.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -39,6 +42,9 @@ pub struct Generation {
     members: Members,
     /// None for the members that founded the group.
     end: Option<End>,
+    /// The generations that lead to this one, the oldest first.
+    #[serde(skip)]
+    earlier: Vec<Self>,
 }
 
 /// The end of the council before.
@@ -53,7 +59,7 @@ impl Generation {
     /// The first generation: all members in the file.
     pub(crate) fn first(config: &Config) -> Self {
         let members = config.council.members.iter().map(|it| Slot::new(it.slot)).collect();
-        Self { number: 0, members, end: None }
+        Self { number: 0, members, end: None, earlier: Vec::new() }
     }
 
     /// How often the members have changed.
@@ -70,8 +76,7 @@ impl Generation {
 
     /// What writes this generation down.
     pub(crate) fn record(&self) -> Record {
-        // Encoding into memory cannot fail.
-        Record::Generation(self.number, postcard::to_stdvec(self).unwrap_or_default())
+        Record::Generation(self.number, self.to_bytes())
     }
 
     /// The generation that follows the one of this council, if that has ended.
@@ -82,21 +87,48 @@ impl Generation {
         let charter = council.council().state().charter();
         let members = council.verifier().member_keys();
         let end = End { members, stable: stable.clone(), state: state.to_vec() };
-        Some(Self { number: charter.generation(), members: charter.members(), end: Some(end) })
+        let (number, members) = (charter.generation(), charter.members());
+        Some(Self { number, members, end: Some(end), earlier: Vec::new() })
     }
 
-    /// Whether correct members have signed this, by the keys in the node's file.
+    /// Whether correct members have signed this, by the keys in the node's file or by those of the generations between.
     #[must_use]
     pub fn is_proved<S: Service<Command: Codec>>(&self, config: &Config) -> bool {
+        self.clone().proved::<S>(config, None).is_some()
+    }
+
+    /// This generation with those earlier ones that prove it, if it is proved. `known` is the generation of `config`.
+    fn proved<S: Service<Command: Codec>>(
+        mut self,
+        config: &Config,
+        known: Option<u32>,
+    ) -> Option<Self> {
+        let (mut trusted, mut last) = (None, known.unwrap_or(0));
+        for link in std::mem::take(&mut self.earlier) {
+            if (last.saturating_add(1)..self.number).contains(&link.number)
+                && link.is_signed::<S>(trusted.as_ref().unwrap_or(config))
+                && let Ok(next) = link.config::<S>(trusted.as_ref().unwrap_or(config))
+            {
+                (trusted, last) = (Some(next), link.number);
+                self.earlier.push(link);
+            }
+        }
+        let is_signed = trusted.iter().chain([config]).any(|it| self.is_signed::<S>(it));
+        is_signed.then_some(self)
+    }
+
+    /// Whether more of the members in `config` have signed this than may lie.
+    fn is_signed<S: Service<Command: Codec>>(&self, config: &Config) -> bool {
         let Some(End { members, stable, state }) = &self.end else { return false };
-        let listed = |slot: Slot, key: &PublicKey| {
-            let mut all = config.council.members.iter();
-            all.any(|it| {
-                it.slot == slot.number() && it.key.parse().is_ok_and(|it: PublicKey| it == *key)
-            })
+        // A signature covers the slots of all members, so the key alone says who has signed.
+        let listed = |key: &PublicKey| {
+            config
+                .council
+                .members
+                .iter()
+                .any(|it| it.key.parse().is_ok_and(|it: PublicKey| it == *key))
         };
-        let known = members.iter().filter(|(slot, key)| listed(*slot, key));
-        let known: Members = known.map(|(slot, _)| *slot).collect();
+        let known: Members = members.iter().filter(|it| listed(&it.1)).map(|it| it.0).collect();
         let signers = stable.stable.signers.minus(stable.stable.signers.minus(known));
         let Ok(roll) = Roll::new(members) else { return false };
         let Some(before) = self.number.checked_sub(1) else { return false };
@@ -106,16 +138,63 @@ impl Generation {
         signers.len() > quorum::liars(config.council.members.len())
             && verifier.stable(stable.clone(), true).is_ok()
             && state_digest(state) == stable.stable.checkpoint.state
-            && self.is_in::<S>(state, stable)
+            && self.rules::<S>().is_some_and(|it| {
+                (it.charter().generation(), it.charter().members()) == (self.number, self.members)
+            })
     }
 
-    /// Whether the charter in a state says the same.
-    fn is_in<S: Service<Command: Codec>>(&self, state: &[u8], stable: &SignedStable) -> bool {
+    /// The state with which the council of this generation begins.
+    fn rules<S: Service<Command: Codec>>(&self) -> Option<Rules<S>> {
+        let End { stable, state, .. } = self.end.as_ref()?;
         let rules = Rules::<S>::new(self.members, &Limits::default());
-        let charter = council::state_in(stable.stable.checkpoint, state, rules);
-        charter.is_some_and(|it| {
-            (it.charter().generation(), it.charter().members()) == (self.number, self.members)
-        })
+        council::state_in(stable.stable.checkpoint, state, rules)
+    }
+
+    /// The configuration in this generation, from that of a file or of an earlier generation.
+    pub(crate) fn config<S: Service<Command: Codec>>(
+        &self,
+        config: &Config,
+    ) -> Result<Config, StartError> {
+        let rules = self.rules::<S>();
+        let seats = rules.as_ref().map_or(&[][..], |it| it.charter().seats());
+        seating::config_in(config, (self.number, self.members), seats)
+    }
+
+    /// The bytes on the disk and on the wire. The earlier generations follow this one, where older programs do not look.
+    pub(crate) fn to_bytes(&self) -> Vec<u8> {
+        // Encoding into memory cannot fail.
+        let bytes = match self.earlier.as_slice() {
+            [] => postcard::to_stdvec(self),
+            earlier => postcard::to_stdvec(&(self, earlier)),
+        };
+        bytes.unwrap_or_default()
+    }
+
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let (mut it, rest) = postcard::take_from_bytes::<Self>(bytes).ok()?;
+        if !rest.is_empty() {
+            let (count, mut rest) = postcard::take_from_bytes::<usize>(rest).ok()?;
+            for _ in 0..Some(count).filter(|it| *it <= EARLIER)? {
+                let link;
+                (link, rest) = postcard::take_from_bytes(rest).ok()?;
+                it.earlier.push(link);
+            }
+        }
+        Some(it)
+    }
+
+    /// The same generation, which also keeps `before` and what that keeps, as far as there is room.
+    pub(super) fn following(mut self, before: &Self) -> Self {
+        let mut last = before.clone();
+        let mut all = std::mem::take(&mut last.earlier);
+        all.extend(last.end.is_some().then_some(last));
+        all.extend(self.earlier.drain(..).filter(|it| it.number > before.number));
+        all.retain(|it| it.number < self.number);
+        self.earlier = all.split_off(all.len().saturating_sub(EARLIER));
+        while !self.earlier.is_empty() && self.to_bytes().len().div_ceil(PART) as u64 > PARTS {
+            self.earlier.remove(0);
+        }
+        self
     }
 
     pub(crate) fn beginning(&self) -> Beginning {
@@ -199,7 +278,7 @@ pub(super) struct Answers {
 
 impl Answers {
     pub(super) fn new(generation: &Generation) -> Self {
-        let bytes = postcard::to_stdvec(generation).unwrap_or_default();
+        let bytes = generation.to_bytes();
         Self { number: generation.number, members: generation.members, bytes }
     }
 
@@ -229,11 +308,22 @@ pub struct Search {
     hurries: usize,
     /// The newest generation that is known.
     known: Option<u32>,
+    seeker: Seeker,
     /// The node that is asked, how many parts it has sent, and these parts.
     at: usize,
     parts: u64,
     length: usize,
     bytes: Vec<u8>,
+}
+
+/// Who searches.
+#[derive(Clone, Copy, Debug)]
+enum Seeker {
+    Node,
+    /// Its file may lack members, so only the charter can say which slot it has.
+    Newcomer,
+    /// It takes every newer generation that is proved.
+    Client,
 }
 
 impl Search {
@@ -244,12 +334,45 @@ impl Search {
             let place = ids.iter().position(|it| *it == id)?;
             u8::try_from(place).ok().map(Slot::new)
         };
-        let others = config.node.members.iter().filter(|it| it.id != config.node.node.id);
+        let others = config.node.members.iter();
+        let others = others.filter(|it| it.id != config.node.node.id && !it.address.is_empty());
         let nodes: Vec<_> = others.map(|it| (it.address.clone(), slot_of(it.id))).collect();
         let at = usize::try_from(place).unwrap_or_default();
         let at = at.checked_rem(nodes.len()).unwrap_or(0);
         let (said, bytes) = (BTreeMap::new(), Vec::new());
-        Self { nodes, said, hurries: 0, known, at, parts: 0, length: 0, bytes }
+        Self {
+            nodes,
+            said,
+            hurries: 0,
+            known,
+            seeker: Seeker::Node,
+            at,
+            parts: 0,
+            length: 0,
+            bytes,
+        }
+    }
+
+    /// The search of a client that knows this generation. It asks the node of `config` first.
+    pub(crate) fn of_client(config: &Config, known: u32) -> Self {
+        let mut search =
+            Self { seeker: Seeker::Client, ..Self::beginning_at(config, Some(known), 0) };
+        let own = config.node.members.iter().find(|it| it.id == config.node.node.id);
+        let own = own.filter(|it| !it.address.is_empty()).map(|it| (it.address.clone(), None));
+        search.nodes.splice(..0, own);
+        search
+    }
+
+    /// The same search for a node that waits until the charter lists it. It asks this node first.
+    pub(crate) fn of_newcomer(mut self, address: String) -> Self {
+        self.nodes.retain(|it| it.0 != address);
+        self.nodes.insert(0, (address, None));
+        Self { at: 0, seeker: Seeker::Newcomer, ..self }
+    }
+
+    /// How many nodes it asks.
+    pub(crate) const fn nodes(&self) -> usize {
+        self.nodes.len()
     }
 
     /// The same search among these nodes.
@@ -283,15 +406,24 @@ impl Search {
             return None;
         }
         let bytes = std::mem::take(&mut self.bytes);
-        let found = postcard::from_bytes::<Generation>(&bytes).ok().filter(|_| has_more);
+        let found = Generation::from_bytes(&bytes).filter(|_| has_more);
         (self.parts, self.length) = (0, 0);
         let has_hurried = self.hurries > 0;
         self.hurries = self.hurries.saturating_sub(1);
         self.at = self.at.saturating_add(1).checked_rem(self.nodes.len()).unwrap_or(0);
-        let found = found.filter(|it| {
-            let is_newer = self.known.is_none_or(|known| it.number > known);
-            is_newer && it.members.contains(config.council.me) && it.is_proved::<S>(config)
-        })?;
+        let found = found.filter(|it| self.known.is_none_or(|known| it.number > known))?;
+        let found = found.proved::<S>(config, self.known)?;
+        match self.seeker {
+            Seeker::Client => return Some(found),
+            Seeker::Newcomer if found.rules::<S>()?.charter().seats().is_empty() => return None,
+            Seeker::Node | Seeker::Newcomer => {}
+        }
+        // If the file lacks a member, the node says so when it starts.
+        let next = found.config::<S>(config).ok();
+        if !found.members.contains(next.as_ref().unwrap_or(config).council.me) {
+            return None;
+        }
+        next.iter().for_each(|it| self.meet(it));
         if self.known.is_none() || self.is_confirmed(&found) {
             return Some(found);
         }
@@ -300,6 +432,24 @@ impl Search {
             self.hurries = self.nodes.len();
         }
         None
+    }
+
+    /// Asks the members of a generation too. Those that this node has known may all have left.
+    fn meet(&mut self, config: &Config) {
+        let ids = config.node.member_ids();
+        for slot in config.council.members.iter().map(|it| Slot::new(it.slot)) {
+            let id = ids.get(slot.position());
+            let Some(node) = config.node.members.iter().find(|it| Some(&it.id) == id) else {
+                continue;
+            };
+            let entry = (node.address.clone(), Some(slot));
+            if slot != config.council.me && !self.nodes.contains(&entry) {
+                // The file has given this slot to a node that the group never had.
+                self.nodes.iter_mut().for_each(|it| it.1 = it.1.filter(|it| *it != slot));
+                self.said.remove(&slot);
+                self.nodes.push(entry);
+            }
+        }
     }
 
     /// Whether enough members of a generation say that they take part in it.

@@ -30,12 +30,23 @@ enum Succession {
 pub(crate) struct Lifecycle {
     succession: Succession,
     held_back: Span,
+    /// The generation in which the node takes part. `None` if the node keeps no earlier ones.
+    present: Option<Generation>,
 }
 
 impl Lifecycle {
     /// `held_back` is what the record says.
     pub(crate) const fn new(held_back: Span) -> Self {
-        Self { succession: Succession::None, held_back }
+        Self { succession: Succession::None, held_back, present: None }
+    }
+
+    /// The same for a node in this generation. It keeps that with the next one, for nodes that must check both.
+    pub(crate) fn in_generation(self, present: Generation) -> Self {
+        Self { present: Some(present), ..self }
+    }
+
+    fn with_earlier(&self, next: Generation) -> Generation {
+        self.present.iter().fold(next, Generation::following)
     }
 
     /// When the node leaves its council.
@@ -48,7 +59,7 @@ impl Lifecycle {
 
     /// A [`Search`](super::Search) has found that the members have changed.
     pub(crate) fn found(&mut self, now: Instant, generation: Box<Generation>) {
-        self.succession = Succession::At(now, generation);
+        self.succession = Succession::At(now, Box::new(self.with_earlier(*generation)));
     }
 
     /// Before a turn: ends a member that must not take part.
@@ -84,6 +95,7 @@ impl Lifecycle {
             Succession::None => {}
         }
         let Some(generation) = member.next_generation() else { return Ok(None) };
+        let generation = self.with_earlier(generation);
         member.tell(&generation);
         if generation.members().contains(member.council.council().pbft().config().me) {
             self.succession = Succession::At(now.mono.after(STAYS), Box::new(generation));

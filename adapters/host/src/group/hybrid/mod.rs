@@ -2,7 +2,7 @@
 //! [council](super::council) that governs its log. See [`quorate::group`] for the protocol.
 //!
 //! All packets between two members go over one signed connection, in a [`Packet`]. Clients of normal commands connect as in every
-//! group. When the members change, the node stops with [`MEMBERS_CHANGED`], and must be started again. A [`Search`] asks other nodes
+//! group. When the members change, the node is recovered anew: by its server, or by its owner after [`MEMBERS_CHANGED`]. A [`Search`] asks other nodes
 //! from time to time, in case this node has missed a change.
 
 mod chunks;
@@ -15,12 +15,13 @@ mod member;
 mod pauses;
 mod reads;
 pub(crate) mod rules;
+pub(crate) mod seating;
 
 pub use core::{GroupCore, GroupHolder};
 pub use error::StartError;
 pub use generation::{Generation, MEMBERS_CHANGED, Present, Search, council_of, present_council};
 pub(crate) use lifecycle::Lifecycle;
-pub(crate) use member::Member;
+pub(crate) use member::{AllAccepted, Member};
 pub use member::{Effect, Packet, PacketRewriter};
 pub use reads::Certified;
 pub use rules::{Decided, Epoch, Rules};

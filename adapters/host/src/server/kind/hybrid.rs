@@ -8,16 +8,18 @@ use crate::config::hybrid::Config;
 use crate::group::Stopped;
 use crate::group::degraded::Degradable;
 use crate::group::hybrid::{
-    Effect, GroupCore, Lifecycle, Member, Packet, PacketRewriter, Rules, Search,
+    AllAccepted, Effect, GroupCore, Lifecycle, Member, Packet, PacketRewriter, Rules, Search,
 };
 use crate::group::raft::member::Inbox;
 use crate::group::raft::outputs::{Output, Outputs};
+use crate::logging::Logger;
 use crate::server::Io;
 use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
 use crate::server::disks::Durable;
 use crate::server::handshake::signed::Signed;
 use crate::server::handshake::signed_links::SignedLinks;
 use crate::server::io::ConnectionId;
+use crate::server::renewal::Leftover;
 use crate::service::Service;
 use quorate::codec::Codec;
 use quorate::id::{GroupId, Members};
@@ -30,6 +32,13 @@ use std::sync::Arc;
 const COUNCIL: Option<usize> = Some(1);
 
 type Served<S> = Member<S, Degradable<S, GroupCore<S>>, Outputs>;
+
+/// What a node passes on to its run with the next members.
+pub(in crate::server) struct Left<S: Service> {
+    pub(in crate::server) logger: Option<Logger>,
+    pub(in crate::server) liar: Option<PacketRewriter<S::Command>>,
+    pub(in crate::server) accepted: AllAccepted,
+}
 
 pub(in crate::server) struct HybridNode<S: Service<Command: Codec>> {
     group: GroupId,
@@ -204,6 +213,11 @@ impl<S: Service<Command: Codec>> Node for HybridNode<S> {
             LinkId::Search => self.searching.miss(io),
             _ => self.links.miss(io.now.mono, link, why),
         }
+    }
+
+    fn leftover(&mut self) -> Leftover {
+        let (logger, liar) = (self.log.logger.take(), self.rewriter.take());
+        Some(Box::new(Left::<S> { logger, liar, accepted: self.member.take_accepted() }))
     }
 
     fn raft(&self) -> Option<&Raft> {

@@ -3,6 +3,7 @@
 pub(super) mod cluster;
 pub(super) mod council;
 pub(super) mod hybrid;
+pub(super) mod newcomer;
 pub(super) mod raft;
 mod search;
 
@@ -11,6 +12,7 @@ use super::connections::Peer;
 use super::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
 use super::disks::Durable;
 use super::io::ConnectionId;
+use super::renewal::Leftover;
 use crate::group::Stopped;
 use crate::group::council::TakeStatus;
 use crate::wire::frame::Frames;
@@ -55,6 +57,11 @@ pub(super) trait Node: Send {
 
     /// Writes what is left when the node ends.
     fn close(&mut self, _: &mut Io) {}
+
+    /// What the next run of a node that has ended needs, if the node [goes on](super::renewal).
+    fn leftover(&mut self) -> Leftover {
+        None
+    }
 
     /// As [`Server::raft`](super::Server::raft).
     fn raft(&self) -> Option<&Raft>;

@@ -33,15 +33,22 @@ pub(super) struct Searching {
     group: GroupId,
     search: Search,
     stage: Stage,
+    between: Span,
 }
 
 impl Searching {
     pub(super) const fn new(now: Instant, config: Config, search: Search) -> Self {
+        Self::every(BETWEEN, now, config, search)
+    }
+
+    /// A search with this pause between two questions.
+    pub(super) const fn every(between: Span, now: Instant, config: Config, search: Search) -> Self {
         Self {
             group: GroupId::new(config.node.group.id),
             config,
             search,
-            stage: Stage::Pauses(now.after(BETWEEN)),
+            stage: Stage::Pauses(now.after(between)),
+            between,
         }
     }
 
@@ -96,7 +103,7 @@ impl Searching {
             self.stage = Stage::Pauses(io.now.mono.after(if self.search.is_fetching() {
                 Span::ZERO
             } else {
-                BETWEEN
+                self.between
             }));
         }
         if self.deadline().is_some_and(|at| at <= io.now.mono) {

@@ -9,9 +9,9 @@ use crate::config::settings::Settings;
 use crate::disk::{Disk, RealDisk};
 use crate::group::council;
 use crate::group::hybrid::core::GroupCore;
-use crate::group::hybrid::generation::{Generation, council_of};
+use crate::group::hybrid::generation::Generation;
 use crate::group::hybrid::rules::Rules;
-use crate::group::hybrid::{Search, StartError};
+use crate::group::hybrid::{Search, StartError, seating};
 use crate::service::Service;
 use crate::signing::words::Names;
 use crate::storage::council::OpenError;
@@ -46,6 +46,7 @@ pub struct Opened<S: Service<Command: Codec>, D: Disk = RealDisk> {
     pub generation: u32,
     /// How far the group's time was held back.
     pub(crate) held_back: Span,
+    pub(crate) present: Generation,
 }
 
 /// Whether a node has taken part in its group before, or was entered with [`enter`].
@@ -65,13 +66,13 @@ pub fn enter(config: &Config, generation: &Generation) -> Result<(), StartError>
     save_generation(&Os, config, generation)
 }
 
-fn newest_generation(
+pub(crate) fn newest_generation(
     platform: &impl Platform,
     config: &Config,
 ) -> Result<Option<Generation>, StartError> {
     let bytes = small_value::read(platform, &config.council.data.join(MEMBERS));
-    let newest = bytes.map_err(StartError::Generation)?.map(|it| postcard::from_bytes(&it));
-    newest.transpose().map_err(|_| StartError::Record)
+    let newest = bytes.map_err(StartError::Generation)?;
+    newest.map(|it| Generation::from_bytes(&it).ok_or(StartError::Record)).transpose()
 }
 
 fn save_generation(
@@ -79,7 +80,7 @@ fn save_generation(
     config: &Config,
     it: &Generation,
 ) -> Result<(), StartError> {
-    let bytes = postcard::to_stdvec(it).map_err(|_| StartError::Record)?;
+    let bytes = it.to_bytes();
     let (folder, number) = (config.council.data.join(MEMBERS), it.number().into());
     small_value::write(platform, &folder, Some(number), &bytes).map_err(StartError::Generation)
 }
@@ -145,8 +146,12 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     now: Now,
 ) -> Result<Opened<S, P::Disk>, StartError> {
     let is_new = history::is_new(platform, config)?;
+    // A new folder records the node's slot, which the group may have chosen.
+    let entered = if is_new { newest_generation(platform, config)? } else { None };
+    let entered = entered.map(|it| it.config::<S>(config)).transpose()?;
     let AmongLiars { replica, store, newest } =
-        store::open_among_liars(platform, &config.node, state, now).map_err(StartError::Node)?;
+        store::open_among_liars(platform, &entered.as_ref().unwrap_or(config).node, state, now)
+            .map_err(StartError::Node)?;
     let generation = match newest_generation(platform, config)? {
         Some(generation) => generation,
         // It is written down when the group begins, so that nodes which are added to the file later do not count as founders.
@@ -155,7 +160,8 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
             save_generation(platform, config, &first).map(|()| first)?
         }
     };
-    if !generation.members().contains(config.council.me) {
+    let (file, seated) = (config, generation.config::<S>(config));
+    if !generation.members().contains(seated.as_ref().unwrap_or(file).council.me) {
         return Err(StartError::NoMember);
     }
     let rules = Rules::new(generation.members(), &Limits::default());
@@ -166,18 +172,22 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     if let Some(newest) = newest {
         group = group.with_snapshot(&newest);
     }
-    let council = council_of(config, generation.number(), generation.members())?;
-    let mut config = config.clone();
-    config.council = council;
-    let names = Names(config.node.member_ids());
-    let removed = config.removed.iter().map(|it| Slot::new(it.slot));
-    config.unused.extend(removed.filter(|it| generation.members().contains(*it)).map(|slot| {
+    let mut config = seated?;
+    let names = Names(file.node.member_ids());
+    let ids = config.node.member_ids();
+    let is_member = |slot: &Slot| {
+        let mut all = generation.members().iter().filter_map(|it| ids.get(it.position()));
+        all.any(|it| Some(it) == names.0.get(slot.position()))
+    };
+    let removed = file.removed.iter().map(|it| Slot::new(it.slot));
+    config.unused.extend(removed.filter(is_member).map(|slot| {
         format!(
             "`removed` has no effect until this node learns that {} was removed; if it was not, remove it with \
              `quorate council members`",
             names.of(slot)
         )
     }));
+    config.unused.extend(seating::overruled(file, &config));
     let council = super::council::open_after(
         platform,
         &config.council,
@@ -193,8 +203,8 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     }
     let book = book_with(generation.members(), &config, store.book());
     let core = GroupCore::new(group, &generation, config.node.member_ids());
-    let generation = generation.number();
-    Ok(Opened { core, store, book, council, config, generation, held_back })
+    let (generation, present) = (generation.number(), generation);
+    Ok(Opened { core, store, book, council, config, generation, held_back, present })
 }
 
 impl Config {

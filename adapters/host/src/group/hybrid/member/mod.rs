@@ -89,11 +89,15 @@ fn send_state<C>(to: Slot, bytes: Option<Vec<u8>>) -> Option<Effect<C>> {
 const ACCEPTED: usize = 64;
 
 /// A critical command that the council has accepted and that has not taken effect here.
-struct Accepted {
+#[derive(Clone)]
+pub(crate) struct Accepted {
     /// The council's reply, which says only that the command was accepted, and the name of the request.
     reply: Arc<Reply>,
     name: Vec<u8>,
 }
+
+/// Such commands, by their client and their position in the council.
+pub(crate) type AllAccepted = BTreeMap<(ClientId, Index), Accepted>;
 
 /// A member, without its sockets and threads.
 pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
@@ -102,7 +106,9 @@ pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     others: Members,
     pub(crate) council: council::Member<Rules<S>>,
     pub(crate) node: raft::Member<S, M, H>,
-    accepted: BTreeMap<(ClientId, Index), Accepted>,
+    accepted: AllAccepted,
+    /// Those that the council before has accepted. They are answered when their clients ask this one.
+    inherited: AllAccepted,
     /// The last position of the council that the group knows.
     followed: Option<Index>,
     /// The requests of other members: for entries, for a state, and for a chunk of one.
@@ -130,6 +136,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             council,
             node,
             accepted: BTreeMap::new(),
+            inherited: BTreeMap::new(),
             followed: None,
             segments: Pauses::new(BETWEEN_SEGMENTS),
             states: Pauses::new(BETWEEN_STATES),
@@ -138,6 +145,16 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             clients: clients::Listing::default(),
             reads: Reads::new(),
         }
+    }
+
+    /// The same member, which also answers what the council before has [left](Self::take_accepted).
+    pub(crate) fn inheriting(self, inherited: AllAccepted) -> Self {
+        Self { inherited, ..self }
+    }
+
+    /// The commands that a council which has ended has accepted, and that take effect only with the next members.
+    pub(crate) fn take_accepted(&mut self) -> AllAccepted {
+        std::mem::take(&mut self.accepted)
     }
 
     /// The group.
@@ -221,6 +238,13 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             }
             other => other,
         };
+        if let Heard::Request(it) = &heard {
+            // The answer has the name that the request had in the council before, so no other request can take it for its own.
+            let (client, sequence) = (it.request.client, it.request.sequence);
+            let own = self.inherited.range((client, Index::ZERO)..=(client, Index::new(u64::MAX)));
+            let asked = own.filter(|it| it.1.reply.sequence == sequence);
+            self.accepted.extend(asked.map(|(place, it)| (*place, it.clone())));
+        }
         if let Heard::Request(request) = &heard
             && let CouncilWork::Command(Decree::Critical(_)) = &request.request.work
             && self

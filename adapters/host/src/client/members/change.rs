@@ -1,0 +1,254 @@
+//! The operator's request to add a member to a hybrid group, or to remove one.
+
+use super::new::Applicant;
+use super::{KnownMembers, NewMember};
+use crate::client::session::Failure;
+use crate::config::hybrid::Config;
+use crate::config::{self, council};
+use crate::group::council::{Answered, Asked};
+use crate::group::hybrid::{Decided, Epoch};
+use crate::signing::words::Names;
+use crate::signing::{LogHash, MOST_COMMAND, PublicKey};
+use crate::wire::diagnostics::FIGURES;
+use quorate::StateMachine as _;
+use quorate::group::{Answer, Charter, Decree, OPERATOR, Seat, Seats};
+use quorate::id::{Members, NodeId, Slot};
+use quorate::quorum;
+use quorate::rules::RulesNumber;
+use std::time::Duration;
+
+/// One change. The runtime calls [`next`](Self::next) after each round of its [`KnownMembers`].
+///
+/// A request names the generation that it changes. So it may be sent again, and of two operators neither undoes the other's change.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct MemberChange {
+    node: NodeId,
+    /// `None` if the node is removed.
+    new: Option<NewMember>,
+    /// How many questions for the rules number were asked, the highest answer, and the number that the request needs.
+    questions: usize,
+    rules: Option<u8>,
+    needs: Option<RulesNumber>,
+    /// Whether a request may have taken effect.
+    is_sent: bool,
+    /// The generation whose council has taken the request.
+    noted_in: Option<u32>,
+}
+
+/// What the runtime does before the next round.
+#[doc(hidden)]
+#[derive(Debug)]
+pub enum Step {
+    /// Ask this node under this number, for [`MemberChange::hear_figures`].
+    Ask(String, u64),
+    /// Sign this as the operator and send it to the council, for [`MemberChange::hear`]. Give up if the members change meanwhile.
+    Send(Vec<u8>),
+    /// Pause.
+    Wait,
+    /// The change is complete.
+    Done,
+}
+
+fn refused<T>(why: impl Into<String>) -> Result<T, Failure> {
+    Err(Failure::Refused(why.into()))
+}
+
+impl MemberChange {
+    /// Whether this is the key of the group's operator.
+    #[must_use]
+    pub fn is_operator(config: &Config, key: &PublicKey) -> bool {
+        let mut clients = config.council.clients.iter();
+        clients.any(|it| {
+            it.id == OPERATOR.number() && it.key.parse().is_ok_and(|it: PublicKey| it == *key)
+        })
+    }
+
+    /// Adds a node. It is complete when a correct member has the new generation.
+    #[must_use]
+    pub fn add(new: NewMember) -> Self {
+        Self { new: Some(new.clone()), ..Self::remove(new.node()) }
+    }
+
+    /// Removes a member. It is complete when the group no longer needs that node.
+    #[must_use]
+    pub const fn remove(node: NodeId) -> Self {
+        Self {
+            node,
+            new: None,
+            questions: 0,
+            rules: None,
+            needs: None,
+            is_sent: false,
+            noted_in: None,
+        }
+    }
+
+    /// What to do next.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if the change is not possible.
+    pub fn next(&mut self, known: &KnownMembers) -> Result<Step, Failure> {
+        if !known.is_confirmed() || self.noted_in == Some(known.generation()) {
+            return Ok(Step::Wait);
+        }
+        let (all, node) = (known.members(None), self.node);
+        let present: Members = all.iter().map(|it| Slot::new(it.slot)).collect();
+        let slot = all.iter().find(|it| it.node == node.number()).map(|it| Slot::new(it.slot));
+        let mut config = known.config().clone();
+        let members = match (self.new.as_ref().map(|it| &it.0), slot) {
+            (Some(Applicant::Raft(..)), _) => {
+                return refused(
+                    "the group tolerates lying members, and the new node only crashes; give it `tolerates = \"byzantine\"` and a key",
+                );
+            }
+            (Some(Applicant::Hybrid { key, .. }), Some(slot))
+                if key_at(&config, slot) == Some(*key) =>
+            {
+                return Ok(Step::Done);
+            }
+            (Some(Applicant::Hybrid { address, council, key, .. }), _) => {
+                present.with(list(&mut config, present, node, [address, council], key)?)
+            }
+            (None, None) if self.is_sent => {
+                return Ok(if known.is_settled() { Step::Done } else { Step::Wait });
+            }
+            (None, None) => {
+                return refused(format!("node {node} is no member; `members` lists them"));
+            }
+            (None, Some(_)) if quorum::liars(all.len().saturating_sub(1)) == 0 => {
+                return refused(format!(
+                    "a group that tolerates lying members has at least four; add another node before you remove node {node}"
+                ));
+            }
+            (None, Some(slot)) => present.without(slot),
+        };
+        let seats = seats(&config, present.and(members))?;
+        let decree = Decree::<u8>::Seat { generation: known.generation(), members, seats };
+        let needs = Charter::<_, LogHash>::rules_needed_by(&decree);
+        self.needs = Some(needs).filter(|it| self.rules < Some(it.number()));
+        if self.needs.is_some() {
+            self.questions = self.questions.wrapping_add(1);
+            let asked = self.questions.checked_rem(all.len()).and_then(|it| all.get(it));
+            return Ok(asked.map_or(Step::Wait, |it| Step::Ask(it.address.clone(), FIGURES)));
+        }
+        let asked = Asked::<_, ()>::Command(decree).to_bytes();
+        let Some(asked) = asked.filter(|it| it.len() <= MOST_COMMAND) else {
+            return refused(
+                "the addresses of the members do not fit into one command; use shorter host names",
+            );
+        };
+        self.is_sent = true;
+        Ok(Step::Send(asked))
+    }
+
+    /// Takes the answer to [`Step::Ask`].
+    pub fn hear_figures(&mut self, answer: Option<&str>) {
+        let said =
+            answer.and_then(|it| it.lines().find_map(|it| it.strip_prefix("rules ")?.parse().ok()));
+        self.rules = self.rules.max(said);
+    }
+
+    /// Takes what `f + 1` members have answered to [`Step::Send`] in this generation.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if the council has refused the change.
+    pub fn hear(&mut self, generation: u32, answer: &[u8]) -> Result<(), Failure> {
+        let Some(Answered::<Decided<()>, Epoch>::Done(Decided::Said(answer))) =
+            Answered::from_bytes(answer)
+        else {
+            return Err(Failure::nonsense());
+        };
+        match answer {
+            Answer::Noted => self.noted_in = Some(generation),
+            Answer::Overtaken => {}
+            Answer::Taken => {
+                return refused(format!(
+                    "the group has had a node with an id as high as {}, or lists other ids than this program; a new node needs an id \
+                     above all that were ever members",
+                    self.node
+                ));
+            }
+            other => return refused(format!("the group refused the change: {other:?}")),
+        }
+        Ok(())
+    }
+
+    /// The failure when the time is over.
+    #[must_use]
+    pub fn too_late(&self, known: &KnownMembers, within: Duration) -> Failure {
+        match self.needs.zip(self.rules) {
+            _ if self.is_sent => Failure::Unknown { within },
+            Some((needs, rules)) => Failure::Refused(format!(
+                "the group has rules {rules}, and this change needs rules {needs}; start or upgrade every member. `quorate status` \
+                 shows which one holds the number back"
+            )),
+            None => known.no_answer(within),
+        }
+    }
+}
+
+fn key_at(config: &Config, slot: Slot) -> Option<PublicKey> {
+    config.council.members.iter().find(|it| it.slot == slot.number())?.key.parse().ok()
+}
+
+/// Puts a new node into a configuration, and returns its slot. A member that could not start with it would stop the group.
+fn list(
+    config: &mut Config,
+    present: Members,
+    node: NodeId,
+    addresses: [&String; 2],
+    key: &PublicKey,
+) -> Result<Slot, Failure> {
+    let (id, ids) = (node.number(), config.node.member_ids());
+    let highest = present.iter().filter_map(|it| ids.get(it.position())).max();
+    if let Some(highest) = highest.filter(|it| **it >= id) {
+        return refused(format!(
+            "node {highest} is a member, so a new one needs a higher id than that; {id} is not"
+        ));
+    }
+    let [address, council] = addresses.map(|it| config::address(it).map_err(Failure::Refused));
+    let (address, council) = (address?, council?);
+    config.node.members.retain(|it| it.id < id);
+    let Some(slot) =
+        u8::try_from(config.node.members.len()).ok().filter(|it| usize::from(*it) < Members::MOST)
+    else {
+        return refused(format!(
+            "the group has had {} members, which is the most; found a new one",
+            Members::MOST
+        ));
+    };
+    let is_member = |id| present.iter().any(|it| ids.get(it.position()) == Some(&id));
+    let nodes = config.node.members.iter().filter(|it| is_member(it.id)).map(|it| &it.address);
+    let mut used = nodes.chain(config.council.members.iter().map(|it| &it.address));
+    if address == council || used.any(|it| [&address, &council].contains(&it)) {
+        return refused(format!(
+            "node {id} needs two addresses that no member has; {address} and {council} are not"
+        ));
+    }
+    config.node.members.push(config::Member { id, address });
+    config.council.members.push(council::Member { slot, address: council, key: key.to_string() });
+    // The node of this configuration may have been removed.
+    config.council.me = Slot::new(slot);
+    let names = Names(config.node.member_ids());
+    config.council.check().map_err(|it| Failure::Refused(names.in_line(&it.0)))?;
+    Ok(Slot::new(slot))
+}
+
+/// The nodes of a configuration, up to the last of these members.
+fn seats(config: &Config, members: Members) -> Result<Seats, Failure> {
+    let (mut seats, last) = (Seats::new(), members.iter().last().map_or(0, Slot::number));
+    for (slot, id) in (0..=last).map(Slot::new).zip(config.node.member_ids()) {
+        let node =
+            config.node.members.iter().find(|it| it.id == id).filter(|_| members.contains(slot));
+        let addresses = [node.map(|it| it.address.as_str()), config.council.address(slot)];
+        let key = key_at(config, slot).map_or([0; 32], |it| *it.bytes());
+        let seat = Seat::new(NodeId::new(id), key, addresses.map(Option::unwrap_or_default));
+        if seat.is_none_or(|it| seats.push(it).is_err()) {
+            return refused(format!(
+                "an address of node {id} is too long; a host name has at most 253 bytes"
+            ));
+        }
+    }
+    Ok(seats)
+}
