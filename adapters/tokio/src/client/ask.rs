@@ -82,7 +82,9 @@ impl Asker {
                         None
                     };
                     let answer = match node.map_or(Ok(()), |node| request.check(&node)) {
-                        Ok(()) => self.ask_node(&address, group, within, ask).await,
+                        Ok(()) => {
+                            self.exchange(&address, group, within, request.frame(group, ask)).await
+                        }
                         Err(failure) => Err(failure),
                     };
                     request.hear(answer);

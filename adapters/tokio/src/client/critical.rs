@@ -1,6 +1,7 @@
 //! The handle with which a service sends critical commands to its group.
 
 use crate::client::council::sender::Sender;
+use crate::client::follower::Follower;
 use crate::task::boxed;
 use quorate::client::broadcast::{self, Kind};
 use quorate::codec::Codec;
@@ -12,7 +13,7 @@ use quorate_host::client::session::Failure;
 use quorate_host::client::signed::Caller;
 use quorate_host::config::hybrid::Config;
 use quorate_host::group::council::{Answered, Asked, Permit};
-use quorate_host::group::hybrid::{Certified, Decided, Epoch, Rules};
+use quorate_host::group::hybrid::{Certified, Decided, Epoch};
 use quorate_host::service::Service;
 use quorate_host::signing::Keys;
 use quorate_host::tls::Identity;
@@ -31,7 +32,7 @@ const WAITING: usize = 16;
 pub(crate) const CRITICAL_WITHIN: Duration = Duration::from_secs(30);
 
 /// Sends critical commands to a group, signed with the key of a client. The group executes one command of a client after
-/// the other. Clones share the connections.
+/// the other. Clones share the connections, and follow the changes of the members.
 ///
 /// A separate task completes each command, so the caller may drop the future at any time. If the command was still
 /// waiting for others, it has no effect. If not, it takes effect at most once.
@@ -116,6 +117,15 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
         keys: Keys,
         within: Duration,
     ) -> Result<Self, Failure> {
+        Self::sharing(config, identity, Arc::new(keys), within)
+    }
+
+    pub(super) fn sharing(
+        config: &Config,
+        identity: Option<&Identity>,
+        keys: Arc<Keys>,
+        within: Duration,
+    ) -> Result<Self, Failure> {
         let refused = |error: &dyn fmt::Display| Failure::Refused(error.to_string());
         let client = config.client_with(&keys.public()).ok_or_else(|| {
             Failure::Refused(format!(
@@ -126,11 +136,11 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
         Permit::check_commands(identity, config.council.group, client).map_err(Failure::Refused)?;
         let runtime = runtime::Handle::try_current().map_err(|error| refused(&error))?;
         let _entered = runtime.enter();
-        let caller = Caller::start(&config.council, Arc::new(keys), client, within.into());
-        let caller = caller.map_err(|error| refused(&error))?;
+        let caller = Caller::start(&config.council, keys, client, within.into());
+        let caller = caller.map_err(|error| refused(&error))?.of_changing_members();
         let sender = Sender::start(&config.council, identity, caller, &[], within);
         let (commands, waiting) = mpsc::channel(WAITING);
-        tokio::spawn(boxed(run::<S>(sender, waiting)));
+        tokio::spawn(boxed(run::<S>(sender, Follower::new(config, identity), waiting)));
         Ok(Self {
             client,
             within,
@@ -211,11 +221,15 @@ fn too_large() -> Failure {
 }
 
 /// Sends one command after the other until all handles are dropped.
-async fn run<S: Service<Command: Codec>>(mut sender: Sender, mut waiting: mpsc::Receiver<Command>) {
+async fn run<S: Service<Command: Codec>>(
+    mut sender: Sender,
+    mut follower: Follower,
+    mut waiting: mpsc::Receiver<Command>,
+) {
     while let Some(Command { kind, asked, outcome }) = waiting.recv().await {
         // The caller may have dropped the future meanwhile.
         if !outcome.is_closed() {
-            let ended = sender.ask::<Rules<S>>(kind, &asked).await;
+            let ended = follower.ask::<S>(&mut sender, kind, &asked).await;
             let _ = outcome.send(ended.map_err(|why| match why {
                 NoAnswer::Unknown { within } => Failure::Unknown { within },
                 _ => too_large(),

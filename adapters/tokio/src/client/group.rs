@@ -6,12 +6,14 @@ use crate::client::handle::Handle;
 use quorate::time::Span;
 use quorate_host::client::NoAnswer;
 use quorate_host::client::guarantee::{Guarantee, Read};
+use quorate_host::client::members::MemberChange;
 use quorate_host::client::session::Failure;
 use quorate_host::clock::Clock;
 use quorate_host::server::Contact;
 use quorate_host::service::application::{Application, Class, Command, Hosted};
 use quorate_host::signing::Keys;
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -22,10 +24,11 @@ const NO_LIARS: &str = "the group tolerates only crashes, so its members sign no
 ///
 /// The caller may drop a future at any time. The request then takes effect at most once.
 pub struct Group<A: Application> {
-    contact: Contact,
-    normal: Handle<Hosted<A>>,
+    pub(super) contact: Contact,
+    pub(super) normal: Handle<Hosted<A>>,
     signed: Option<Signed<A>>,
-    within: Option<Duration>,
+    pub(super) operator: Option<Arc<Keys>>,
+    pub(super) within: Option<Duration>,
 }
 
 #[derive(Clone)]
@@ -36,11 +39,12 @@ enum Signed<A: Application> {
 
 impl<A: Application> Clone for Group<A> {
     fn clone(&self) -> Self {
-        let Self { contact, normal, signed, within } = self;
+        let Self { contact, normal, signed, operator, within } = self;
         Self {
             contact: contact.clone(),
             normal: normal.clone(),
             signed: signed.clone(),
+            operator: operator.clone(),
             within: *within,
         }
     }
@@ -65,10 +69,11 @@ fn failure(why: NoAnswer) -> Failure {
 
 impl<A: Application> Group<A> {
     pub(crate) const fn new(contact: Contact, normal: Handle<Hosted<A>>) -> Self {
-        Self { contact, normal, signed: None, within: None }
+        Self { contact, normal, signed: None, operator: None, within: None }
     }
 
     /// A clone that signs with the key of a client. Where members may lie, critical commands and signed reads need one.
+    /// With the key of a hybrid group's operator, the clone can change the members. Call this twice for both keys.
     ///
     /// # Errors
     /// [`Failure::Refused`] if no client of the group has this key, or if the group tolerates only crashes.
@@ -76,7 +81,16 @@ impl<A: Application> Group<A> {
         let identity = self.contact.identity.as_ref();
         let signed = match (&self.contact.hybrid, &self.contact.council) {
             (Some(it), _) => {
-                Signed::Hybrid(CriticalHandle::secured(it, identity, keys, CRITICAL_WITHIN)?)
+                let (key, keys, mut next) = (keys.public(), Arc::new(keys), self.clone());
+                let is_operator = MemberChange::is_operator(it, &key);
+                if is_operator {
+                    next.operator = Some(Arc::clone(&keys));
+                }
+                if !is_operator || it.client_with(&key).is_some() {
+                    let handle = CriticalHandle::sharing(it, identity, keys, CRITICAL_WITHIN)?;
+                    next.signed = Some(Signed::Hybrid(handle));
+                }
+                return Ok(next);
             }
             (_, Some(it)) => {
                 Signed::Council(council::Client::multiplexed(it, identity, keys, CRITICAL_WITHIN)?)

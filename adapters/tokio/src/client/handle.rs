@@ -118,11 +118,11 @@ impl<S: Service> Handle<S> {
         Self { within: Some(timeout), ..self.clone() }
     }
 
-    fn timeout(&self) -> Duration {
+    pub(super) fn timeout(&self) -> Duration {
         self.within.unwrap_or(self.pool.within)
     }
 
-    fn asker(&self) -> Asker {
+    pub(super) fn asker(&self) -> Asker {
         Asker::new(self.pool.identity.clone()).sharing(self.pool.known.clone())
     }
 
@@ -133,7 +133,7 @@ impl<S: Service> Handle<S> {
     }
 
     /// The nodes that were given, and then the other members.
-    fn addresses(&self) -> Vec<String> {
+    pub(super) fn addresses(&self) -> Vec<String> {
         self.pool.known.addresses_after(&self.pool.nodes)
     }
 

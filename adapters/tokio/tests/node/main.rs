@@ -4,6 +4,7 @@
 
 mod application;
 mod asking;
+mod changes;
 mod council;
 mod ending;
 mod group;

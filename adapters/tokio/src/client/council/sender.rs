@@ -60,6 +60,21 @@ impl Sender {
     /// Sends a request of the only client to a group whose council runs `S`, and waits for the answer.
     pub(crate) async fn ask<S: Service>(&mut self, kind: Kind, asked: &[u8]) -> Ended {
         self.begin(0, kind, asked)?;
+        self.finish::<S>().await
+    }
+
+    /// Goes on with the council that follows a change of the members. There must be only one client.
+    pub(crate) fn follow(&mut self, config: &Config, identity: Option<&Identity>) {
+        let (mut caller, mut calls) = (self.callers.remove(0), Vec::new());
+        // With an invalid key no member runs either, and the request ends at its timeout.
+        let _ = caller.follow(self.clock.now(), config, &mut calls);
+        *self =
+            Self { clock: self.clock, ..Self::start(config, identity, caller, &[], self.within) };
+        self.calls.extend(calls.into_iter().map(|call| (0, call)));
+    }
+
+    /// Waits for the answer to the request of the only client. If the future is dropped, nothing is lost.
+    pub(crate) async fn finish<S: Service>(&mut self) -> Ended {
         loop {
             if let Some((_, ended)) = self.perform().pop() {
                 return ended;
