@@ -10,6 +10,8 @@ pub mod readme {}
 pub mod state_machine {}
 #[doc = include_str!("leases.md")]
 pub mod leases {}
+#[doc = include_str!("members.md")]
+pub mod members {}
 #[doc = include_str!("watches.md")]
 pub mod watches {}
 #[doc = include_str!("simulator.md")]
