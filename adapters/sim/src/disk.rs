@@ -172,6 +172,14 @@ impl SimDisk {
         self.damage(name, |bytes| bytes[offset..offset + with.len()].copy_from_slice(with));
     }
 
+    /// How many bytes its files have.
+    #[cfg(feature = "swarm")]
+    pub(crate) fn size(&self) -> u64 {
+        let state = self.state();
+        let files = state.names.values().filter_map(|it| state.nodes.get(it));
+        files.map(|it| it.visible.len() as u64).sum()
+    }
+
     fn damage(&self, name: &str, mut act: impl FnMut(&mut Vec<u8>)) {
         let mut state = self.state();
         let node = state.find(name).expect("the file to damage exists");

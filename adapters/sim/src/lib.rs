@@ -2,7 +2,8 @@
 //! that exist only in memory. Everything that it chooses comes from a seed, so the same seed always
 //! gives the same run.
 //!
-//! To test your own replicated state machine, use `swarm::yours::run`.
+//! To test your own `Application` in whole servers of every kind, use `Simulation`. For a `StateMachine` on Raft alone there is
+//! `swarm::yours::run`. Both need the feature `swarm`.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -16,7 +17,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `swarm` | random runs of Raft groups with faults, checked against the guarantees |
-//! | `nodes` | random runs of whole nodes, as `quorate serve` runs them |
+//! | `nodes` | random runs of whole nodes, as `quorate serve` runs them, or with your application |
 //! | `byzantine` | random runs of PBFT groups with Byzantine members |
 //! | `hybrid` | random runs of groups that order normal commands by Raft and critical ones by PBFT |
 //! | `partition` | random runs of groups whose members take changes without a quorum |
@@ -65,3 +66,6 @@ mod steering;
 pub mod swarm;
 #[cfg(feature = "swarm")]
 pub mod trace;
+
+#[cfg(feature = "swarm")]
+pub use nodes::application::Simulation;

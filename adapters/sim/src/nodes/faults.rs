@@ -12,7 +12,7 @@ const SECOND: u64 = 1_000_000;
 const CLOCK_ERROR: i64 = 100_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Fault {
+pub(super) enum Fault {
     Kill,
     LosePower,
     LosePowerAtStart,
@@ -140,8 +140,13 @@ impl Site {
     }
 
     fn fault(&mut self, fault: Fault, at: usize) -> Verdict {
-        let (name, span) = (self_name(at), self.rng.below(7 * SECOND));
-        let until = self.now + span;
+        let span = self.rng.below(7 * SECOND);
+        self.fault_for(fault, at, span)
+    }
+
+    /// Lets a fault happen to a node. One that ends by itself lasts so long.
+    pub(super) fn fault_for(&mut self, fault: Fault, at: usize, span: u64) -> Verdict {
+        let (name, until) = (self_name(at), self.now + span);
         match fault {
             Fault::Kill => self.stop(at, false),
             Fault::LosePower => self.stop(at, true),

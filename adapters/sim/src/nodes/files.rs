@@ -21,6 +21,10 @@ const ELECTION_MS: u64 = 200;
 /// The request timeout of PBFT, in milliseconds.
 const REQUEST_MS: u64 = 1_000;
 
+/// Recovers a node with one type of state. Its arguments are those of [`File::open`].
+pub(super) type Opener =
+    fn(&File, &Computer, Now, bool, Option<&Liar>) -> Result<(Server, Vec<Listener>), String>;
+
 /// What a node's configuration file says.
 #[derive(Clone, Debug)]
 pub(super) enum File {
@@ -135,7 +139,7 @@ impl File {
             Self::Hybrid(config) => Builder::hybrid(*config, settings, state::empty())
                 .lying_in_hybrid(liar.map(|it| it.in_hybrid(slot))),
             Self::Council(config) => Builder::council(config, settings, state::empty())
-                .lying_in_council(liar.map(|it| it.in_council(slot))),
+                .lying_in_council(liar.map(|it| it.in_council::<state::AnyCommand>(slot))),
             Self::Cluster(config) => Builder::cluster(config, state::empty),
         };
         let builder = if merges { builder.mergeable() } else { builder };

@@ -8,6 +8,7 @@ use super::marks::Mark;
 use super::node::Node;
 use super::signed::SIGNED;
 use super::site::{Site, self_name};
+use super::state::AnyCommand;
 use crate::swarm::oracle::Verdict;
 use quorate::id::GroupId;
 use quorate_host::config::Member;
@@ -18,6 +19,16 @@ impl Site {
     pub(super) fn new_address(&mut self) -> SocketAddr {
         let [.., high, middle, low] = self.number().to_be_bytes();
         SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, high, middle, low)), self.settings.kind.port())
+    }
+
+    /// Adds the founders of a group. They do not run yet.
+    pub(super) fn add_group(&mut self, group: usize, size: u64) {
+        let settings = self.settings;
+        let members: Vec<_> = (1..=size).map(|id| (id, self.new_address())).collect();
+        for &(id, address) in &members {
+            let file = File::new(settings.kind, (id, address), &members, |it| settings.written(it));
+            self.nodes.push(Node::new(group, id, address, file));
+        }
     }
 
     /// Creates the groups and their clients, and starts most of the nodes.
@@ -32,13 +43,8 @@ impl Site {
             Kind::Cluster => vec![usual],
         };
         for (group, size) in sizes.into_iter().enumerate() {
-            let members: Vec<_> = (1..=size).map(|id| (id, self.new_address())).collect();
             let first = self.nodes.len();
-            for &(id, address) in &members {
-                let file =
-                    File::new(settings.kind, (id, address), &members, |it| settings.written(it));
-                self.nodes.push(Node::new(group, id, address, file));
-            }
+            self.add_group(group, size);
             let clients = match settings.kind {
                 Kind::Raft => vec![(group, GROUP); 3 - group],
                 Kind::Hybrid => vec![(group, GROUP); 2],
@@ -55,7 +61,8 @@ impl Site {
         let at = self.any_node();
         if let Some(config) = self.nodes[at].file.council() {
             (0..SIGNED).for_each(|_| self.signers.add(config, self.rng.draw()));
-            self.liar = (self.rng.below(2) == 0).then(|| Liar::new(config, self.rng.draw()));
+            self.liar =
+                (self.rng.below(2) == 0).then(|| Liar::new::<AnyCommand>(config, self.rng.draw()));
         }
         if self.liar.is_some() {
             self.nodes[at].lies = true;

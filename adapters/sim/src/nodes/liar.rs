@@ -2,7 +2,6 @@
 //! all members, and sends them with any field changed.
 
 use super::platform::{keys_of, locked};
-use super::state::AnyCommand;
 use crate::byzantine::habits::{Habits, Treatment, receivers};
 use crate::byzantine::hosted::signatures::Signatures;
 use crate::byzantine::hosted::unscripted::{self, Forged, forge};
@@ -13,10 +12,14 @@ use crate::swarm::hash::fold;
 use quorate::group::client_of;
 use quorate::id::{GroupId, Members, Slot};
 use quorate_host::config::council::Config;
-use quorate_host::group::{council, hybrid};
+use quorate_host::group::council;
+use quorate_host::group::hybrid::{self, Packet};
 use quorate_host::signing::{Signer, Verifier};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::MemberMessage;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::any::Any;
 use std::collections::VecDeque;
 use std::mem::discriminant;
 use std::sync::{Arc, Mutex};
@@ -26,13 +29,32 @@ const LATE: usize = 16;
 /// The liar invents packets beside one in so many of its own.
 const INVENTS: u64 = 16;
 
-/// The packets of a council are among these.
-type Packet = hybrid::Packet<AnyCommand>;
+/// The commands in the packets of a run.
+pub(super) trait Command:
+    Clone + Serialize + DeserializeOwned + Send + Sync + 'static
+{
+}
+
+impl<C: Clone + Serialize + DeserializeOwned + Send + Sync + 'static> Command for C {}
+
+/// A [`Mind`] with any commands.
+trait Lying: Any + Send + Sync {
+    fn end(&self) -> u64;
+}
+
+impl<C: Command> Lying for Mutex<Mind<C>> {
+    fn end(&self) -> u64 {
+        let mut mind = locked(self);
+        mind.has_ended = true;
+        mind.lies
+    }
+}
 
 /// The liar of a run. It outlives the processes of its node.
-pub(super) struct Liar(Arc<Mutex<Mind>>);
+pub(super) struct Liar(Arc<dyn Lying>);
 
-struct Mind {
+/// The packets of a council are among those of a hybrid group.
+struct Mind<C> {
     me: Slot,
     others: Members,
     group: GroupId,
@@ -40,20 +62,20 @@ struct Mind {
     verifier: Verifier,
     rng: Choices,
     habits: Habits,
-    overheard: Overheard<Arc<Packet>>,
+    overheard: Overheard<Arc<Packet<C>>>,
     signatures: Signatures,
-    late: VecDeque<(Members, Packet)>,
+    late: VecDeque<(Members, Packet<C>)>,
     lies: u64,
     has_ended: bool,
 }
 
 impl Liar {
     /// The liar with this configuration.
-    pub(super) fn new(config: &Config, seed: u64) -> Self {
+    pub(super) fn new<C: Command>(config: &Config, seed: u64) -> Self {
         let (roll, machine) = (config.roll().expect("the keys are sound"), config.machine(0));
         let (me, scope, mut rng) = (config.me, config.scope(&roll), Choices::new(seed));
         let keys = keys_of(u64::from(me.number()) + 1);
-        Self(Arc::new(Mutex::new(Mind {
+        Self(Arc::new(Mutex::new(Mind::<C> {
             me,
             others: machine.members.without(me),
             group: config.group,
@@ -71,20 +93,19 @@ impl Liar {
 
     /// Ends the lies. Returns how many there were.
     pub(super) fn end(&self) -> u64 {
-        let mut mind = locked(&self.0);
-        mind.has_ended = true;
-        mind.lies
+        self.0.end()
     }
 
     /// What stands between the hybrid node in this slot and its connections.
-    pub(super) fn in_hybrid(&self, from: Slot) -> hybrid::PacketRewriter<AnyCommand> {
-        let mind = Arc::clone(&self.0);
+    pub(super) fn in_hybrid<C: Command>(&self, from: Slot) -> hybrid::PacketRewriter<C> {
+        let mind: Arc<dyn Any + Send + Sync> = self.0.clone();
+        let mind: Arc<Mutex<Mind<C>>> = mind.downcast().expect("a run has one type of commands");
         Box::new(move |to, packet| locked(&mind).pass(from, to, packet))
     }
 
     /// The same for a member of a council.
-    pub(super) fn in_council(&self, from: Slot) -> council::PacketRewriter {
-        let mut pass = self.in_hybrid(from);
+    pub(super) fn in_council<C: Command>(&self, from: Slot) -> council::PacketRewriter {
+        let mut pass = self.in_hybrid::<C>(from);
         Box::new(move |to, packet| {
             let all = pass(to, Packet::Council(Arc::unwrap_or_clone(packet))).into_iter();
             let of_council = |(to, packet)| match packet {
@@ -96,9 +117,9 @@ impl Liar {
     }
 }
 
-impl Mind {
+impl<C: Command> Mind<C> {
     /// What is sent in the place of a member's packet.
-    fn pass(&mut self, from: Slot, to: Members, packet: Packet) -> Vec<(Members, Packet)> {
+    fn pass(&mut self, from: Slot, to: Members, packet: Packet<C>) -> Vec<(Members, Packet<C>)> {
         if self.has_ended {
             return vec![(to, packet)];
         }
@@ -130,12 +151,12 @@ impl Mind {
         sent
     }
 
-    fn message_in(&self, packet: &Packet) -> Option<MemberMessage<AnyCommand>> {
+    fn message_in(&self, packet: &Packet<C>) -> Option<MemberMessage<C>> {
         let Packet::Log(frame) = packet else { return None };
         MemberMessage::of_frame(frame, self.group).ok()
     }
 
-    fn kind_of(&self, packet: &Packet) -> u64 {
+    fn kind_of(&self, packet: &Packet<C>) -> u64 {
         if let Packet::Council(packet) = packet {
             return unscripted::kind_of(packet);
         }
@@ -144,7 +165,7 @@ impl Mind {
         fold(2, &(discriminant(packet), inner))
     }
 
-    fn falsified(&mut self, packet: &Packet) -> Option<Packet> {
+    fn falsified(&mut self, packet: &Packet<C>) -> Option<Packet<C>> {
         let other = self.overheard.any(Some(self.kind_of(packet)), &mut self.rng)?;
         Some(match (packet, &*other) {
             (Packet::Council(it), Packet::Council(other)) => {

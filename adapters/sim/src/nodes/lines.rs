@@ -30,6 +30,8 @@ pub(super) enum Who {
     Signer(usize),
     /// The client that accepts answers without a quorum.
     Counter,
+    /// The clients of an application that sign nothing.
+    Guest,
     Operator,
     /// The operator, who asks a node who it is.
     Inquirer,
@@ -106,7 +108,7 @@ impl Site {
             _ => kind == super::Kind::Council,
         };
         let to = if is_signed { kind.signed_port(address) } else { address };
-        let is_near = self.settings.has_near_clients || who == Who::Counter;
+        let is_near = self.settings.has_near_clients || matches!(who, Who::Counter | Who::Guest);
         let window = if who == Who::SlowReader { SLOW.0 } else { self.settings.window };
         let ends = (if is_near { to.ip() } else { OFFICE }, to);
         let number = self.dial(Owner::Line, ends, Some(at), window).connection;
@@ -204,6 +206,7 @@ impl Site {
             (Who::Client(caller), _) => self.reply(caller, heard.at, heard.value()?)?,
             (Who::Signer(signer), _) => self.signed_reply(signer, heard.at, heard.value()?)?,
             (Who::Counter, _) => self.counted(heard.at, heard.value()?)?,
+            (Who::Guest, _) => self.guest_hears(heard)?,
             (Who::Operator, _) => self.operator.hear(heard.value()?),
             (Who::Directory, _) => self.directory_reply(heard.value()?)?,
             (Who::SlowReader | Who::Stranger(_), _) => {}

@@ -18,7 +18,10 @@
 //!
 //! A lying leader can forge normal commands, so N1, N2, N3 and N8 hold only in runs without a liar. At most one node of a group has a
 //! damaged data folder at a time. `docs/simulator.md` lists the faults.
+//!
+//! [`application`] runs your own state in these nodes.
 
+pub mod application;
 mod caller;
 mod counter;
 mod damage;

@@ -76,6 +76,11 @@ impl DataFolder {
         locked(&self.0).folders.values().map(SimDisk::operations).sum()
     }
 
+    /// How many bytes its files have.
+    pub(super) fn size(&self) -> u64 {
+        locked(&self.0).folders.values().map(SimDisk::size).sum()
+    }
+
     /// The power will fail at one of the next changes of each disk.
     pub(super) fn lose_power_during(&self, rng: &mut Rng) {
         locked(&self.0).folders.values().for_each(|disk| disk.lose_power_at(rng.below(8)));

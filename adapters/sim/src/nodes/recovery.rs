@@ -6,7 +6,7 @@ use crate::swarm::linear;
 use crate::swarm::oracle::{Verdict, Violation};
 
 /// How long a group may take to recover, in simulated microseconds.
-const PROGRESS_LIMIT: u64 = 180_000_000;
+pub(super) const PROGRESS_LIMIT: u64 = 180_000_000;
 
 impl Site {
     pub(super) fn require_progress(&mut self) -> Verdict {
@@ -47,6 +47,7 @@ impl Site {
     pub(super) fn end_faults(&mut self) {
         self.log(|| "the faults end".to_owned());
         self.cut_off.clear();
+        self.apart.clear();
         self.marks.note_times(ServerMark::Lied, self.liar.as_ref().map_or(0, |it| it.end()));
         self.signers.answered.clear();
         self.signers.executing.clear();

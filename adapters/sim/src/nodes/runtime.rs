@@ -77,7 +77,9 @@ impl Site {
         clocks.ahead = node.clocks.ahead;
         node.clocks = clocks;
         let now = node.clocks.show(self.now);
-        let opened = node.file.open(&computer, now, self.settings.merges, self.liar.as_ref())?;
+        self.stepping = at;
+        let opened =
+            (self.opener)(&node.file, &computer, now, self.settings.merges, self.liar.as_ref())?;
         if let Some(config) = node.file.of_raft() {
             let of = Identity { group: config.group.id, node: node.id };
             let folder =
@@ -97,7 +99,9 @@ impl Site {
             return Ok(());
         }
         let (number, may_fail) = (self.number(), self.nodes[at].data.is_faulty());
-        let (server, listeners) = match self.open(at) {
+        let opened = self.open(at);
+        self.compare_replicas(at)?;
+        let (server, listeners) = match opened {
             Ok(opened) => opened,
             Err(why) => return self.ended(at, why, may_fail),
         };
@@ -260,7 +264,9 @@ impl Site {
         let (now, mut outputs) = (self.nodes[at].clocks.show(self.now), Vec::new());
         self.events += 1;
         self.exchange(&mut process);
+        self.stepping = at;
         process.server.step(now, process.inputs.drain(..), &mut outputs);
+        self.compare_replicas(at)?;
         self.hash = fold(self.hash, &(at, now.mono, outputs.len()));
         self.watch(at, &mut process);
         let mut stopped = None;

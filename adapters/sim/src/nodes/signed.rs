@@ -1,6 +1,7 @@
 //! The clients with keys. They add notes: as commands of a council, or as critical commands of a hybrid group. No liar can touch these.
 
 use super::Kind;
+use super::application::Watched;
 use super::files::GROUP;
 use super::lines::Who;
 use super::marks::ServerMark;
@@ -17,6 +18,7 @@ use quorate_host::client::signed::{Call, Caller};
 use quorate_host::config::council::Config;
 use quorate_host::group::council::{Answered, Asked};
 use quorate_host::group::hybrid::{Decided, Rules};
+use quorate_host::service::application::Hosted;
 use quorate_host::service::either::Extended::First;
 use quorate_host::signing::{Hello, Reply};
 use std::collections::{BTreeMap, BTreeSet};
@@ -117,12 +119,22 @@ impl Site {
             };
             let kind = if reads { broadcast::Kind::Read } else { broadcast::Kind::Command };
             let before = self.signers.seen.last_key_value().map_or(0, |it| *it.0);
-            let (it, mut calls) = (&mut self.signers.all[signer], Vec::new());
-            it.asked = Some(((!reads).then_some(note), before));
-            it.caller.ask(CLOCKS.show(self.now), kind, &bytes.unwrap_or_default(), &mut calls);
-            self.perform_calls(signer, calls)?;
+            self.signers.all[signer].asked = Some(((!reads).then_some(note), before));
+            self.ask_signed(signer, kind, &bytes.unwrap_or_default())?;
         }
         Ok(())
+    }
+
+    /// Lets a client begin a request. Returns whether it has.
+    pub(super) fn ask_signed(
+        &mut self,
+        signer: usize,
+        kind: broadcast::Kind,
+        bytes: &[u8],
+    ) -> Result<bool, Violation> {
+        let (caller, mut calls) = (&mut self.signers.all[signer].caller, Vec::new());
+        let has_begun = caller.ask(CLOCKS.show(self.now), kind, bytes, &mut calls);
+        self.perform_calls(signer, calls).map(|()| has_begun)
     }
 
     pub(super) fn tick_signers(&mut self) -> Verdict {
@@ -140,10 +152,13 @@ impl Site {
     pub(super) fn signed_reply(&mut self, signer: usize, at: usize, reply: Reply) -> Verdict {
         self.signers.executing.extend((!reply.is_stale).then_some(at));
         let (caller, mut calls) = (&mut self.signers.all[signer].caller, Vec::new());
-        match self.settings.kind {
-            Kind::Council => caller.hear::<State>(CLOCKS.show(self.now), reply, &mut calls),
-            _ => caller.hear::<Rules<State>>(CLOCKS.show(self.now), reply, &mut calls),
-        }
+        let hear = match (self.has_application, self.settings.kind) {
+            (false, Kind::Council) => Caller::hear::<State>,
+            (false, _) => Caller::hear::<Rules<State>>,
+            (true, Kind::Council) => Caller::hear::<Hosted<Watched>>,
+            (true, _) => Caller::hear::<Rules<Hosted<Watched>>>,
+        };
+        hear(caller, CLOCKS.show(self.now), reply, &mut calls);
         self.perform_calls(signer, calls)
     }
 
@@ -157,6 +172,9 @@ impl Site {
                 Call::Send(to, request) => to.iter().for_each(|slot| {
                     self.ask(Who::Signer(signer), slot.position(), GROUP, &*request);
                 }),
+                Call::Done(outcome) if self.has_application => {
+                    self.guest_is_answered(signer, outcome)?
+                }
                 Call::Done(outcome) => self.finish_signed(signer, outcome)?,
                 _ => {}
             }

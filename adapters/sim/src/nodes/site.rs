@@ -2,9 +2,11 @@
 //! holds what will happen, in the order of time.
 
 use super::Kind;
+use super::application::{Guests, Replicas};
 use super::caller::{Callers, Client};
 use super::counter::Counter;
 use super::directory::Directory;
+use super::files::{File, Opener};
 use super::liar::Liar;
 use super::lines::Lines;
 use super::marks::Marks;
@@ -84,6 +86,15 @@ pub(super) struct Site {
     pub(super) directory: Directory,
     pub(super) restores: Restores,
     pub(super) liar: Option<Liar>,
+    pub(super) opener: Opener,
+    /// Whether the nodes run an [application](super::application). Its clients, and what the nodes have applied.
+    pub(super) has_application: bool,
+    pub(super) guests: Guests,
+    pub(super) replicas: Replicas,
+    /// The place of the node whose server was called last.
+    pub(super) stepping: usize,
+    /// Whether packets, jobs and steps take just the time that the settings say.
+    pub(super) is_exact: bool,
     /// How far all civil clocks were set forward, in microseconds.
     pub(super) forward: i64,
     /// Whether leases may overlap, because a leader could not notice that all civil clocks were set forward, or two
@@ -91,6 +102,8 @@ pub(super) struct Site {
     pub(super) is_wild: bool,
     /// The machines that are cut off from all others.
     pub(super) cut_off: BTreeSet<IpAddr>,
+    /// The machines that reach only each other.
+    pub(super) apart: BTreeSet<IpAddr>,
     due: BTreeMap<(u64, u64), Due>,
     /// The last number that was given to an event, a process, a job or a connection.
     last: u64,
@@ -118,9 +131,16 @@ impl Site {
             directory: Directory::default(),
             restores: Restores::default(),
             liar: None,
+            opener: File::open,
+            has_application: false,
+            guests: Guests::default(),
+            replicas: Replicas::default(),
+            stepping: 0,
+            is_exact: false,
             forward: 0,
             is_wild: false,
             cut_off: BTreeSet::new(),
+            apart: BTreeSet::new(),
             due: BTreeMap::new(),
             last: 0,
             events: 0,
@@ -148,7 +168,7 @@ impl Site {
 
     /// A random delay around this one.
     pub(super) fn about(&mut self, delay: u64) -> u64 {
-        1 + delay / 2 + self.rng.below(delay + 1)
+        1 + if self.is_exact { delay } else { delay / 2 + self.rng.below(delay + 1) }
     }
 
     /// The place of any node.
@@ -163,7 +183,8 @@ impl Site {
     }
 
     pub(super) fn are_connected(&self, one: IpAddr, other: IpAddr) -> bool {
-        one == other || !(self.cut_off.contains(&one) || self.cut_off.contains(&other))
+        let is_cut = self.cut_off.contains(&one) || self.cut_off.contains(&other);
+        one == other || !is_cut && self.apart.contains(&one) == self.apart.contains(&other)
     }
 
     /// Runs everything that happens until then.

@@ -44,7 +44,7 @@ pub mod options;
 pub mod oracle;
 mod owners;
 pub(crate) mod process;
-mod quiet;
+pub(crate) mod quiet;
 mod quorum;
 mod reconfigure;
 mod roster_churn;

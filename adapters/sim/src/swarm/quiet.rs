@@ -10,10 +10,10 @@ thread_local! {
 }
 
 /// While this exists, panics of the current thread are not printed.
-pub(super) struct Quiet;
+pub(crate) struct Quiet;
 
 impl Quiet {
-    pub(super) fn begin() -> Self {
+    pub(crate) fn begin() -> Self {
         static HOOK: Once = Once::new();
         HOOK.call_once(|| {
             let usual = panic::take_hook();

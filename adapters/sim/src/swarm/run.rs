@@ -264,7 +264,7 @@ fn small_group(seed: u64, drawn: Options) -> Options {
 }
 
 /// Calls a function, and returns a panic of a machine as a violation.
-pub(super) fn caught(call: impl FnOnce() -> Verdict) -> Verdict {
+pub(crate) fn caught(call: impl FnOnce() -> Verdict) -> Verdict {
     catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|panic| {
         let what = format!("panic: {}", words_of(&*panic));
         Err(Violation { oracle: "Q4", what })

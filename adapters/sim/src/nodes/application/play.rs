@@ -1,0 +1,267 @@
+//! Plays a [`Script`] with whole servers. Then the faults end, and all nodes must reach one state.
+
+use super::failure::{Finding, Mistake, Totals};
+use super::guests::Wish;
+use super::script::{Action, Script, Step, Trouble};
+use super::subject::Subject;
+use super::watched::{Samples, Watched, What, watching};
+use crate::nodes::Kind;
+use crate::nodes::faults::Fault;
+use crate::nodes::files::{File, GROUP};
+use crate::nodes::liar::Liar;
+use crate::nodes::marks::ServerMark;
+use crate::nodes::platform::Computer;
+use crate::nodes::recovery::PROGRESS_LIMIT;
+use crate::nodes::signed::SIGNED;
+use crate::nodes::site::Site;
+use crate::swarm::oracle::{Verdict, Violation};
+use crate::swarm::run::caught;
+use quorate::id::Slot;
+use quorate::time::Now;
+use quorate_host::config::ServerConfig;
+use quorate_host::config::settings::Settings;
+use quorate_host::server::{Builder, Listener, Server};
+use quorate_host::service::application::{Command, Hosted, MERGEABLE_BYTES};
+use std::rc::Rc;
+
+/// In microseconds, as are the next: how often clients look at their requests.
+const TICK: u64 = 20_000;
+/// How often nodes that do not run are started.
+const RESTART: u64 = 200_000;
+/// How long a new group has before the first step, and how long a group has after the last.
+const SETTLING: u64 = 1_500_000;
+/// How often a probe is sent.
+const PROBE: u64 = 500_000;
+/// How many signed requests are still sent once the faults have ended.
+const QUEUED: usize = 8;
+
+/// If the environment has this variable, each run prints what its nodes log.
+const STORY: &str = "QUORATE_STORY";
+
+/// What a run has shown.
+pub(super) struct Played {
+    pub(super) finding: Option<Finding>,
+    /// The steps in words.
+    pub(super) told: Vec<String>,
+    pub(super) samples: Samples,
+    pub(super) totals: Totals,
+}
+
+/// Runs a script. The totals go on from these.
+pub(super) fn play(subject: &Rc<Subject>, script: &Script, totals: Totals) -> Played {
+    let mut site = site_for(subject, script);
+    site.guests.totals = totals;
+    let (verdict, mut notes) = watching(subject, || {
+        let verdict = caught(|| {
+            site.found(script)?;
+            site.follow(subject, script)?;
+            site.converge(script.steps.len() as u32)
+        });
+        // After a panic, the last commands have no place yet.
+        let _ = site.compare_replicas(site.stepping);
+        verdict
+    });
+    print!("{}", site.story.take().unwrap_or_default());
+    let of_group = verdict.err().map(|Violation { oracle, what }| {
+        let in_apply = notes.last.filter(|it| it.1).and_then(|it| script.steps.get(it.0 as usize));
+        match (oracle, in_apply.map(|it| it.action)) {
+            ("Q4", Some(Action::Command(it) | Action::Unsigned(it))) => {
+                let command = (subject.show_command)(&subject.commands[it]);
+                Finding::new(Mistake::Panic, format!("A node applies {command}; {what}"))
+            }
+            ("Q4", _) => Finding::new(Mistake::Panic, what),
+            _ => Finding::new(Mistake::Group, format!("{oracle}: {what}")),
+        }
+    });
+    let step = notes.last.map(|it| it.0);
+    let finding = notes.finding.take().or(of_group).map(|it| Finding { step, ..it });
+    let mut totals = site.guests.totals;
+    totals.runs += 1;
+    totals.restored += notes.restored;
+    totals.lies += site.marks.count_of(ServerMark::Lied);
+    let told = script.told(subject, |step| site.replicas.outcome(step));
+    Played { finding, told, samples: notes.samples, totals }
+}
+
+pub(super) fn site_for(subject: &Subject, script: &Script) -> Site {
+    let mut site = Site::new(script.seed, script.kind, std::env::var_os(STORY).is_some());
+    (site.has_application, site.opener) = (true, open);
+    // On a narrow connection, a long command or merge would take longer than an election timeout.
+    let longest = subject.commands.iter().map(Vec::len).max().unwrap_or(0);
+    site.settings.window = (2 * MERGEABLE_BYTES).max(16 * longest);
+    let settings = site.settings;
+    site.log(|| format!("{settings:?}"));
+    site
+}
+
+/// Recovers a node, as a program does with [`Builder::application`].
+fn open(
+    file: &File,
+    computer: &Computer,
+    now: Now,
+    _: bool,
+    liar: Option<&Liar>,
+) -> Result<(Server, Vec<Listener>), String> {
+    let (settings, slot) = (Settings::default(), Slot::new(computer.node as u8 - 1));
+    let config = match file.clone() {
+        File::Raft(it) => ServerConfig::Raft(it, settings),
+        File::Hybrid(it) => ServerConfig::Hybrid(it, settings),
+        File::Council(it) => ServerConfig::Council(it, settings),
+        File::Cluster(it) => ServerConfig::Cluster(it),
+    };
+    Builder::<Hosted<Watched>, _>::application(config)
+        .lying_in_hybrid(liar.map(|it| it.in_hybrid(slot)))
+        .lying_in_council(liar.map(|it| it.in_council::<Command<Watched>>(slot)))
+        .open_on(computer, now)
+        .map_err(|error| error.to_string())
+}
+
+impl Site {
+    /// Creates the group, and lets it choose a leader.
+    pub(super) fn found(&mut self, script: &Script) -> Verdict {
+        self.add_group(0, script.nodes as u64);
+        if let Some(config) = self.nodes[script.liar.unwrap_or(0)].file.council() {
+            (0..SIGNED).for_each(|_| self.signers.add(config, self.rng.draw()));
+            self.liar = script.liar.map(|_| Liar::new::<Command<Watched>>(config, self.rng.draw()));
+        }
+        script.liar.into_iter().for_each(|it| self.nodes[it].lies = true);
+        if script.kind == Kind::Cluster {
+            self.directory.create(GROUP.number());
+        }
+        self.start_all()?;
+        self.pass(self.now + SETTLING)
+    }
+
+    fn start_all(&mut self) -> Verdict {
+        let largest = self.nodes.iter().map(|it| it.data.size()).max().unwrap_or(0);
+        self.guests.totals.largest_folder = self.guests.totals.largest_folder.max(largest);
+        (0..self.nodes.len()).try_for_each(|at| self.start(at))
+    }
+
+    /// Lets nodes and clients work until then.
+    pub(super) fn pass(&mut self, until: u64) -> Verdict {
+        while self.now < until {
+            let before = self.now;
+            self.run(TICK.min(until - before))?;
+            if self.now / RESTART > before / RESTART {
+                self.start_all()?;
+            }
+            self.change_directory();
+            self.serve_guests()?;
+        }
+        Ok(())
+    }
+
+    /// Takes each step at its time, and ends each fault at its time.
+    fn follow(&mut self, subject: &Subject, script: &Script) -> Verdict {
+        let mut events = Vec::new();
+        for (it, step) in script.steps.iter().zip(0..) {
+            events.push((it.at, step, false));
+            if let Action::Fault(_, span) = it.action {
+                events.push((it.at + span, step, true));
+            }
+        }
+        events.sort_unstable();
+        let (began, last) = (self.now, script.steps.last().map_or(0, |it| it.at * 1_000));
+        // Faults that last longer than that test nothing more.
+        for (at, step, ends) in events.into_iter().filter(|it| it.0 * 1_000 < last + 3 * SETTLING) {
+            self.pass(began + at * 1_000)?;
+            let Step { node, action, .. } = script.steps[step as usize];
+            let own = |it: usize| What::Own(subject.commands[it].clone());
+            match action {
+                Action::Command(it) => self.wish(step, node, Wish::Command(own(it)))?,
+                Action::Unsigned(it) => self.wish(step, node, Wish::Unsigned(own(it)))?,
+                Action::Query(it, guarantee) => {
+                    self.wish(
+                        step,
+                        node,
+                        Wish::Query(subject.queries.get(it).cloned(), guarantee),
+                    )?;
+                }
+                Action::Fault(trouble, _) if ends => self.end_trouble(trouble, node),
+                Action::Fault(trouble, span) => self.trouble(trouble, node, span * 1_000)?,
+            }
+        }
+        let is_parted = !self.cut_off.is_empty() || !self.apart.is_empty();
+        self.pass(began + last + if is_parted { 3 * SETTLING } else { SETTLING / 3 })
+    }
+
+    fn trouble(&mut self, trouble: Trouble, at: usize, span: u64) -> Verdict {
+        self.guests.totals.faults += 1;
+        let fault = match trouble {
+            Trouble::Split => {
+                let both = [at, (at + 1) % self.nodes.len()];
+                self.apart = both.iter().map(|it| self.nodes[*it].address.ip()).collect();
+                return Ok(());
+            }
+            Trouble::Outage => {
+                let mut all = 0..self.nodes.len();
+                return all.try_for_each(|at| self.leave(Fault::LosePower, at, span));
+            }
+            Trouble::Kill => return self.leave(Fault::Kill, at, span),
+            Trouble::LosePower => return self.leave(Fault::LosePower, at, span),
+            Trouble::Stop => return self.leave(Fault::AskToStop, at, span),
+            Trouble::CutOff => Fault::CutOff,
+            Trouble::Freeze => Fault::Freeze,
+            Trouble::HangDisk => Fault::HangDisk,
+            Trouble::FillDisk => Fault::FillDisk,
+            Trouble::FailSync => Fault::FailSync,
+            Trouble::SetClock => Fault::SetClock,
+            Trouble::Reset => Fault::Reset,
+        };
+        self.fault_for(fault, at, span)
+    }
+
+    /// A node ends, and is not started for so long.
+    fn leave(&mut self, fault: Fault, at: usize, span: u64) -> Verdict {
+        self.nodes[at].absent_until = self.now + span;
+        self.fault_for(fault, at, span)
+    }
+
+    fn end_trouble(&mut self, trouble: Trouble, at: usize) {
+        let node = &self.nodes[at];
+        match trouble {
+            Trouble::CutOff => drop(self.cut_off.remove(&node.address.ip())),
+            Trouble::Split if self.apart.contains(&node.address.ip()) => self.apart.clear(),
+            Trouble::FillDisk | Trouble::FailSync => node.data.mend(),
+            _ => {}
+        }
+    }
+
+    /// Ends the faults. Sends probes, numbered from `step` on, until each correct node has applied one with all answered changes.
+    fn converge(&mut self, mut step: u32) -> Verdict {
+        self.end_faults();
+        self.guests.keep_queued(QUEUED);
+        // Only the end of an epoch removes what a lying leader has told some members.
+        let (limit, is_critical) = (self.now + PROGRESS_LIMIT, self.liar.is_some());
+        while let Some(violation) = self.unconverged() {
+            if self.now >= limit {
+                return Err(violation);
+            }
+            if self.guests.are_idle() {
+                let node = step as usize % self.nodes.len();
+                self.wish(step, node, Wish::Command(What::Probe { is_critical }))?;
+                step += 1;
+            }
+            self.pass(self.now + PROBE)?;
+        }
+        Ok(())
+    }
+
+    fn unconverged(&self) -> Option<Violation> {
+        (0..self.nodes.len()).filter(|it| !self.nodes[*it].lies).find_map(|at| {
+            let Some(merged) = self.replicas.probed.get(&at) else {
+                let ended = self.nodes[at].ended.iter().map(|why| format!("; it has ended: {why}"));
+                let what = format!("node {} applies no command after the faults", at + 1);
+                return Some(Violation { oracle: "N6", what: what + &ended.collect::<String>() });
+            };
+            let lost = self.guests.promised.difference(merged).next()?;
+            let what = format!(
+                "node {} lacks a change that was answered: {}",
+                at + 1,
+                self.replicas.outcome(*lost)
+            );
+            Some(Violation { oracle: "N8", what })
+        })
+    }
+}
