@@ -12,6 +12,7 @@ const OVERWRITES: u8 = 2;
 const SELLS_ALONE: u8 = 3;
 const RESETS: u8 = 4;
 const HASHES: u8 = 5;
+const REFUNDS_ALONE: u8 = 6;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Shop<const MISTAKE: u8> {
@@ -45,6 +46,7 @@ impl<const MISTAKE: u8> Application for Shop<MISTAKE> {
             Command::Sell if MISTAKE == RESETS => self.visits = Counter::default(),
             Command::Sell if MISTAKE == HASHES => self.prices.extend((0..9).zip(0..)),
             Command::Sell => self.sold += 1,
+            Command::Visit(_) if MISTAKE == REFUNDS_ALONE && self.sold > 0 => self.sold -= 1,
             Command::Visit(count) => self.visits.add(at, *count),
             Command::Write(text) => self.sign.set(at, text.clone()),
             Command::Wish(item) => self.wishes.insert(at, *item),
@@ -96,6 +98,7 @@ fn each_mistake_is_named_with_a_short_run() {
         (check::<Shop<SUMS>>(&commands()), Law::Idempotent, "Queue"),
         (check::<Shop<OVERWRITES>>(&commands()), Law::Monotonic, "Queue"),
         (check::<Shop<SELLS_ALONE>>(&commands()), Law::Mergeable, "Sell"),
+        (check::<Shop<REFUNDS_ALONE>>(&commands()), Law::Mergeable, "Visit"),
         (check::<Shop<RESETS>>(&commands()), Law::Monotonic, "Sell"),
         (check::<Shop<HASHES>>(&commands()), Law::Encoding, "Sell"),
     ];

@@ -118,7 +118,11 @@ impl<A: Application> Run<A> {
         let before = self.states[who].clone();
         let Some(command) = command.filter(|it| who == 0 || A::class(it) == Class::Mergeable)
         else {
-            if who != other {
+            if who != other && other == 0 {
+                // Only so does a node get the fields that do not merge, on which its commands may depend.
+                self.steps.push(format!("{} catches up with the log", NAMES[who]));
+                self.states[who] = merged(self.states[0].clone(), &before);
+            } else if who != other {
                 self.steps.push(format!("{} merges the state of {}", NAMES[who], NAMES[other]));
                 self.states[who] = merged(before, &self.states[other]);
             }
