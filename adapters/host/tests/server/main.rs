@@ -5,6 +5,7 @@ mod any_input;
 mod cluster;
 mod connections;
 mod copies;
+mod floors;
 mod groups;
 mod harness;
 mod hybrid;

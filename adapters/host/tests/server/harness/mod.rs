@@ -27,6 +27,8 @@ pub(crate) struct Node {
     pub(crate) computer: Computer,
     listeners: Vec<Listener>,
     streams: BTreeMap<ConnectionId, (Stream, End)>,
+    /// The node to which each connection leads that this one has opened.
+    targets: BTreeMap<ConnectionId, u8>,
     /// The connections for which an order has come while they did not exist.
     missed: BTreeSet<ConnectionId>,
     pub(crate) inputs: Vec<Input>,
@@ -91,6 +93,8 @@ pub(crate) struct World {
     pub(crate) elsewhere: Elsewhere,
     /// A node that does nothing for now.
     pub(crate) suspended: Option<u8>,
+    /// The first node of each pair cannot connect to the second.
+    pub(crate) cuts: BTreeSet<(u8, u8)>,
     /// The time in milliseconds and the port of each attempt to connect.
     pub(crate) attempts: Vec<(u64, u16)>,
     /// The other ends of connections that the test answers, or that hang.
@@ -113,8 +117,17 @@ impl std::ops::IndexMut<u8> for World {
 
 impl World {
     pub(crate) fn new(elsewhere: Elsewhere) -> Self {
-        let (nodes, attempts, dialed) = Default::default();
-        Self { micros: 0, set_forward: 0, nodes, elsewhere, suspended: None, attempts, dialed }
+        let (nodes, cuts, attempts, dialed) = Default::default();
+        Self {
+            micros: 0,
+            set_forward: 0,
+            nodes,
+            elsewhere,
+            suspended: None,
+            cuts,
+            attempts,
+            dialed,
+        }
     }
 
     /// These nodes, which have not taken a step yet.
@@ -156,6 +169,7 @@ impl World {
             computer,
             listeners: opened.1,
             streams: BTreeMap::new(),
+            targets: BTreeMap::new(),
             missed: BTreeSet::new(),
             inputs: Vec::new(),
             holds: |_| false,
@@ -172,6 +186,22 @@ impl World {
         let computer = self.nodes.remove(&id).unwrap().computer;
         computer.lose_power();
         computer
+    }
+
+    /// Breaks the connections that `from` has opened to `to`, and refuses new ones. Bytes that were sent still arrive.
+    pub(crate) fn cut_one_way(&mut self, from: u8, to: u8) {
+        self.cuts.insert((from, to));
+        let Some(Node { streams, targets, .. }) = self.nodes.get_mut(&from) else { return };
+        let broken = streams.iter_mut().filter(|it| targets.get(it.0) == Some(&to));
+        broken.for_each(|(_, it)| it.1 = pipe::pipe().0);
+    }
+
+    /// Separates a node from these others.
+    pub(crate) fn cut(&mut self, id: u8, others: impl IntoIterator<Item = u8>) {
+        for other in others {
+            self.cut_one_way(id, other);
+            self.cut_one_way(other, id);
+        }
     }
 
     pub(crate) fn stop(&mut self, id: u8) {
@@ -286,7 +316,13 @@ impl World {
     fn dial(&mut self, id: u8, address: SocketAddr, mut stream: Stream) {
         assert!(!self[id].missed.contains(&stream.id()), "an order has overtaken its connection");
         self.attempts.push((self.millis(), address.port()));
-        let (end, outcome) = match (self.try_connect(address.port()), self.elsewhere) {
+        let to = (address.port() % 100) as u8;
+        self[id].targets.insert(stream.id(), to);
+        let reached = match self.cuts.contains(&(id, to)) {
+            true => (None, Elsewhere::Refuses),
+            false => (self.try_connect(address.port()), self.elsewhere),
+        };
+        let (end, outcome) = match reached {
             (Some(end), _) => (end, Some(Ok(REMOTE.into()))),
             (None, Elsewhere::Refuses) => {
                 (pipe::pipe().0, Some(Err(ErrorKind::ConnectionRefused.into())))

@@ -4,7 +4,7 @@ use super::computer::keys;
 use super::files::{SHARED, council_config, hybrid_config};
 use super::{Elsewhere, End, GROUP, Of, World};
 use quorate::id::{ClientId, GroupId, Slot};
-use quorate::lease::{Command, Name};
+use quorate::lease::{Command, Name, Response};
 use quorate::pbft::Scope;
 use quorate::replica;
 use quorate::time::Span;
@@ -125,6 +125,19 @@ impl World {
             ReplyBody::Answer(Answer::Lease(lease)) => lease.is_some(),
             other => panic!("{other:?}"),
         }
+    }
+
+    /// Whether this node grants the lease with this number to a new client within 10 ms. The client is the holder.
+    pub(crate) fn grants(&mut self, id: u8, number: u64, client: u64) -> bool {
+        let [scope, holder] = [number, client].map(|it| Name::new(&it.to_string()).unwrap());
+        let command = Command::Acquire { scope, holder, duration: Span::secs(3_600) };
+        let end = self.client(7_000 + u16::from(id));
+        end.put(&open_and(GROUP, client, command).concat());
+        self.pass(10);
+        std::iter::from_fn(|| end.frame()).any(|it| {
+            let reply: Reply<Response, ()> = frame::value_of(&it, Kind::Reply, GROUP).unwrap();
+            matches!(reply.body, ReplyBody::Done(Response::Granted { .. }))
+        })
     }
 
     /// Asks for one of the node's figures.
