@@ -12,6 +12,7 @@ mod hybrid;
 mod lanes;
 mod links;
 mod members;
+mod older_copies;
 mod promises;
 mod queues;
 mod signed;

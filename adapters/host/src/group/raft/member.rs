@@ -182,7 +182,10 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
     /// Checks whether a node that waits may take part in elections.
     fn found(&mut self, now: Now) -> Result<(), Stopped> {
         if self.asks.is_some() {
-            let last = self.driver.replica().raft().log().last();
+            // A crash takes the entries that are not durable, and by then the folder would count as no copy.
+            let raft = self.driver.replica().raft();
+            let term = raft.log().term_at(raft.durable());
+            let last = term.map_or(EntryId::ZERO, |it| EntryId::new(it, raft.durable()));
             let admission = self.host.record().admission(now.mono, self.driver.book(), last);
             (self.asks, self.follows) = match admission {
                 Founding::Asks => (Some(now.mono.after(CHECK)), None),

@@ -74,7 +74,7 @@ impl GroupRecord {
         self.copied.as_ref().is_some_and(|it| it.trial.is_some())
     }
 
-    /// How far a node may take part whose log ends with `last`.
+    /// How far a node may take part whose durable log ends with `last`.
     pub(super) fn admit_copy(&mut self, now: Instant, book: &Book, last: EntryId) -> Founding {
         let Some(copied) = &mut self.copied else { return Founding::TakesPart };
         let waited = now.since(*copied.began.get_or_insert(now));

@@ -209,7 +209,7 @@ impl GroupRecord {
         &self.me
     }
 
-    /// How far a node that has started may take part in its group now. Its log ends with `last`.
+    /// How far a node that has started may take part in its group now. Its durable log ends with `last`.
     pub(crate) fn admission(&mut self, now: Instant, book: &Book, last: EntryId) -> Founding {
         let mut verdict = self.founding(now, book);
         if verdict == Founding::TakesPart {

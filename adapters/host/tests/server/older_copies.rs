@@ -1,0 +1,80 @@
+//! A member of a single group whose copy lacks entries, although all members that it knows accept it.
+
+use crate::harness::{Computer, GROUP, Of, World};
+
+const KIND: Of = Of::Raft(3);
+const ACCEPTED: &str = "is used because every other member has accepted it";
+
+/// The two other founders.
+fn beside(id: u8) -> [u8; 2] {
+    [id % 3 + 1, (id + 1) % 3 + 1]
+}
+
+/// Whether one of these nodes grants lease 7 to another holder.
+fn grants_again(world: &mut World, ids: &[u8]) -> bool {
+    ids.iter().any(|id| world.grants(*id, 7, world.millis()))
+}
+
+/// Checks that the group works, and has lease 7.
+#[track_caller]
+fn has_kept_the_lease(world: &mut World) {
+    world.pass(3_000);
+    assert!(world.has_lease(GROUP, 7));
+}
+
+/// The leader has crashed after it has granted lease 7 with one follower. No member writes down the last entries of a leader.
+/// Returns the former leader, the follower with the lease, the other one, and a copy of the leader without the lease.
+fn after_a_grant() -> (World, [u8; 3], Computer) {
+    let mut world = World::running(KIND);
+    let copied = world.leader();
+    let ([keeper, behind], copy) = (beside(copied), world[copied].computer.copy());
+    world.cut(behind, [copied, keeper]);
+    assert!(world.grants(copied, 7, 1));
+    world.crash(copied);
+    world.cuts.clear();
+    world.cut(behind, [keeper]);
+    world.pass(1_000);
+    (world, [copied, keeper, behind], copy)
+}
+
+#[test]
+fn a_copy_elects_no_leader_that_lacks_a_lease() {
+    let (mut world, [copied, keeper, behind], copy) = after_a_grant();
+    world.cut_one_way(keeper, copied);
+    world.start(KIND, copied, copy);
+    world.pass(3_000);
+    assert!(!grants_again(&mut world, &[copied, behind]));
+    world.cuts.clear();
+    has_kept_the_lease(&mut world);
+    assert_eq!(world[copied].said(ACCEPTED), 1);
+}
+
+#[test]
+fn a_folder_stays_a_copy_until_the_entries_that_it_lacked_are_on_its_disk() {
+    let (mut world, [copied, keeper, behind], copy) = after_a_grant();
+    world.cut_one_way(behind, copied);
+    world.start(KIND, copied, copy);
+    // The disk hangs from the moment at which the vote of the copy has elected a leader.
+    let term = world[copied].server.raft().unwrap().term();
+    while world[copied].server.raft().unwrap().term() == term {
+        assert!(world.millis() < 10_000);
+        world.jump(1);
+        for id in [copied, keeper, behind].repeat(20) {
+            if world[keeper].server.raft().unwrap().leads() {
+                world[copied].computer.state().fails = Some("/log/");
+                world[copied].holds = |it| it.contains("/log/");
+            }
+            world.turn(id);
+        }
+    }
+    world.pass(100);
+    assert!(!world[copied].held.is_empty());
+    let [copy, computer] = [copied, keeper].map(|id| world.crash(id));
+    copy.state().fails = None;
+    world.cuts.clear();
+    world.start(KIND, copied, copy);
+    world.pass(3_000);
+    assert!(!grants_again(&mut world, &[copied, behind]));
+    world.start(KIND, keeper, computer);
+    has_kept_the_lease(&mut world);
+}
