@@ -1,5 +1,6 @@
 //! A member of a single group whose copy lacks entries, although all members that it knows accept it.
 
+use crate::harness::peers::open_and_acquire;
 use crate::harness::{Computer, GROUP, Of, World};
 
 const KIND: Of = Of::Raft(3);
@@ -76,5 +77,34 @@ fn a_folder_stays_a_copy_until_the_entries_that_it_lacked_are_on_its_disk() {
     world.pass(3_000);
     assert!(!grants_again(&mut world, &[copied, behind]));
     world.start(KIND, keeper, computer);
+    has_kept_the_lease(&mut world);
+}
+
+#[test]
+fn a_copy_follows_no_leader_of_a_term_that_is_over() {
+    let mut world = World::running(KIND);
+    let former = world.leader();
+    // The leader is suspended before it reads the acknowledgements of an entry. So it leads again for a moment when it goes on.
+    let client = world.client(7_000 + u16::from(former));
+    client.put(&open_and_acquire(1)[0]);
+    while world.turn(former) {}
+    let written = world[former].server.raft().unwrap().log().last().index;
+    world.suspended = Some(former);
+    world.settle();
+    world.cut(former, beside(former));
+    let copies = beside(former).map(|id| (id, world[id].computer.copy()));
+    world.pass(1_000);
+    let leads = |id| world[id].server.raft().unwrap().leads();
+    let (copied, copy) = copies.into_iter().find(|it| leads(it.0)).unwrap();
+    assert!(world.grants(copied, 7, 2));
+    world.crash(copied);
+    world.cuts.retain(|it| it.0 != copied && it.1 != copied);
+    world.suspended = None;
+    world.start(KIND, copied, copy);
+    for _ in 0..30 {
+        assert!(!grants_again(&mut world, &[former]));
+    }
+    assert!(world[former].server.raft().unwrap().commit() <= written);
+    world.cuts.clear();
     has_kept_the_lease(&mut world);
 }

@@ -210,14 +210,15 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
         (self.asks.is_none() || self.follows.is_some()) && self.introduces.is_none()
     }
 
-    /// Whether this event would let the replica campaign or vote before it may.
+    /// Whether this event would let the replica campaign, vote or acknowledge before it may.
     fn is_too_early(&self, event: &Event<S>) -> bool {
         match (event, self.follows) {
             (Event::Tick, _) => self.asks.is_some(),
-            (Event::Member(_, it), Some(newest)) => matches!(
-                it.header.message,
-                Message::PreVote { last, .. } | Message::Vote { last, .. } if last < newest
-            ),
+            (Event::Member(_, it), Some(newest)) => match it.header.message {
+                Message::PreVote { last, .. } | Message::Vote { last, .. } => last < newest,
+                // A leader of an earlier term could commit entries beside those of its successor.
+                message => message.term().max(self.driver.replica().raft().term()) < newest.term,
+            },
             _ => false,
         }
     }

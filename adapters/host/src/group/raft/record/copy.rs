@@ -3,7 +3,8 @@
 //! 1. It takes no part until *every* other member has accepted it: only then does none of them remember that it had more. It
 //!    introduces itself only after its [trial](crate::group::trial).
 //! 2. The members may not know of the last acknowledgements of this node, but one of them has the entries. So the node asks each
-//!    where its log ends, votes only for a log that is as new as all of these, and campaigns only with such a log.
+//!    where its log ends, votes only for a log that is as new as all of these, and campaigns only with such a log. It follows
+//!    no leader of an earlier term than that of the newest entry.
 //! 3. A copy that knows no other member may be from before they joined. So it waits [`ALONE`] for them to connect.
 
 use super::{Founding, GroupRecord, WARNING};
