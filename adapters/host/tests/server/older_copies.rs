@@ -1,7 +1,11 @@
 //! A member of a single group whose copy lacks entries, although all members that it knows accept it.
 
 use crate::harness::peers::open_and_acquire;
-use crate::harness::{Computer, GROUP, Of, World};
+use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
+use quorate::id::NodeId;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::introduction::FirstFrame;
+use quorate_host::wire::protocol::Welcome;
 
 const KIND: Of = Of::Raft(3);
 const ACCEPTED: &str = "is used because every other member has accepted it";
@@ -48,6 +52,47 @@ fn a_copy_elects_no_leader_that_lacks_a_lease() {
     world.cuts.clear();
     has_kept_the_lease(&mut world);
     assert_eq!(world[copied].said(ACCEPTED), 1);
+}
+
+#[test]
+fn a_copy_elects_no_leader_that_lacks_a_lease_after_a_proxy_has_hung_up_for_a_member() {
+    // The member returns after so many connections were closed.
+    for closed in 1..=6 {
+        let (mut world, [copied, keeper, behind], copy) = after_a_grant();
+        let computer = world.crash(keeper);
+        world.cut_one_way(keeper, copied);
+        world.elsewhere = Elsewhere::Answers;
+        world.start(KIND, copied, copy);
+        for _ in 0..closed {
+            world.pass(50);
+            world.dialed.clear();
+        }
+        world.start(KIND, keeper, computer);
+        world.pass(3_000);
+        assert!(!grants_again(&mut world, &[copied, behind]), "{closed}");
+        world.cuts.clear();
+        has_kept_the_lease(&mut world);
+    }
+}
+
+#[test]
+fn a_copy_is_accepted_by_a_member_that_understands_only_the_old_hello() {
+    let mut world = World::running(Of::Raft(2));
+    let [_, original] = [1, 2].map(|id| world.crash(id));
+    world.elsewhere = Elsewhere::Answers;
+    world.start(Of::Raft(2), 2, original.copy());
+    let mut open = Vec::new();
+    for _ in 0..100 {
+        world.pass(10);
+        for (_, end) in std::mem::take(&mut world.dialed) {
+            let first = frame::value_of(&end.frame().unwrap(), Kind::Hello, GROUP).unwrap();
+            if matches!(first, FirstFrame::Member { .. } | FirstFrame::Client) {
+                end.send(Kind::Hello, GROUP, &Welcome::Here { node: NodeId::new(1) });
+                open.push(end);
+            }
+        }
+    }
+    assert_eq!(world[2].said(ACCEPTED), 1);
 }
 
 #[test]

@@ -113,6 +113,8 @@ struct Link {
     old_until: Instant,
     /// Whether the present attempt has sent the old hello.
     is_old: bool,
+    /// Whether the last answer on the link was one to the old hello.
+    was_old: bool,
     /// Whether the log says why the other node refuses this one.
     is_reported: bool,
 }
@@ -169,6 +171,7 @@ impl Roster {
                 unanswered: 0,
                 old_until: Instant::ORIGIN,
                 is_old: false,
+                was_old: false,
                 is_reported: false,
             };
             self.links.insert(id, link);
@@ -199,9 +202,15 @@ impl Roster {
             return Verdict::End;
         };
         let ends = &link.ends;
+        // A proxy also closes connections while its member is down, and an answer to the old hello lets any copy pass. So a copy
+        // repeats its introduction after such an answer, and believes only the second one in a row.
+        let doubts_old = ends.is_inquiry() && record.is_copy();
         let linked = match greeting {
             Greeting::Opened(local) => {
                 link.is_old = now < link.old_until;
+                if doubts_old {
+                    link.old_until = Instant::ORIGIN;
+                }
                 io.answer(
                     attempt.connection,
                     ends.group,
@@ -210,12 +219,15 @@ impl Roster {
                 return Verdict::Await(Kind::Hello);
             }
             Greeting::Frame(body) if link.is_old => match frame::decode(body) {
+                Ok(_) if doubts_old && !std::mem::replace(&mut link.was_old, true) => {
+                    Err(NoLink::Silent)
+                }
                 Ok(welcome) => record.hear_old(book, ends, &welcome),
                 Err(error) => return Verdict::Next(Failure::Broke(error)),
             },
             Greeting::Frame(body) => match frame::decode(body) {
                 Ok(answer) => {
-                    link.unanswered = 0;
+                    (link.unanswered, link.was_old) = (0, false);
                     record.hear(book, ends, &answer)
                 }
                 // A node without room has said so before it read the introduction.

@@ -70,6 +70,11 @@ impl GroupRecord {
         });
     }
 
+    /// Whether the data folder is a copy that the node has not accepted yet.
+    pub(crate) const fn is_copy(&self) -> bool {
+        self.copied.is_some()
+    }
+
     /// Whether the node must neither introduce itself to a member nor accept one, because the member would record its run.
     pub(crate) fn is_on_trial(&self) -> bool {
         self.copied.as_ref().is_some_and(|it| it.trial.is_some())
