@@ -9,7 +9,7 @@
 pub use crate::legacy::exports::introduction::*;
 
 use super::protocol::{Hello, Welcome};
-use quorate::id::{EntryId, Incarnation, Index, NodeId, Slot, Term};
+use quorate::id::{EntryId, Incarnation, Index, Members, NodeId, Slot, Term};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use serde::{Deserialize, Serialize};
@@ -130,6 +130,10 @@ pub struct Standing {
     pub(crate) reached: Index,
     /// The last entry in the node's log now.
     pub(crate) last: EntryId,
+    /// The slots of the other members.
+    pub(crate) others: Members,
+    /// The slot that was assigned last among these, and the entry that assigned it.
+    pub(crate) newest: Option<(Slot, Index)>,
 }
 
 #[cfg(test)]

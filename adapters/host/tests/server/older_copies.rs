@@ -1,11 +1,19 @@
 //! A member of a single group whose copy lacks entries, although all members that it knows accept it.
 
+use crate::harness::files::{raft_config, raft_file};
 use crate::harness::peers::open_and_acquire;
 use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
-use quorate::id::NodeId;
+use quorate::id::{Incarnation, NodeId};
+use quorate::membership::roster::MemberId;
+use quorate_host::client::join::Joining;
+use quorate_host::config::settings::Settings;
+use quorate_host::disk::folder::Identity;
+use quorate_host::server::Builder;
+use quorate_host::service::lease;
+use quorate_host::storage::platform::Platform as _;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::introduction::FirstFrame;
-use quorate_host::wire::protocol::Welcome;
+use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request, Welcome};
 
 const KIND: Of = Of::Raft(3);
 const ACCEPTED: &str = "is used because every other member has accepted it";
@@ -152,4 +160,102 @@ fn a_copy_follows_no_leader_of_a_term_that_is_over() {
     assert!(world[former].server.raft().unwrap().commit() <= written);
     world.cuts.clear();
     has_kept_the_lease(&mut world);
+}
+
+/// The file of a node of a group with three founders that is to have so many voters.
+fn file(id: u8, voters: u8) -> String {
+    let founders = if id > 3 { 0 } else { 3 };
+    raft_file(id, founders) + &format!("[consensus_group]\nreplication_factor = {voters}\n")
+}
+
+fn start(world: &mut World, (id, voters): (u8, u8), computer: Computer) {
+    let config = raft_config(&file(id, voters));
+    let builder = Builder::raft(config, Settings::default(), lease::table());
+    world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
+}
+
+fn founded(voters: u8) -> World {
+    let mut world = World::new(Elsewhere::Refuses);
+    (1..=3).for_each(|id| start(&mut world, (id, voters), Computer::new(id)));
+    world.pass(3_000);
+    world
+}
+
+fn ask_leader(world: &mut World, ask: Ask<(), ()>) -> ReplyBody<(), ()> {
+    let client = world.client(7_000 + u16::from(world.leader()));
+    client.send(Kind::Request, GROUP, &Request { number: 1, ask });
+    world.pass(500);
+    client.take::<Reply<(), ()>>(Kind::Reply, GROUP).body
+}
+
+fn join(world: &mut World, id: u8, voters: u8) {
+    let (computer, config) = (Computer::new(id), raft_config(&file(id, voters)));
+    let data = &config.node.data;
+    let folder = computer.data_folder(data, Identity { group: 1, node: id.into() }).unwrap();
+    let incarnation = Incarnation::new(folder.incarnation());
+    let log = computer.open(&data.join("log")).unwrap();
+    let joining = Joining::open_on(&config, folder, |_| Ok(log)).unwrap().unwrap();
+    let life = MemberId { node: NodeId::new(id.into()), incarnation };
+    let socket = ([127, 0, 0, 1], 7_000 + u16::from(id)).into();
+    let address = quorate_host::wire::address_book::address_of(socket);
+    joining.settle(ask_leader(world, Ask::Join { life, address, replaces: None })).unwrap();
+    start(world, (id, voters), computer);
+    world.pass(2_000);
+}
+
+fn remove(world: &mut World, id: u8) {
+    ask_leader(world, Ask::Leave { node: NodeId::new(id.into()) });
+    world.pass(2_000);
+}
+
+#[test]
+fn a_copy_from_before_two_members_joined_elects_no_leader_that_lacks_their_lease() {
+    let mut world = founded(5);
+    let copied = world.leader();
+    let (behind, copy) = (beside(copied), world[copied].computer.copy());
+    [4, 5].into_iter().for_each(|id| join(&mut world, id, 5));
+    behind.into_iter().for_each(|id| world.cut(id, [copied, 4, 5]));
+    assert!(world.grants(copied, 7, 1));
+    let [_, fourth, fifth] = [copied, 4, 5].map(|id| world.crash(id));
+    world.cuts.clear();
+    start(&mut world, (copied, 5), copy);
+    world.pass(3_000);
+    assert!(!grants_again(&mut world, &[1, 2, 3]));
+    start(&mut world, (4, 5), fourth);
+    start(&mut world, (5, 5), fifth);
+    has_kept_the_lease(&mut world);
+    assert_eq!(world[copied].said(ACCEPTED), 1, "{:#?}", world[copied].log);
+}
+
+#[test]
+fn a_copy_from_before_a_member_took_the_place_of_another_elects_no_leader_that_lacks_its_lease() {
+    let mut world = founded(3);
+    let copied = world.leader();
+    let ([behind, removed], copy) = (beside(copied), world[copied].computer.copy());
+    // This member goes on running, and never learns of its removal.
+    world.cut(removed, 1..=4);
+    join(&mut world, 4, 3);
+    remove(&mut world, removed);
+    world.cut(behind, [copied, 4]);
+    assert!(world.grants(copied, 7, 1));
+    let [_, fourth] = [copied, 4].map(|id| world.crash(id));
+    world.cuts.clear();
+    start(&mut world, (copied, 3), copy);
+    world.pass(3_000);
+    assert!(!grants_again(&mut world, &[copied, behind]));
+    start(&mut world, (4, 3), fourth);
+    has_kept_the_lease(&mut world);
+}
+
+#[test]
+fn a_copy_does_not_wait_for_a_member_that_left_before_it_was_made() {
+    let mut world = founded(3);
+    let [copied, removed] = beside(world.leader());
+    join(&mut world, 4, 3);
+    remove(&mut world, removed);
+    world.crash(removed);
+    let copy = world.crash(copied).copy();
+    start(&mut world, (copied, 3), copy);
+    world.pass(3_000);
+    assert_eq!(world[copied].said(ACCEPTED), 1, "{:#?}", world[copied].log);
 }

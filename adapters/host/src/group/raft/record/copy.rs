@@ -6,6 +6,8 @@
 //!    where its log ends, votes only for a log that is as new as all of these, and campaigns only with such a log. It follows
 //!    no leader of an earlier term than that of the newest entry.
 //! 3. A copy that knows no other member may be from before they joined. So it waits [`ALONE`] for them to connect.
+//! 4. A member that joined after the copy was made may be the only one with an entry. So the answer of a node that has such a member
+//!    counts only once that member has connected, and the copy asks it too.
 
 use super::{Founding, GroupRecord, WARNING};
 use crate::disk::origin::IF_NEWEST;

@@ -3,9 +3,9 @@
 
 use super::{Ends, GroupRecord, NoLink, RUNS_WITH_OLDER, is_older, names};
 use crate::wire::address_book::Book;
-use crate::wire::introduction::{Answer, Description, Refusal};
+use crate::wire::introduction::{Answer, Description, Refusal, Standing};
 use crate::wire::protocol::Welcome;
-use quorate::id::{EntryId, NodeId};
+use quorate::id::{EntryId, Index, NodeId};
 use std::collections::BTreeMap;
 
 impl GroupRecord {
@@ -46,6 +46,10 @@ impl GroupRecord {
         };
         let is_member = peer.node.node == ends.to && peer.identity == self.me.identity;
         if let Some(copied) = self.copied.as_mut().filter(|_| is_member) {
+            if standing.is_some_and(|it| it.last > self.last && has_unknown_member(book, it)) {
+                let why = "it has a member that joined after this copy was made; the copy waits until that member connects";
+                return NoLink::Misfit(why.to_owned());
+            }
             // An older program says only where its log ended when it started.
             copied.told_by(ends.to, standing.map_or(peer.last, |it| it.last));
             // The log must not say that there is no connection to it.
@@ -75,4 +79,14 @@ impl GroupRecord {
         self.copied.iter_mut().for_each(|it| it.consent(ends.to));
         NoLink::Silent
     }
+}
+
+/// Whether another node has a member that this address book lacks.
+fn has_unknown_member(book: &Book, theirs: Standing) -> bool {
+    // A founder that the roster does not contain yet keeps its slot.
+    let is_reassigned = |(slot, since)| {
+        book.entry(slot).is_some_and(|it| Index::ZERO < it.since && it.since < since)
+    };
+    theirs.others.iter().any(|slot| book.entry(slot).is_none())
+        || theirs.newest.is_some_and(is_reassigned)
 }

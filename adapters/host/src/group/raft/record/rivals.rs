@@ -17,7 +17,7 @@ use crate::service::Service;
 use crate::storage::backup::is_from_clock;
 use crate::wire::address_book::Book;
 use crate::wire::introduction::{Answer, Description, Refusal, Standing};
-use quorate::id::{Index, NodeId, Slot};
+use quorate::id::{Index, Members, NodeId, Slot};
 use quorate::replica::Replica;
 use quorate::time::{Instant, Span};
 use std::collections::{BTreeMap, BTreeSet};
@@ -136,6 +136,8 @@ impl Rivals {
             members,
             reached: last.index,
             last,
+            others: Members::default(),
+            newest: None,
         });
         if self.is_new {
             let is_lost = Index::ZERO < theirs.reached && theirs.reached < self.lost_at;
@@ -194,6 +196,8 @@ impl GroupRecord {
             members,
             reached: self.reached,
             last: self.last,
+            others: book.others().fold(Members::default(), |all, (slot, _)| all.with(slot)),
+            newest: book.others().map(|(slot, it)| (slot, it.since)).max_by_key(|it| it.1),
         }
     }
 
@@ -305,7 +309,10 @@ mod tests {
             last: EntryId::new(Term::new(1), reached),
         };
         let last = description.last;
-        (description, Some(Standing { works: true, stays: false, members, reached, last }))
+        let (others, newest) = (Members::default(), None);
+        let standing =
+            Standing { works: true, stays: false, members, reached, last, others, newest };
+        (description, Some(standing))
     }
 
     fn changed(
