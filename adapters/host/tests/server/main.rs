@@ -20,6 +20,7 @@ mod starting;
 mod stopping;
 mod streams;
 mod tls;
+mod trials;
 mod verification;
 
 #[test]

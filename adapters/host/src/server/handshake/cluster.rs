@@ -209,9 +209,15 @@ impl Nodes {
             self.behind.insert(to);
         }
         Verdict::Next(match answer {
-            Ok(Answer::Accepted(_)) if self.asked.contains(&to) => {
-                self.consent(io, to);
-                Failure::SILENT
+            // The consent of a node that the copy would refuse does not count: the copy would wait for it after the trial.
+            Ok(Answer::Accepted(life)) if self.asked.contains(&to) => {
+                match self.known.clone().meet(&self.all, to, life) {
+                    Ok(_) => {
+                        self.consent(io, to);
+                        Failure::SILENT
+                    }
+                    Err(refusal) => Failure::Refused(refusal.explain(to)),
+                }
             }
             Ok(Answer::Refused(Refusal::Format(FORMAT))) if self.asked.contains(&to) => {
                 let why = "its program is older, and cannot check a copy of a data folder";

@@ -66,8 +66,9 @@ impl GroupRecord {
     /// Notes whether the node at a member's address would accept this copy. An older program cannot tell, and counts as if it would.
     fn hear_on_trial(&mut self, book: &Book, ends: &Ends, answer: &Answer) -> NoLink {
         let peer = &answer.by;
+        let is_meant = book.others().any(|(slot, _)| book.is_member(slot, peer.node));
         let refusal = match &answer.refusal {
-            _ if peer.node.node != ends.to => {
+            _ if peer.node.node != ends.to || !is_meant => {
                 Some(Refusal::Hello(Welcome::NotThatNode { life: peer.node }))
             }
             Some(Refusal::OnlyAsked(_)) | None => self.compare(book, Some(peer), true).err(),
@@ -75,6 +76,11 @@ impl GroupRecord {
         };
         if let Some(Err(why)) = refusal.map(|it| self.refused(book, ends, Some(peer), &it)) {
             return why;
+        }
+        // The copy would refuse that member after the trial, and then wait for it.
+        let known = self.kept.peers.get(&ends.to);
+        if known.is_some_and(|it| it.incarnation == peer.node.incarnation && is_older(peer, it)) {
+            return NoLink::Misfit(format!("it {RUNS_WITH_OLDER}"));
         }
         self.copied.iter_mut().for_each(|it| it.consent(ends.to));
         NoLink::Silent
