@@ -6,6 +6,7 @@ mod cluster;
 mod connections;
 mod copies;
 mod floors;
+mod founding;
 mod groups;
 mod harness;
 mod hybrid;

@@ -10,6 +10,7 @@
 //!    other. Then both take the smaller identity. Otherwise they refuse each other.
 //! 3. A node that has joined takes the identity of the first member that accepts it. A group that version 0.1
 //!    founded has none until a newer program leads it.
+//! 4. A founder whose first entries were never committed takes the identity with which the other founders went on (`overtaken.rs`).
 //!
 //! **Founding.** A founder whose log is empty has promised nothing yet. It first asks the other founders, and
 //! takes no part in elections until all of them have accepted it, or a majority has and the others were silent
@@ -32,6 +33,7 @@ mod copy;
 mod first_frame;
 mod inquiries;
 mod link;
+mod overtaken;
 pub(crate) mod rivals;
 
 pub use first_frame::{FirstAnswer, Peer, Received};
@@ -120,6 +122,8 @@ pub(crate) struct GroupRecord {
     is_stale: bool,
     /// The identity that each founder gave, until this node's group exists.
     identities: BTreeMap<NodeId, u64>,
+    /// What each founder last said about itself, until this node applies an entry.
+    founders_said: BTreeMap<NodeId, Description>,
     /// Members that joined with entries that this node's log lacks, until the event loop takes them.
     newer: BTreeMap<Slot, Entry>,
     /// Whether this node's identity has changed since it introduced itself.
@@ -176,6 +180,7 @@ impl GroupRecord {
             records: 0,
             is_stale: false,
             identities: BTreeMap::new(),
+            founders_said: BTreeMap::new(),
             newer: BTreeMap::new(),
             has_changed: false,
             is_closed: false,
@@ -337,6 +342,9 @@ impl GroupRecord {
                     from.node, from.node
                 ));
                 return Err(Refusal::OtherFounders);
+            }
+            if let Some(peer) = peer.filter(|it| names(book, it.node.node)) {
+                self.gives_way(book, peer);
             }
             self.compare(book, peer, incarnation == Some(self.me.node.incarnation))?;
         }
@@ -501,6 +509,9 @@ impl GroupRecord {
         self.moved.remove(&ends.to);
         self.note_answer(ends.to);
         self.note_stranger(ends.to, answer);
+        if by.node.node == ends.to && self.gives_way(book, by) {
+            return Err(NoLink::Silent);
+        }
         let Some(refusal) = &answer.refusal else {
             if let Err(refusal) = self.compare(book, Some(by), true) {
                 return self.refused(book, ends, Some(by), &refusal);

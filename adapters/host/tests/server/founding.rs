@@ -1,0 +1,113 @@
+//! A first leader whose entries have reached no other founder.
+
+use crate::harness::{Computer, Elsewhere, Of, World};
+
+const KIND: Of = Of::Raft(3);
+
+/// Runs until one of these founders leads, and separates that one from all others before its first entry leaves.
+fn cut_off_first_leader(world: &mut World, ids: &[u8]) -> u8 {
+    for _ in 0..5_000 {
+        world.jump(1);
+        for id in ids.repeat(20) {
+            world.turn(id);
+            if world[id].server.raft().unwrap().leads() {
+                world.cut(id, 1..=5);
+                world.settle();
+                return id;
+            }
+        }
+    }
+    panic!("no founder leads");
+}
+
+/// Lets the first leader reach the others again. Then it must be able to take the place of the present leader.
+#[track_caller]
+fn takes_part_again(world: &mut World, first: u8) {
+    let leader = world.leader();
+    assert!(world.grants(leader, 7, 1));
+    world.cuts.clear();
+    world.pass(3_000);
+    world.crash(leader);
+    world.pass(3_000);
+    let mut rest = (1..=3).filter(|it| *it != leader);
+    let next = rest.find(|id| world.grants(*id, 8, 10 + u64::from(*id)));
+    let next = next.unwrap_or_else(|| panic!("{:#?}", world[first].log));
+    assert!(!world.grants(next, 7, 2));
+}
+
+#[test]
+fn a_first_leader_takes_part_after_the_others_have_restarted_and_founded_the_group() {
+    let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+    let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
+    for (id, computer) in [1, 2, 3].map(|id| (id, world.crash(id))) {
+        world.start(KIND, id, computer);
+    }
+    world.pass(5_000);
+    takes_part_again(&mut world, first);
+}
+
+#[test]
+fn a_first_leader_takes_part_after_a_late_founder_has_brought_another_identity() {
+    // Some of these computers draw a smaller identity than the first two.
+    for seed in (10..130).step_by(10) {
+        let mut world = World::new(Elsewhere::Refuses);
+        (1..=2).for_each(|id| world.start(KIND, id, Computer::new(seed + id)));
+        let first = cut_off_first_leader(&mut world, &[1, 2]);
+        world.start(KIND, 3, Computer::new(seed));
+        world.pass(5_000);
+        takes_part_again(&mut world, first);
+    }
+}
+
+#[test]
+fn a_first_leader_stays_out_of_a_group_whose_founders_it_has_never_met() {
+    let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+    let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
+    for id in (1..=3).filter(|it| *it != first) {
+        world.start(KIND, id, Computer::new(id + 10));
+    }
+    world.pass(5_000);
+    world.cuts.clear();
+    world.pass(3_000);
+    assert!(world[first].said("belongs to another group") > 0);
+    assert_eq!(world[first].server.raft().unwrap().commit().number(), 0);
+}
+
+#[test]
+fn a_first_leader_and_its_only_follower_take_part_after_three_others_have_founded_the_group() {
+    let kind = Of::Raft(5);
+    let mut world = World::of(kind, 1..=5, Elsewhere::Refuses);
+    let first = cut_off_first_leader(&mut world, &[1, 2, 3, 4, 5]);
+    let follower = first % 5 + 1;
+    let rest = Vec::from_iter((1..=5).filter(|it| ![first, follower].contains(it)));
+    world.cuts.clear();
+    [first, follower].into_iter().for_each(|id| world.cut(id, rest.clone()));
+    world.pass(120);
+    assert!(world[follower].server.raft().unwrap().log().last().index.number() > 0);
+    for (id, computer) in Vec::from_iter(rest.iter().map(|id| (*id, world.crash(*id)))) {
+        world.start(kind, id, computer);
+    }
+    world.pass(5_000);
+    world.cuts.clear();
+    world.pass(3_000);
+    for id in [first, follower] {
+        assert_eq!(world[id].said("so it takes their identity"), 1, "{:#?}", world[id].log);
+        assert!(world[id].server.raft().unwrap().commit().number() > 0);
+    }
+}
+
+/// A founder that lost its disk may have voted twice in one term, so two logs may have different entries of that term.
+#[test]
+fn a_first_leader_stays_out_of_a_group_that_a_founder_has_founded_after_it_lost_its_disk() {
+    let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+    let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
+    let (lost, restarted) = (first % 3 + 1, (first + 1) % 3 + 1);
+    let computer = world.crash(restarted);
+    world.start(KIND, restarted, computer);
+    world.start(KIND, lost, Computer::new(9));
+    world.pass(5_000);
+    world.cuts.clear();
+    world.pass(3_000);
+    assert!(world[restarted].server.raft().unwrap().commit().number() > 0);
+    assert_eq!(world[first].server.raft().unwrap().commit().number(), 0);
+}
