@@ -111,9 +111,10 @@ pub enum Refusal {
     /// It remembers a later run of this incarnation, or entries that this run no longer has: the data folder
     /// is a copy, or older data was put back.
     Outdated,
-    /// The other node has introduced itself as no member, to learn how the group stands. No other node gets this answer.
+    /// The other node has introduced itself as no member, to learn how the group stands, and whom its roster lists. No other
+    /// node gets this answer.
     #[doc(hidden)]
-    OnlyAsked(Standing),
+    OnlyAsked(Standing, Vec<MemberId>),
 }
 
 /// How a node's group stands, for the decisions which of two groups goes on, and when a copy may vote.

@@ -60,6 +60,27 @@ fn a_first_leader_takes_part_after_a_late_founder_has_brought_another_identity()
 }
 
 #[test]
+fn a_first_leader_takes_the_place_of_a_founder_that_has_gone_before_they_met_again() {
+    for gone in 1..=2 {
+        let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+        let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
+        for (id, computer) in [1, 2, 3].map(|id| (id, world.crash(id))) {
+            world.start(KIND, id, computer);
+        }
+        world.pass(5_000);
+        let (leader, gone) = (world.leader(), (first + gone - 1) % 3 + 1);
+        assert!(world.grants(leader, 7, 1));
+        world.pass(200);
+        world.crash(gone);
+        world.cuts.clear();
+        world.pass(5_000);
+        let rest = 6 - first - gone;
+        assert!(world.grants(rest, 8, 2), "{:#?}", world[first].log);
+        assert!(!world.grants(rest, 7, 3));
+    }
+}
+
+#[test]
 fn a_first_leader_stays_out_of_a_group_whose_founders_it_has_never_met() {
     let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
     let first = cut_off_first_leader(&mut world, &[1, 2, 3]);

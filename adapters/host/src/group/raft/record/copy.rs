@@ -115,7 +115,7 @@ impl GroupRecord {
             self.to_write.push(Record::CopyAccepted);
             let why = match book.others().next() {
                 Some(_) => {
-                    "is used because every other member has accepted it; if older folders were put back on all nodes, run \
+                    "is used because every other member has accepted it; if older folders were put back on most nodes, run \
                      `quorate recover` on one, or fencing tokens are given twice"
                 }
                 None => {

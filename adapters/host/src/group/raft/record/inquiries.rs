@@ -1,6 +1,7 @@
-//! Whom a node asks how they stand, beside its connections to the members: [suspects](super::rivals), and all members while its data
-//! folder is a [copy](super::copy).
+//! Whom a node asks how they stand, beside its connections to the members: [suspects](super::rivals), founders that may have
+//! [gone on without it](super::overtaken), and all members while its data folder is a [copy](super::copy).
 
+use super::overtaken::roster_of;
 use super::{Ends, GroupRecord, NoLink, RUNS_WITH_OLDER, is_older, names};
 use crate::wire::address_book::Book;
 use crate::wire::introduction::{Answer, Description, Refusal, Standing};
@@ -18,7 +19,8 @@ impl GroupRecord {
     /// The nodes to ask, with their addresses.
     pub(crate) fn inquiries(&self, book: &Book) -> BTreeMap<NodeId, String> {
         let members = book.others().filter(|_| self.copied.is_some());
-        members.map(|(_, it)| (it.node, it.address.clone())).chain(self.suspects(book)).collect()
+        let members = members.map(|(_, it)| (it.node, it.address.clone()));
+        members.chain(self.suspects(book)).chain(self.overtaking(book)).collect()
     }
 
     /// Whether these may have changed, although the members have not.
@@ -34,14 +36,19 @@ impl GroupRecord {
             self.log(node, format!("node {node} is refused: it {RUNS_WITH_OLDER}"));
             return Refusal::Outdated;
         }
-        Refusal::OnlyAsked(self.standing(book))
+        Refusal::OnlyAsked(self.standing(book), roster_of(book))
     }
 
     /// What the answer to an inquiry means. The connection is of no further use.
     pub(super) fn hear_inquired(&mut self, book: &Book, ends: &Ends, answer: &Answer) -> NoLink {
         let peer = &answer.by;
-        let standing = match answer.refusal {
-            Some(Refusal::OnlyAsked(standing)) => Some(standing),
+        let standing = match &answer.refusal {
+            Some(Refusal::OnlyAsked(standing, roster)) => {
+                if peer.node.node == ends.to {
+                    self.follow_founders(book, peer, roster);
+                }
+                Some(*standing)
+            }
             _ => None,
         };
         let is_member = peer.node.node == ends.to && peer.identity == self.me.identity;
@@ -71,7 +78,7 @@ impl GroupRecord {
             _ if peer.node.node != ends.to || !is_meant => {
                 Some(Refusal::Hello(Welcome::NotThatNode { life: peer.node }))
             }
-            Some(Refusal::OnlyAsked(_)) | None => self.compare(book, Some(peer), true).err(),
+            Some(Refusal::OnlyAsked(..)) | None => self.compare(book, Some(peer), true).err(),
             refusal => refusal.clone(),
         };
         if let Some(Err(why)) = refusal.map(|it| self.refused(book, ends, Some(peer), &it)) {

@@ -344,7 +344,7 @@ impl GroupRecord {
                 return Err(Refusal::OtherFounders);
             }
             if let Some(peer) = peer.filter(|it| names(book, it.node.node)) {
-                self.gives_way(book, peer);
+                self.note_founder(book, peer);
             }
             self.compare(book, peer, incarnation == Some(self.me.node.incarnation))?;
         }
@@ -509,8 +509,8 @@ impl GroupRecord {
         self.moved.remove(&ends.to);
         self.note_answer(ends.to);
         self.note_stranger(ends.to, answer);
-        if by.node.node == ends.to && self.gives_way(book, by) {
-            return Err(NoLink::Silent);
+        if by.node.node == ends.to {
+            self.note_founder(book, by);
         }
         let Some(refusal) = &answer.refusal else {
             if let Err(refusal) = self.compare(book, Some(by), true) {
@@ -650,7 +650,7 @@ impl GroupRecord {
             Refusal::OtherFounders if self.me.is_founded && by.is_some_and(|by| by.is_founded) => {
                 crate::wire::state_limits::of_joined(by.map_or(&[], |by| &by.founders), &self.me.founders)
             }
-            Refusal::OnlyAsked(_) => "it refuses this node".to_owned(),
+            Refusal::OnlyAsked(..) => "it refuses this node".to_owned(),
             Refusal::OtherFounders => {
                 format!(
                     "its configuration file names the founders {}, and the file of this node {}; make them \
@@ -698,7 +698,7 @@ impl GroupRecord {
                 "has a configuration file with other founders, `sessions` or `leases`".to_owned()
             }
             Refusal::Outdated => RUNS_WITH_OLDER.to_owned(),
-            Refusal::Hello(_) | Refusal::OnlyAsked(_) => return,
+            Refusal::Hello(_) | Refusal::OnlyAsked(..) => return,
         };
         let address = crate::wire::address_book::written(*address);
         self.log(from.node, format!("node {} at {address} is refused: it {what}", from.node));
