@@ -9,7 +9,7 @@
 pub use crate::legacy::exports::introduction::*;
 
 use super::protocol::{Hello, Welcome};
-use quorate::id::{EntryId, Incarnation, Index, NodeId, Slot, Term};
+use quorate::id::{EntryId, Incarnation, Index, Members, NodeId, Slot, Term};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use serde::{Deserialize, Serialize};
@@ -111,9 +111,10 @@ pub enum Refusal {
     /// It remembers a later run of this incarnation, or entries that this run no longer has: the data folder
     /// is a copy, or older data was put back.
     Outdated,
-    /// The other node has introduced itself as no member, to learn how the group stands. No other node gets this answer.
+    /// The other node has introduced itself as no member, to learn how the group stands, and whom its roster lists. No other
+    /// node gets this answer.
     #[doc(hidden)]
-    OnlyAsked(Standing),
+    OnlyAsked(Standing, Vec<MemberId>),
 }
 
 /// How a node's group stands, for the decisions which of two groups goes on, and when a copy may vote.
@@ -130,6 +131,10 @@ pub struct Standing {
     pub(crate) reached: Index,
     /// The last entry in the node's log now.
     pub(crate) last: EntryId,
+    /// The slots of the other members.
+    pub(crate) others: Members,
+    /// The slot that was assigned last among these, and the entry that assigned it.
+    pub(crate) newest: Option<(Slot, Index)>,
 }
 
 #[cfg(test)]

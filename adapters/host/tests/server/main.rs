@@ -5,12 +5,15 @@ mod any_input;
 mod cluster;
 mod connections;
 mod copies;
+mod floors;
+mod founding;
 mod groups;
 mod harness;
 mod hybrid;
 mod lanes;
 mod links;
 mod members;
+mod older_copies;
 mod promises;
 mod queues;
 mod signed;
@@ -18,6 +21,7 @@ mod starting;
 mod stopping;
 mod streams;
 mod tls;
+mod trials;
 mod verification;
 
 #[test]

@@ -3,8 +3,11 @@
 //! 1. It takes no part until *every* other member has accepted it: only then does none of them remember that it had more. It
 //!    introduces itself only after its [trial](crate::group::trial).
 //! 2. The members may not know of the last acknowledgements of this node, but one of them has the entries. So the node asks each
-//!    where its log ends, votes only for a log that is as new as all of these, and campaigns only with such a log.
+//!    where its log ends, votes only for a log that is as new as all of these, and campaigns only with such a log. It follows
+//!    no leader of an earlier term than that of the newest entry.
 //! 3. A copy that knows no other member may be from before they joined. So it waits [`ALONE`] for them to connect.
+//! 4. A member that joined after the copy was made may be the only one with an entry. So the answer of a node that has such a member
+//!    counts only once that member has connected, and the copy asks it too.
 
 use super::{Founding, GroupRecord, WARNING};
 use crate::disk::origin::IF_NEWEST;
@@ -69,12 +72,17 @@ impl GroupRecord {
         });
     }
 
+    /// Whether the data folder is a copy that the node has not accepted yet.
+    pub(crate) const fn is_copy(&self) -> bool {
+        self.copied.is_some()
+    }
+
     /// Whether the node must neither introduce itself to a member nor accept one, because the member would record its run.
     pub(crate) fn is_on_trial(&self) -> bool {
         self.copied.as_ref().is_some_and(|it| it.trial.is_some())
     }
 
-    /// How far a node may take part whose log ends with `last`.
+    /// How far a node may take part whose durable log ends with `last`.
     pub(super) fn admit_copy(&mut self, now: Instant, book: &Book, last: EntryId) -> Founding {
         let Some(copied) = &mut self.copied else { return Founding::TakesPart };
         let waited = now.since(*copied.began.get_or_insert(now));
@@ -107,7 +115,7 @@ impl GroupRecord {
             self.to_write.push(Record::CopyAccepted);
             let why = match book.others().next() {
                 Some(_) => {
-                    "is used because every other member has accepted it; if older folders were put back on all nodes, run \
+                    "is used because every other member has accepted it; if older folders were put back on most nodes, run \
                      `quorate recover` on one, or fencing tokens are given twice"
                 }
                 None => {
