@@ -20,9 +20,27 @@ pub trait Sink {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct NoRoom;
 
+impl core::fmt::Display for NoRoom {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.write_str("the encoding does not fit; give the sink more room, or encode a smaller value")
+    }
+}
+
+impl core::error::Error for NoRoom {}
+
 /// The bytes are not the encoding of any value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Malformed;
+
+impl core::fmt::Display for Malformed {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.write_str(
+            "the bytes encode no value of this type; decode them with the program that wrote them",
+        )
+    }
+}
+
+impl core::error::Error for Malformed {}
 
 /// A type whose values have exactly one encoding each.
 ///

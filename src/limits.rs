@@ -306,6 +306,14 @@ pub enum Limit {
     Watched,
 }
 
+impl core::fmt::Display for Limit {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        core::fmt::Display::fmt(&Refused::from(*self), f)
+    }
+}
+
+impl core::error::Error for Limit {}
+
 impl From<Limit> for Refused {
     fn from(limit: Limit) -> Self {
         Self::Full(limit)

@@ -106,6 +106,14 @@ impl<T: Clone, const N: usize> List<T, N> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Overflow;
 
+impl core::fmt::Display for Overflow {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.write_str("the elements do not all fit into the list; give fewer")
+    }
+}
+
+impl core::error::Error for Overflow {}
+
 impl<T, const N: usize> Default for List<T, N> {
     fn default() -> Self {
         Self::new()

@@ -88,12 +88,9 @@ fn check_key(config: &quorate_host::config::council::Config) -> Result<Option<St
     let name = file.display();
     let unchecked =
         |why: &dyn Display| Ok(Some(format!("its key in {name} is not checked: {why}")));
-    // Opening would create it.
-    if !file.is_file() {
-        return unchecked(&"there is no such file");
-    }
-    let public = match Keys::open(&file) {
+    let public = match Keys::load(&file) {
         Ok(keys) => keys.public(),
+        Err(KeysError::Missing(_)) => return unchecked(&"there is no such file"),
         Err(KeysError::Io(error)) => return unchecked(&error),
         Err(error) => return Err(usage(&format_args!("{name}: {error}"))),
     };

@@ -50,11 +50,11 @@ fn configs(folder: &Path) -> Vec<Config> {
     let mut group = String::from("[group]\nid = 9\nwindow = 16\n");
     for (slot, address) in addresses.iter().enumerate() {
         fs::create_dir_all(folder.join(format!("n{slot}"))).unwrap();
-        let key = Keys::open(&folder.join(format!("n{slot}/key"))).unwrap().public();
+        let key = Keys::load_or_create(&folder.join(format!("n{slot}/key"))).unwrap().public();
         write!(group, "[[member]]\nslot = {slot}\naddress = \"{address}\"\nkey = \"{key}\"\n")
             .unwrap();
     }
-    let key = Keys::open(&folder.join("client")).unwrap().public();
+    let key = Keys::load_or_create(&folder.join("client")).unwrap().public();
     write!(group, "[[client]]\nid = 7\nkey = \"{key}\"\n").unwrap();
     let node = |slot: usize| {
         let address = addresses[slot];
@@ -80,7 +80,7 @@ fn greet(to: SocketAddr, hello: impl FnOnce(u64) -> Hello) -> TcpStream {
 
 /// Acquires a lease, and returns how many leases there are.
 fn acquire(folder: &Path, config: &Config, round: u64) -> usize {
-    let keys = Keys::open(&folder.join("client")).unwrap();
+    let keys = Keys::load_or_create(&folder.join("client")).unwrap();
     let mut client = Client::new(config, keys, CLIENT, round * 1_000, PATIENCE).unwrap();
     let name = |of: String| Name::new(&of).unwrap();
     let (scope, holder) = (name(format!("scope{round}")), name("me".to_owned()));
@@ -99,7 +99,7 @@ fn a_client_can_go_on_after_a_request_that_is_too_large() {
     let folder = Folder(std::env::temp_dir().join(format!("quorate-large-{}", std::process::id())));
     let configs = configs(&folder.0);
     let nodes = start(&configs);
-    let keys = Keys::open(&folder.0.join("client")).unwrap();
+    let keys = Keys::load_or_create(&folder.0.join("client")).unwrap();
     let mut client = Client::new(&configs[0], keys, CLIENT, 1, PATIENCE).unwrap();
     let list = |length| Asked::<Command, _>::Read(Query::List { prefix: "x".repeat(length) });
     assert_eq!(client.ask::<Table>(&list(15_900)).unwrap_err(), Failure::Meaningless);
@@ -117,7 +117,8 @@ fn only_a_limited_number_of_clients_with_one_key_share_a_connection() {
     let folder = tempfile::tempdir().unwrap();
     let mut configs = configs(folder.path());
     let keys = |id| {
-        Keys::open(&folder.path().join(if id == STRANGER { "other" } else { "client" })).unwrap()
+        Keys::load_or_create(&folder.path().join(if id == STRANGER { "other" } else { "client" }))
+            .unwrap()
     };
     let last = CLIENT.number() + SHARERS as u64;
     for config in &mut configs {
@@ -174,7 +175,7 @@ fn stopped_nodes_have_released_everything_and_can_restart_in_the_same_process() 
         let scope = configs[0].scope(&configs[0].roll().unwrap());
         let (client, member) = (Speaker::Client(CLIENT), Speaker::Member(Slot::new(2)));
         for (who, key) in [(client, "client"), (member, "n2/key")] {
-            let keys = Keys::open(&folder.0.join(key)).unwrap();
+            let keys = Keys::load_or_create(&folder.0.join(key)).unwrap();
             let hello = |nonce| Hello::sign(&keys, &scope, who, Slot::new(0), nonce);
             idle.push(greet(nodes[0].address(), hello));
         }
@@ -199,7 +200,7 @@ fn a_connection_without_a_valid_proof_is_closed() {
     let node = Node::start(&configs[0], table(), None, Box::new(|_| {})).unwrap();
     let scope = configs[0].scope(&configs[0].roll().unwrap());
     let is_closed = |who, key: &str, to: u8, change: u64| {
-        let keys = Keys::open(&folder.0.join(key)).unwrap();
+        let keys = Keys::load_or_create(&folder.0.join(key)).unwrap();
         let hello = |nonce| Hello::sign(&keys, &scope, who, Slot::new(to), nonce ^ change);
         let mut stream = greet(node.address(), hello);
         stream.set_read_timeout(Some(Duration::from_millis(100))).unwrap();
@@ -228,7 +229,7 @@ fn a_member_can_connect_while_others_flood_the_listener() {
     let configs = configs(&folder.0);
     let mut nodes = vec![start(&configs[0..1]), start(&configs[2..3])];
     let to = nodes[0][0].address();
-    let keys = Keys::open(&folder.0.join("n3/key")).unwrap();
+    let keys = Keys::load_or_create(&folder.0.join("n3/key")).unwrap();
     let scope = configs[3].scope(&configs[3].roll().unwrap());
     let who = Speaker::Member(Slot::new(3));
     let hello = |nonce| Hello::sign(&keys, &scope, who, Slot::new(0), nonce);
@@ -258,7 +259,7 @@ fn a_member_that_floods_the_others_does_not_stop_the_group() {
     let folder = Folder(std::env::temp_dir().join(format!("quorate-flood-{}", std::process::id())));
     let configs = configs(&folder.0);
     let nodes = start(&configs[0..3]);
-    let keys = Keys::open(&folder.0.join("n3/key")).unwrap();
+    let keys = Keys::load_or_create(&folder.0.join("n3/key")).unwrap();
     let roll = configs[3].roll().unwrap();
     let liar = Signer::new(keys, &roll, configs[3].scope(&roll), Slot::new(3)).unwrap();
     let long = Packet::Payload(Digest::new([1; 32]), vec![0; 8 << 20]);
@@ -303,7 +304,7 @@ fn a_wrong_address_or_key_in_one_file_is_named_in_the_logs() {
     let (mut swapped, mut other_key) = (right.clone(), right.clone());
     let address = swapped[1].members[2].address.clone();
     swapped[1].members[2].address = std::mem::replace(&mut swapped[1].members[3].address, address);
-    let unlisted = Keys::open(&folder.0.join("unlisted")).unwrap().public();
+    let unlisted = Keys::load_or_create(&folder.0.join("unlisted")).unwrap().public();
     other_key[1].members[2].key = unlisted.to_string();
     let cases = [
         (swapped, 3, "member 1 takes this member for member 2; correct the address of member 2"),

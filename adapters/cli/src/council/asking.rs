@@ -25,7 +25,7 @@ pub(super) fn client_of(config: &Config, key: &Path) -> Result<(Keys, ClientId),
     if !key.is_file() {
         return Err(refused(&"there is no such file; make it with `quorate council key`"));
     }
-    let keys = Keys::open(key).map_err(|error| refused(&error))?;
+    let keys = Keys::load(key).map_err(|error| refused(&error))?;
     let is_mine = |text: &str| text.parse::<PublicKey>().is_ok_and(|it| it == keys.public());
     let client = config.clients.iter().find(|it| is_mine(&it.key)).ok_or_else(|| {
         refused(&format!(

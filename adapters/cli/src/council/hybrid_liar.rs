@@ -25,7 +25,7 @@ const SOMETIMES: u32 = 5;
 pub(crate) fn start(config: &Config, after: u32) -> Result<PacketRewriter<Command>, Failure> {
     let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
     let council = &config.council;
-    let keys = Keys::open(&council.data.join("key")).map_err(|error| usage(&error))?;
+    let keys = Keys::load(&council.data.join("key")).map_err(|error| usage(&error))?;
     let roll = council.roll().map_err(|error| usage(&error))?;
     let scope = council.scope(&roll);
     let signer = Signer::new(keys, &roll, scope, council.me).map_err(|error| usage(&error))?;

@@ -16,7 +16,7 @@ use std::sync::Arc;
 /// What the member sends in place of each packet. It equivocates after this many correct votes.
 pub(super) fn start(config: &Config, mut after: u32) -> Result<PacketRewriter, Failure> {
     let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
-    let keys = Keys::open(&config.data.join("key")).map_err(|error| usage(&error))?;
+    let keys = Keys::load(&config.data.join("key")).map_err(|error| usage(&error))?;
     let roll = config.roll().map_err(|error| usage(&error))?;
     let scope = config.scope(&roll);
     let signer = Signer::new(keys, &roll, scope, config.me).map_err(|error| usage(&error))?;

@@ -137,8 +137,8 @@ fn show_key(file: &Path) -> Verdict {
         // Creates the folder and syncs it, so that the new file's name is durable.
         RealDisk::open(folder).map_err(|error| refused(&error))?;
     }
-    let keys =
-        Keys::open(file).map_err(|error| refused(&format!("{}: {error}", file.display())))?;
+    let keys = Keys::load_or_create(file)
+        .map_err(|error| refused(&format!("{}: {error}", file.display())))?;
     crate::output::show(&keys.public().to_string())
 }
 

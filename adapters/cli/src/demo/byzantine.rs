@@ -74,14 +74,16 @@ impl Members {
         for (slot, address) in addresses.iter().enumerate() {
             let data = folder.join(format!("member{slot}"));
             fs::create_dir_all(&data).map_err(failed)?;
-            let key = Keys::open(&data.join("key")).map_err(|error| error.to_string())?.public();
+            let key = Keys::load_or_create(&data.join("key"))
+                .map_err(|error| error.to_string())?
+                .public();
             let _ = write!(
                 group,
                 "\n[[member]]\nslot = {slot}\naddress = \"{address}\"\nkey = \"{key}\"\n"
             );
         }
         for client in 0..cast.clients {
-            let key = Keys::open(&folder.join(format!("client{}", client % cast.keys)));
+            let key = Keys::load_or_create(&folder.join(format!("client{}", client % cast.keys)));
             let key = key.map_err(|error| error.to_string())?.public();
             let _ = write!(group, "\n[[client]]\nid = {client}\nkey = \"{key}\"\n");
         }

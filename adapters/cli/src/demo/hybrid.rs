@@ -70,7 +70,7 @@ impl Nodes {
         let public = |path: &Path| {
             let folder = path.parent().unwrap_or(path);
             fs::create_dir_all(folder).map_err(|error| error.to_string())?;
-            Keys::open(path).map(|it| it.public()).map_err(|error| error.to_string())
+            Keys::load_or_create(path).map(|it| it.public()).map_err(|error| error.to_string())
         };
         for node in 0..COUNT {
             let key = public(&folder.join(format!("data{node}/council/key")))?;

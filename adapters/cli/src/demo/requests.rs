@@ -105,7 +105,7 @@ fn measure(clients: u32) -> Result<(), String> {
 
 /// Every client renews a lease of its own again and again.
 fn load(config: &Config, key: &Path, way: &Way) -> Result<Figures, String> {
-    let keys = || Keys::open(key).map_err(|error| error.to_string());
+    let keys = || Keys::load(key).map_err(|error| error.to_string());
     let mut runtime =
         if way.has_pool { Builder::new_multi_thread() } else { Builder::new_current_thread() };
     let runtime = runtime.enable_all().build().map_err(|error| error.to_string())?;

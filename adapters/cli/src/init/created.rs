@@ -37,7 +37,7 @@ impl Created {
     pub(super) fn signing_key(&mut self, file: &Path) -> Result<PublicKey, Failure> {
         self.folders_of(file)?;
         vacant(file)?;
-        let keys = Keys::open(file).map_err(|error| not_written(file, &error))?;
+        let keys = Keys::load_or_create(file).map_err(|error| not_written(file, &error))?;
         self.0.push(file.to_owned());
         Ok(keys.public())
     }

@@ -142,7 +142,8 @@ fn a_byzantine_group_with_certificates_serves_those_whose_certificate_allows_it(
     quorate(&format!("keys {keys} --client sue --role read")).done();
     let sue = folder.join("keys/sue.pem");
     let config = Config::load(&folder.join("member1.toml")).unwrap();
-    let (identity, key) = (Identity::load(&sue, None).unwrap(), Keys::open(&folder.join("client")));
+    let (identity, key) =
+        (Identity::load(&sue, None).unwrap(), Keys::load_or_create(&folder.join("client")));
     let (id, within) = (ClientId::new(7), Duration::from_secs(2));
     let mut client =
         Client::secured(&config, Some(&identity), key.unwrap(), id, 1, within).unwrap();

@@ -281,8 +281,10 @@ fn with_rules_2_only_the_holder_frees_a_critical_lease_and_a_migration_names_its
     assert!(migrate(&listed["token"].to_string(), "50s").done().contains("n0 belongs to bob"));
 
     tokio::runtime::Runtime::new().unwrap().block_on(async {
-        let (config, keys) =
-            (Config::load(file.as_ref()).unwrap().unwrap(), Keys::open(key.as_ref()).unwrap());
+        let (config, keys) = (
+            Config::load(file.as_ref()).unwrap().unwrap(),
+            Keys::load_or_create(key.as_ref()).unwrap(),
+        );
         let handle =
             CriticalHandle::<Custody>::new(&config, keys, Duration::from_secs(50)).unwrap();
         let [door, ann] = ["door", "ann"].map(|it| Name::new(it).unwrap());

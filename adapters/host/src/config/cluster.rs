@@ -73,7 +73,7 @@ impl Config {
     }
 }
 
-fn read(config: config::Config, tables: &File) -> Result<Option<Config>, Wrong> {
+pub(super) fn read(config: config::Config, tables: &File) -> Result<Option<Config>, Wrong> {
     let Some(groups) = &tables.groups else { return Ok(None) };
     if let Some(group) = &tables.consensus_group {
         let what = "a node has either [groups] or [consensus_group]; remove one of the two";

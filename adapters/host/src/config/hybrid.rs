@@ -27,8 +27,8 @@
 use super::council::{Client, Config as CouncilConfig, Member, check_key};
 use super::{Error, File, Source, Tolerance, parse_file, read_address, read_file, unused, wrong};
 use crate::config;
-use crate::signing::PublicKey;
 use crate::signing::words::Names;
+use crate::signing::{Keys, PublicKey};
 use quorate::group::{OPERATOR, client_of};
 use quorate::id::{ClientId, GroupId, Slot};
 use quorate::lease::Name;
@@ -57,6 +57,8 @@ pub struct Config {
     /// The removed members whose tables still have `council` and `key`. They count until this node has learned of the removal.
     pub(crate) removed: Vec<Member>,
     pub(crate) source: Source,
+    /// The node's key, if it is in no file.
+    pub(crate) keys: Option<Keys>,
 }
 
 impl Config {
@@ -118,7 +120,7 @@ fn read_key(key: &toml::Spanned<String>) -> Result<String, config::Wrong> {
     Ok(key.get_ref().clone())
 }
 
-fn read(
+pub(super) fn read(
     mut node: config::Config,
     file: &File,
     source: Source,
@@ -205,7 +207,7 @@ fn read(
             |table| wrong(table, Names(ids).in_line(&error.0)),
         ));
     }
-    Ok(Some(Config { node, council, holders, unused, removed, source }))
+    Ok(Some(Config { node, council, holders, unused, removed, source, keys: None }))
 }
 
 /// The subfolder of the data folder that has the node's log.

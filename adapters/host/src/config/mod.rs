@@ -1,4 +1,4 @@
-//! A node's configuration file.
+//! A node's configuration file. [`GroupSetup`] says the same in code.
 //!
 //! ```toml
 //! [node]
@@ -56,6 +56,7 @@ mod kind;
 pub(crate) mod member_keys;
 mod server;
 pub mod settings;
+mod setup;
 mod source;
 mod tolerance;
 pub(crate) mod unused;
@@ -64,6 +65,7 @@ pub(crate) mod values;
 pub use address::{address, check_address};
 pub use kind::is_of_council;
 pub use server::ServerConfig;
+pub use setup::{GroupSetup, NodeSetup};
 pub(crate) use source::Source;
 pub(crate) use tolerance::Tolerance;
 
@@ -190,7 +192,9 @@ impl Config {
     /// As [`load`](Config::load).
     pub fn parse(file: &str, text: &str, folder: &Path) -> Result<Self, Error> {
         let text = tidy(text);
-        let config = read(&text, folder).map_err(|wrong| wrong.located(file, &text))?;
+        let config = parse_file(&text)
+            .and_then(|it| read(&it, folder))
+            .map_err(|wrong| wrong.located(file, &text))?;
         Source::new(file, &text, folder).remember(&config.node);
         Ok(config)
     }
@@ -305,7 +309,7 @@ struct NodeTable {
     data: Spanned<PathBuf>,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MemberTable {
     #[serde(deserialize_with = "values::placed")]
@@ -320,7 +324,7 @@ pub(crate) struct MemberTable {
     pub(crate) removed: bool,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ClientTable {
     #[serde(deserialize_with = "values::placed")]
@@ -330,7 +334,7 @@ pub(crate) struct ClientTable {
     pub(crate) holder: Option<Spanned<String>>,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct GroupTable {
     pub(crate) tolerates: Option<Spanned<String>>,
@@ -384,10 +388,9 @@ pub(crate) fn parse_file(text: &str) -> Result<File, Wrong> {
     })
 }
 
-fn read(text: &str, folder: &Path) -> Result<Config, Wrong> {
-    let file = parse_file(text)?;
+fn read(file: &File, folder: &Path) -> Result<Config, Wrong> {
     read_drift(file.lease.as_ref())?;
-    let members = read_members(&file)?;
+    let members = read_members(file)?;
     let node = read_node(&file.node, &members, folder)?;
     let group = read_group(file.consensus_group.as_ref(), members.len())?;
     Ok(Config { node, members, group })
@@ -409,7 +412,10 @@ pub(crate) fn divergence_in(text: &str) -> Result<Option<u64>, Wrong> {
 
 /// The values of `sessions` and `leases`.
 pub(crate) fn state_limits_in(text: &str) -> Result<StateLimits, Wrong> {
-    let file = parse_file(text)?;
+    read_state_limits(&parse_file(text)?)
+}
+
+fn read_state_limits(file: &File) -> Result<StateLimits, Wrong> {
     let Some(group) = file.consensus_group.as_ref().map(Spanned::get_ref) else {
         return Ok(StateLimits::default());
     };

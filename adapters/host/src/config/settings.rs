@@ -5,6 +5,7 @@ use crate::clock::Pulse;
 use crate::config;
 use crate::disk::folder::StateLimits;
 use crate::service::rules::Policy;
+use crate::signing::Keys;
 use crate::tls::Identity;
 use quorate::group::degraded;
 use quorate::id::{GroupId, NodeId};
@@ -19,6 +20,8 @@ pub struct Settings {
     pub degraded: degraded::Config,
     /// The certificate of the node: the table `[tls]`. None: connections are neither encrypted nor authenticated.
     pub identity: Option<Identity>,
+    /// The key of a member that signs. None: the node reads the file `key` in the folder of its council.
+    pub keys: Option<Keys>,
     /// How much the group's state may hold: `sessions` and `leases`.
     pub state: StateLimits,
     /// When the node agrees to raise the [rules number](crate::service::rules). No file says this. A group with limits of its

@@ -26,6 +26,11 @@ impl Source {
         Self { name: name.to_owned(), text: text.to_owned(), folder: folder.to_owned() }
     }
 
+    /// Stands for a configuration that no file has given.
+    pub(super) fn none() -> Self {
+        Self::new("", "", Path::new(""))
+    }
+
     pub(super) fn remember(self, node: &NodeConfig) {
         let mut read = READ.lock().unwrap_or_else(PoisonError::into_inner);
         read.retain(|it| it.0.data != node.data);
@@ -47,6 +52,9 @@ impl Source {
     /// These settings, and the file's `[tls]` and `max_divergence_duration_ms` where they have the default.
     pub(crate) fn complete(&self, mut settings: Settings) -> Result<Settings, Error> {
         let Self { name, text, folder } = self;
+        if text.is_empty() {
+            return Ok(settings);
+        }
         let located = |wrong: Wrong| wrong.located(name, text);
         if settings.identity.is_none() {
             settings.identity = identity_in(text, folder).map_err(located)?;

@@ -14,8 +14,9 @@ use super::kind::raft::RaftNode;
 use super::{ConnectionId, Io, Listener, Output, Phase, Server};
 use crate::client::session::KnownGroup;
 use crate::clock::Pulse;
+use crate::config::council::ConfigError;
 use crate::config::settings::Settings;
-use crate::config::{self, Config, ServerConfig};
+use crate::config::{self, Config, GroupSetup, ServerConfig};
 use crate::disk::{self, log::Options};
 use crate::group::cluster::admission::Admission;
 use crate::group::council::{self, Beginning};
@@ -105,6 +106,15 @@ impl Contact {
         Self { nodes, group, identity, known: KnownGroup::default(), hybrid: None, council: None }
     }
 
+    /// What a client needs that runs in no node.
+    ///
+    /// # Errors
+    /// [`ConfigError`], if no node could start with these settings.
+    pub fn of_group(group: &GroupSetup, identity: Option<Identity>) -> Result<Self, ConfigError> {
+        let (nodes, id, hybrid) = group.for_clients()?;
+        Ok(Self { hybrid, ..Self::new(nodes, id, identity) })
+    }
+
     fn of(book: &Book, group: GroupId, identity: Option<Identity>) -> Self {
         let others = book.others().map(|(_, entry)| entry.address.clone());
         Self::new(std::iter::once(written(book.address())).chain(others).collect(), group, identity)
@@ -176,7 +186,7 @@ impl<S: Service, P: Platform> Builder<S, P> {
         })
     }
 
-    /// A member of a group with PBFT alone. Of the settings it uses the identity, the policy for the rules number, the pulse and
+    /// A member of a group with PBFT alone. Of the settings it uses the identity, the keys, the policy for the rules number, the pulse and
     /// `accept_copy`.
     #[must_use]
     pub fn council(config: config::council::Config, settings: Settings, state: S) -> Self {
@@ -362,7 +372,8 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
 ) -> Opened {
     choices.check(true, false)?;
     let settings = config.complete(settings).map_err(StartError::Hybrid)?;
-    let config = if choices.merge.is_some() { config } else { config.without_merging() };
+    let mut config = if choices.merge.is_some() { config } else { config.without_merging() };
+    config.keys.clone_from(&settings.keys);
     let opened = start::hybrid::open_on(
         platform,
         &config,
@@ -448,7 +459,14 @@ fn council<S: Service, P: Platform>(
     choices.check(false, false)?;
     let (data, identity) = (&config.data, settings.identity.as_ref());
     let records = (settings.accept_copy, Outbox::Queue(Vec::new()));
-    let opened = start::council::open_after(platform, config, Beginning::default(), records, state);
+    let opened = start::council::open_after(
+        platform,
+        config,
+        Beginning::default(),
+        records,
+        settings.keys.clone(),
+        state,
+    );
     let (member, store) = opened.map_err(StartError::Council)?;
     let member = member.with_rules_policy(settings.rules).with_probe(data.clone());
     identity.inspect(|it| it.watch(config.group, None));

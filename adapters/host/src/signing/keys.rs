@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use zeroize::Zeroizing;
 
@@ -16,7 +16,27 @@ use zeroize::Zeroizing;
 const SEED: usize = 32;
 
 /// A private key. It is wiped from memory when it is dropped.
+///
+/// ```
+/// use quorate_host::signing::Keys;
+///
+/// # let folder = tempfile::tempdir()?;
+/// # let file = folder.path().join("ann.key");
+/// assert!(Keys::load(&file).is_err());
+/// let public = Keys::load_or_create(&file)?.public();
+/// assert_eq!(Keys::load(&file)?.public(), public);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone)]
 pub struct Keys(Zeroizing<SigningKey>);
+
+impl PartialEq for Keys {
+    fn eq(&self, other: &Self) -> bool {
+        self.public() == other.public()
+    }
+}
+
+impl Eq for Keys {}
 
 impl fmt::Debug for Keys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -31,20 +51,39 @@ impl Keys {
         Self(Zeroizing::new(SigningKey::from_bytes(seed)))
     }
 
-    /// Reads the seed of a key from a file: 32 bytes. If there is no such file, creates one from the operating
-    /// system's randomness. Never changes an existing file.
+    /// Reads the seed of a key from a file: 32 bytes. It never creates one, because no group would know a new key.
     ///
     /// A file to which all users have access is refused. If only its group has, as when Kubernetes mounts a secret, a
     /// warning is logged.
     ///
     /// # Errors
-    /// [`KeysError`]. No incomplete seed is left under this name.
-    pub fn open(path: &Path) -> Result<Self, KeysError> {
+    /// [`KeysError`].
+    pub fn load(path: &Path) -> Result<Self, KeysError> {
         match repeat(|| File::open(path)) {
             Ok(file) => Self::read(&file).inspect(|_| warn_if_shared(path)),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Self::make(path),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                Err(KeysError::Missing(path.to_owned()))
+            }
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Like [`load`](Self::load). If there is no such file, creates one from the operating system's randomness. Never changes an
+    /// existing file.
+    ///
+    /// # Errors
+    /// [`KeysError`]. No incomplete seed is left under this name.
+    pub fn load_or_create(path: &Path) -> Result<Self, KeysError> {
+        match Self::load(path) {
+            Err(KeysError::Missing(_)) => Self::make(path),
+            loaded => loaded,
+        }
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "it creates a missing key; use `load`, or `load_or_create`")]
+    pub fn open(path: &Path) -> Result<Self, KeysError> {
+        Self::load_or_create(path)
     }
 
     fn read(file: &File) -> Result<Self, KeysError> {
@@ -165,6 +204,8 @@ pub enum KeysError {
     NotAKey,
     /// The disk failed or is full.
     Io(io::Error),
+    /// There is no such file.
+    Missing(PathBuf),
 }
 
 impl From<io::Error> for KeysError {
@@ -182,6 +223,10 @@ impl fmt::Display for KeysError {
             Self::Damaged => "the key's seed has not 32 bytes; restore the file from a backup",
             Self::NoRandomness => "the operating system has no randomness to create a key from",
             Self::NotAKey => "a public key has 64 hexadecimal digits",
+            Self::Missing(file) => {
+                let advice = "put the key back, or make a new one with `quorate council key`";
+                return write!(f, "there is no file {}; {advice}", file.display());
+            }
             Self::Io(error) => return write!(f, "the key's seed: {error}"),
         })
     }
@@ -199,10 +244,14 @@ mod tests {
         let path = folder.path().join("key");
         let torn = format!("key.{}.tmp", std::process::id());
         fs::write(folder.path().join(torn), b"half a see").unwrap();
-        let made = Keys::open(&path).unwrap().public();
-        assert_eq!(Keys::open(&path).unwrap().public(), made, "it is the same after a restart");
+        let made = Keys::load_or_create(&path).unwrap().public();
+        assert_eq!(
+            Keys::load_or_create(&path).unwrap().public(),
+            made,
+            "it is the same after a restart"
+        );
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1, "and nothing lies about");
-        let other = Keys::open(&folder.path().join("other")).unwrap().public();
+        let other = Keys::load_or_create(&folder.path().join("other")).unwrap().public();
         assert_ne!(made, other);
         #[cfg(unix)]
         {
@@ -211,11 +260,14 @@ mod tests {
             assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
             for shared in [0o440, 0o640, 0o660] {
                 mode(shared);
-                assert_eq!(Keys::open(&path).unwrap().public(), made, "{shared:o}");
+                assert_eq!(Keys::load_or_create(&path).unwrap().public(), made, "{shared:o}");
             }
             for exposed in [0o644, 0o604, 0o602] {
                 mode(exposed);
-                assert!(matches!(Keys::open(&path), Err(KeysError::Exposed)), "{exposed:o}");
+                assert!(
+                    matches!(Keys::load_or_create(&path), Err(KeysError::Exposed)),
+                    "{exposed:o}"
+                );
             }
         }
     }
@@ -228,7 +280,7 @@ mod tests {
             let mut file = for_the_owner().write(true).create(true).open(&path).unwrap();
             file.set_len(0).unwrap();
             file.write_all(&vec![1; length]).unwrap();
-            assert!(matches!(Keys::open(&path), Err(KeysError::Damaged)), "{length}");
+            assert!(matches!(Keys::load_or_create(&path), Err(KeysError::Damaged)), "{length}");
             assert_eq!(fs::read(&path).unwrap().len(), length);
         }
     }

@@ -71,6 +71,7 @@ pub(crate) mod queues;
 mod roll;
 mod share;
 mod signer;
+pub(crate) mod speed;
 mod validity;
 mod vault;
 mod verifier;

@@ -40,7 +40,7 @@ pub fn open<S: Service>(config: &Config, state: S) -> Result<(Member<S>, Store),
     open_with(config, &Settings::default(), state)
 }
 
-/// Like [`open`], with [`Settings::accept_copy`].
+/// Like [`open`], with [`Settings::accept_copy`] and [`Settings::keys`].
 ///
 /// # Errors
 /// As [`open`].
@@ -50,7 +50,14 @@ pub fn open_with<S: Service>(
     state: S,
 ) -> Result<(Member<S>, Store), OpenError> {
     let records = Outbox::Folder(config.data.clone());
-    open_after(&Os, config, Beginning::default(), (settings.accept_copy, records), state)
+    open_after(
+        &Os,
+        config,
+        Beginning::default(),
+        (settings.accept_copy, records),
+        settings.keys.clone(),
+        state,
+    )
 }
 
 /// Like [`open`], on any platform, for a council that may continue another one.
@@ -59,6 +66,7 @@ pub(crate) fn open_after<S: Service, P: Platform>(
     config: &Config,
     beginning: Beginning,
     (accept_copy, records): (bool, Outbox),
+    keys: Option<Keys>,
     state: S,
 ) -> Result<(Member<S>, Store<P::Disk>), OpenError> {
     let data = &config.data;
@@ -69,7 +77,9 @@ pub(crate) fn open_after<S: Service, P: Platform>(
     if platform.check_copy(data, accept_copy) {
         return Err(OpenError::Copied(data.clone()));
     }
-    let keys = platform.keys(&data.join("key")).map_err(OpenError::Keys)?;
+    platform.check_signatures();
+    let keys =
+        keys.map_or_else(|| platform.keys(&data.join("key")), Ok).map_err(OpenError::Keys)?;
     let folder = match beginning.generation {
         0 => data.clone(),
         generation => data.join(generation.to_string()),

@@ -5,7 +5,7 @@ use crate::clock::random;
 use crate::disk::folder::{self, Folder, Identity, Lock};
 use crate::disk::transient::repeat;
 use crate::disk::{self, Disk, RealDisk, origin};
-use crate::signing::{Keys, KeysError};
+use crate::signing::{Keys, KeysError, speed};
 use quorate::limits::Limits;
 use std::fs::{File, TryLockError};
 use std::io;
@@ -38,7 +38,7 @@ pub trait Platform: Clone + Send + Sync + 'static {
     /// Reads a member's keys.
     ///
     /// # Errors
-    /// As [`Keys::open`].
+    /// As [`Keys::load`].
     fn keys(&self, file: &Path) -> Result<Keys, KeysError>;
 
     /// The socket addresses for `HOST:PORT`.
@@ -73,6 +73,10 @@ pub trait Platform: Clone + Send + Sync + 'static {
         usual
     }
 
+    /// Called before a member starts that signs. The operating system warns if signatures are slow.
+    #[doc(hidden)]
+    fn check_signatures(&self) {}
+
     /// Keeps other processes out of a council's data folder.
     #[doc(hidden)]
     fn lock(&self, _folder: &Path) -> Result<Option<Lock>, String> {
@@ -100,7 +104,7 @@ impl Platform for Os {
     }
 
     fn keys(&self, file: &Path) -> Result<Keys, KeysError> {
-        Keys::open(file)
+        Keys::load(file)
     }
 
     fn resolve(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
@@ -109,6 +113,12 @@ impl Platform for Os {
 
     fn random(&self) -> u64 {
         random()
+    }
+
+    fn check_signatures(&self) {
+        if cfg!(debug_assertions) {
+            speed::warn_if_slow();
+        }
     }
 
     fn check_copy(&self, folder: &Path, accept: bool) -> bool {

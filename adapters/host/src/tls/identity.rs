@@ -42,6 +42,14 @@ impl std::error::Error for Error {}
 ///
 /// If the files are replaced, new connections use the new ones. So certificates can be renewed while everything runs. Files
 /// that others would refuse never replace those that they accept.
+///
+/// ```no_run
+/// use quorate_host::tls::Identity;
+///
+/// let from_files = Identity::load("keys/node-1.pem".as_ref(), None)?;
+/// let from_secrets = Identity::from_pem(std::env::var("NODE_PEM")?, std::env::var("AUTHORITY_PEM")?)?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone)]
 pub struct Identity {
     files: Arc<Files>,
@@ -54,6 +62,8 @@ type Node = (GroupId, Option<NodeId>);
 struct Files {
     identity: PathBuf,
     authority: PathBuf,
+    /// Whether the paths only name texts that a program has given.
+    is_in_memory: bool,
     /// Empty for a client.
     node: OnceLock<Node>,
     loaded: Mutex<Arc<Loaded>>,
@@ -90,7 +100,10 @@ impl fmt::Debug for Identity {
 impl PartialEq for Identity {
     fn eq(&self, other: &Self) -> bool {
         let paths = |it: &Self| [it.files.identity.clone(), it.files.authority.clone()];
-        paths(self) == paths(other) && self.allows_plain == other.allows_plain
+        let texts = |it: &Self| it.files.is_in_memory.then(|| it.files.loaded().digests);
+        paths(self) == paths(other)
+            && texts(self) == texts(other)
+            && self.allows_plain == other.allows_plain
     }
 }
 
@@ -106,12 +119,35 @@ impl Identity {
     pub fn load(identity: &Path, authority: Option<&Path>) -> Result<Self, Error> {
         let beside = || identity.with_file_name("authority.pem");
         let authority = authority.map_or_else(beside, Path::to_owned);
-        let loaded = Mutex::new(Arc::new(Texts::read(identity, &authority)?.load()?));
+        let loaded = Texts::read(identity, &authority)?.load()?;
         warn_if_shared(identity);
-        let looking = Mutex::new(Looking { at: Instant::now(), refusal: Warning::default() });
-        let (identity, node) = (identity.to_owned(), OnceLock::new());
-        let files = Arc::new(Files { identity, authority, node, loaded, looking });
-        Ok(Self { files, allows_plain: false })
+        Ok(Self::new((identity, &authority), loaded, false))
+    }
+
+    /// Like [`load`](Self::load), with the content of the two files. Such an identity stays as it is, so start the node again
+    /// to renew its certificate.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub fn from_pem(
+        identity: impl AsRef<[u8]>,
+        authority: impl AsRef<[u8]>,
+    ) -> Result<Self, Error> {
+        let names = (Path::new("the text of the identity"), Path::new("the text of the authority"));
+        let loaded = Texts::given(names, identity.as_ref(), authority.as_ref()).load()?;
+        Ok(Self::new(names, loaded, true))
+    }
+
+    fn new((identity, authority): (&Path, &Path), loaded: Loaded, is_in_memory: bool) -> Self {
+        let files = Files {
+            identity: identity.to_owned(),
+            authority: authority.to_owned(),
+            is_in_memory,
+            node: OnceLock::new(),
+            loaded: Mutex::new(Arc::new(loaded)),
+            looking: Mutex::new(Looking { at: Instant::now(), refusal: Warning::default() }),
+        };
+        Self { files: Arc::new(files), allows_plain: false }
     }
 
     /// The same, for a group whose members get TLS one after the other: connections without it are accepted too, and used to
@@ -224,7 +260,7 @@ impl Files {
     /// Reads the files again. What was refused is tried again too: a mode or a clock may have been corrected since.
     fn look(&self) {
         let Ok(mut looking) = self.looking.try_lock() else { return };
-        if looking.at.elapsed() >= LOOK {
+        if !self.is_in_memory && looking.at.elapsed() >= LOOK {
             looking.at = Instant::now();
             let refused = self.replace().err();
             let line = |error| format!("the former certificate stays in use: {error}");

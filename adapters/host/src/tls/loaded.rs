@@ -35,6 +35,12 @@ impl<'a> Texts<'a> {
         Ok(Self { identity, authority: (authority, read_file(authority)?) })
     }
 
+    /// Texts that are in no file. Messages call them by these names.
+    pub(super) fn given(names: (&'a Path, &'a Path), identity: &[u8], authority: &[u8]) -> Self {
+        let plain = |text| crate::text::plain(text).into_owned();
+        Self { identity: (names.0, plain(identity)), authority: (names.1, plain(authority)) }
+    }
+
     pub(super) fn digests(&self) -> [blake3::Hash; 2] {
         [blake3::hash(&self.identity.1), blake3::hash(&self.authority.1)]
     }

@@ -60,14 +60,14 @@ pub(crate) fn text(folder: &Path, slot: u8) -> String {
     );
     for slot in 0..4_u8 {
         std::fs::create_dir_all(folder.join(format!("n{slot}"))).unwrap();
-        let key = Keys::open(&folder.join(format!("n{slot}/key"))).unwrap().public();
+        let key = Keys::load_or_create(&folder.join(format!("n{slot}/key"))).unwrap().public();
         let _ = write!(
             text,
             "[[member]]\nslot = {slot}\naddress = \"127.0.0.1:{}\"\nkey = \"{key}\"\n",
             4_000 + u16::from(slot)
         );
     }
-    let key = Keys::open(&folder.join("client")).unwrap().public();
+    let key = Keys::load_or_create(&folder.join("client")).unwrap().public();
     let _ = write!(text, "[[client]]\nid = 7\nkey = \"{key}\"\n");
     text
 }
@@ -84,7 +84,7 @@ fn lease_of(scope: u64) -> Asked<Command, Query> {
 impl World {
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let client = Keys::open(&folder.path().join("client")).unwrap();
+        let client = Keys::load_or_create(&folder.path().join("client")).unwrap();
         let config = |slot| Config::parse(&text(folder.path(), slot), folder.path()).unwrap();
         let mut world = Self {
             configs: (0..4).map(config).collect(),
@@ -254,7 +254,7 @@ impl World {
 
     /// A program that uses the client's key, and counts its requests from `first`.
     fn caller(&self, first: u64, seed: u64) -> Caller {
-        let keys = Keys::open(&self._folder.path().join("client")).unwrap();
+        let keys = Keys::load_or_create(&self._folder.path().join("client")).unwrap();
         let give_up = Span::secs(20);
         Caller::new(&self.config(0), Arc::new(keys), CLIENT, first, give_up, seed).unwrap()
     }
@@ -634,7 +634,7 @@ fn a_group_continues_after_the_keys_of_its_clients_have_changed() {
     let mut world = World::new();
     (1..=5).for_each(|scope| _ = world.acquire(scope));
     (0..4).for_each(|slot| world.crash(slot));
-    world.client = Keys::open(&world._folder.path().join("another")).unwrap();
+    world.client = Keys::load_or_create(&world._folder.path().join("another")).unwrap();
     let key = world.client.public().to_string();
     world.configs.iter_mut().for_each(|it| it.clients[0].key.clone_from(&key));
     (0..4).for_each(|slot| world.start(slot));
@@ -650,7 +650,7 @@ fn a_member_accepts_a_missed_request_of_a_removed_client_if_others_vouch_for_it(
     world.crash(3);
     (1..=5).for_each(|scope| _ = world.acquire(scope));
     (0..3).for_each(|slot| world.crash(slot));
-    world.client = Keys::open(&world._folder.path().join("another")).unwrap();
+    world.client = Keys::load_or_create(&world._folder.path().join("another")).unwrap();
     let key = world.client.public().to_string();
     world.configs.iter_mut().for_each(|it| it.clients[0].key.clone_from(&key));
     for slot in [0, 1, 3] {
@@ -860,7 +860,7 @@ fn a_wrong_state_on_the_disk_is_not_used_after_a_restart() {
 fn liar(world: &World, slot: u8) -> Signer {
     let config = world.config(slot);
     let roll = config.roll().unwrap();
-    let keys = Keys::open(&config.data.join("key")).unwrap();
+    let keys = Keys::load_or_create(&config.data.join("key")).unwrap();
     Signer::new(keys, &roll, config.scope(&roll), Slot::new(slot)).unwrap()
 }
 
@@ -1296,7 +1296,7 @@ fn replace(world: &mut World, slot: u8) {
     let data = world.config(slot).data;
     std::fs::remove_dir_all(&data).unwrap();
     std::fs::create_dir(&data).unwrap();
-    let key = Keys::open(&data.join("key")).unwrap().public().to_string();
+    let key = Keys::load_or_create(&data.join("key")).unwrap().public().to_string();
     for config in &mut world.configs {
         config.members[usize::from(slot)].key.clone_from(&key);
     }
@@ -1385,7 +1385,7 @@ fn requests_that_arrive_together_share_a_position_and_a_forged_reply_counts_for_
         world.start(slot);
     }
     world.settle();
-    let keys = Arc::new(Keys::open(&world._folder.path().join("client")).unwrap());
+    let keys = Arc::new(Keys::load_or_create(&world._folder.path().join("client")).unwrap());
     let first = Caller::start(&world.config(0), keys, CLIENT, Span::secs(10)).unwrap();
     let mut callers = [7, 8, 9].map(|id| first.another(ClientId::new(id)));
     let read = Asked::<Command, _>::Read(Query::List { prefix: String::new() }).to_bytes().unwrap();

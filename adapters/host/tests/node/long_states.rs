@@ -75,14 +75,15 @@ impl World {
         let mut group = String::from("[group]\nid = 9\nwindow = 16\n");
         for slot in 0..4 {
             std::fs::create_dir(folder.path().join(format!("n{slot}"))).unwrap();
-            let key = Keys::open(&folder.path().join(format!("n{slot}/key"))).unwrap().public();
+            let key =
+                Keys::load_or_create(&folder.path().join(format!("n{slot}/key"))).unwrap().public();
             write!(
                 group,
                 "[[member]]\nslot = {slot}\naddress = \"127.0.0.1:400{slot}\"\nkey = \"{key}\"\n"
             )
             .unwrap();
         }
-        let keys = Keys::open(&folder.path().join("client")).unwrap();
+        let keys = Keys::load_or_create(&folder.path().join("client")).unwrap();
         write!(group, "[[client]]\nid = 7\nkey = \"{}\"\n", keys.public()).unwrap();
         let config = |slot| {
             let node =

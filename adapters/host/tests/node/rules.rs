@@ -199,7 +199,8 @@ impl Council {
 
     /// A request with the client's signature.
     fn signed(&mut self, client: ClientId, command: Command) -> Request {
-        let (config, keys) = (&self.configs[0], Keys::open(&self.folder.path().join("client")));
+        let (config, keys) =
+            (&self.configs[0], Keys::load_or_create(&self.folder.path().join("client")));
         let scope = config.scope(&config.roll().unwrap());
         self.sequence += 1;
         Request::sign(&keys.unwrap(), &scope, client, self.sequence, &asked(command)).unwrap()
@@ -485,7 +486,7 @@ fn unanswered_of_most_clients(council: &mut Council, policy: Policy) -> usize {
     council.configs.iter_mut().for_each(|it| it.clients.clone_from(&clients));
     (0..4).for_each(|slot| council.start(slot, policy));
     council.pass(300);
-    let keys = Keys::open(&council.folder.path().join("client")).unwrap();
+    let keys = Keys::load_or_create(&council.folder.path().join("client")).unwrap();
     let scope = council.configs[0].scope(&council.configs[0].roll().unwrap());
     let (ids, command) = (|| clients.iter().map(|it| ClientId::new(it.id)), asked(acquire(1)));
     for (id, nth) in ids().zip(1..) {
@@ -523,7 +524,7 @@ fn the_raise_takes_no_place_of_a_listed_client() {
 fn a_raise_inside_a_critical_command_is_refused() {
     let council = Council::new([Keep; 4], |_, _, _| false);
     let config = &council.configs[0];
-    let keys = Keys::open(&council.folder.path().join("client")).unwrap();
+    let keys = Keys::load_or_create(&council.folder.path().join("client")).unwrap();
     let scope = config.scope(&config.roll().unwrap());
     let is_taken = |decree: Decree<Command>| {
         let bytes = Asked::<_, ()>::Command(decree).to_bytes().unwrap();

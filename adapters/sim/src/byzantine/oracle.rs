@@ -37,6 +37,8 @@ impl fmt::Display for Broken {
     }
 }
 
+impl std::error::Error for Broken {}
+
 pub(super) type Verdict = Result<(), Broken>;
 
 pub(super) fn broken(promise: &'static str, what: String) -> Verdict {

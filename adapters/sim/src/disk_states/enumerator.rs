@@ -131,6 +131,8 @@ impl fmt::Display for Failure {
     }
 }
 
+impl std::error::Error for Failure {}
+
 /// Visits folders, and counts them.
 #[derive(Debug)]
 pub struct Enumerator {

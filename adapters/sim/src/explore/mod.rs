@@ -79,3 +79,5 @@ impl fmt::Display for Broken {
         write!(f, "{}: {}", self.law, self.how)
     }
 }
+
+impl std::error::Error for Broken {}

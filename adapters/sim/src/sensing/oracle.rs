@@ -19,6 +19,8 @@ impl fmt::Display for Broken {
     }
 }
 
+impl std::error::Error for Broken {}
+
 /// What one node believes about another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Thought {

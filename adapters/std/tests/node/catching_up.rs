@@ -68,7 +68,7 @@ fn await_epoch(config: &Config, earliest: u32) -> u32 {
 /// How long after its start the member takes part again, and how many epochs it has missed.
 fn time_to_catch_up(migrations: u64) -> (Duration, u32) {
     let folder = tempfile::tempdir().unwrap();
-    let keys = || Keys::open(&folder.path().join("client")).unwrap();
+    let keys = || Keys::load_or_create(&folder.path().join("client")).unwrap();
     let (mut configs, ids) = (configs(folder.path()), FIRST..FIRST + CLIENTS);
     for config in &mut configs {
         config

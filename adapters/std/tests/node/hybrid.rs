@@ -27,14 +27,14 @@ pub(crate) fn configs(folder: &Path) -> Vec<Config> {
     for id in 1..=4 {
         let (address, council) = (addresses[id - 1], addresses[id + 3]);
         fs::create_dir_all(folder.join(format!("{id}/council"))).unwrap();
-        let key = Keys::open(&folder.join(format!("{id}/council/key"))).unwrap().public();
+        let key = Keys::load_or_create(&folder.join(format!("{id}/council/key"))).unwrap().public();
         write!(
             group,
             "[[member]]\nid = {id}\naddress = \"{address}\"\ncouncil = \"{council}\"\nkey = \"{key}\"\n"
         )
         .unwrap();
     }
-    let key = Keys::open(&folder.join("client")).unwrap().public();
+    let key = Keys::load_or_create(&folder.join("client")).unwrap().public();
     write!(group, "[[client]]\nid = 7\nkey = \"{key}\"\nholder = \"ann\"\n").unwrap();
     let node = |id: usize| {
         let address = addresses[id - 1];
@@ -75,7 +75,7 @@ fn normal_and_critical_commands_reach_one_state_and_outlive_restarts() {
     let mut nodes: Vec<_> = configs.iter().map(start).collect();
     let addresses: Vec<_> = configs[0].node.members.iter().map(|it| it.address.clone()).collect();
     let mut normal = Client::<Table>::new(&addresses, GroupId::new(9), PATIENCE).unwrap();
-    let keys = Keys::open(&folder.path().join("client")).unwrap();
+    let keys = Keys::load_or_create(&folder.path().join("client")).unwrap();
     let mut client =
         Critical::new(&configs[1].council, keys, ClientId::new(7), 1, PATIENCE).unwrap();
 

@@ -67,7 +67,7 @@ fn end(node: Node) {
 
 /// A function that sets the size by a critical command, and returns the size before.
 fn resizer(folder: &Path, config: &Config) -> impl FnMut(u64) -> u64 + use<> {
-    let keys = Keys::open(&folder.join("client")).unwrap();
+    let keys = Keys::load_or_create(&folder.join("client")).unwrap();
     let mut client = Client::new(&config.council, keys, ClientId::new(7), 1, PATIENCE).unwrap();
     move |size| match client.ask::<Rules<Size>>(&Asked::Command(Decree::Critical(size))).unwrap().1
     {

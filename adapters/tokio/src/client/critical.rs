@@ -57,7 +57,7 @@ pub(crate) const CRITICAL_WITHIN: Duration = Duration::from_secs(30);
 /// let normal = node.handle();
 /// println!("{:?}", normal.propose(acquire("door")?).await?);
 /// // The key of a [[client]] in the configuration.
-/// let critical = node.critical(Keys::open(Path::new("ann.key"))?)?;
+/// let critical = node.critical(Keys::load(Path::new("ann.key"))?)?;
 /// println!("{:?}", critical.propose(acquire("safe")?).await?);
 ///
 /// node.shutdown().await?;

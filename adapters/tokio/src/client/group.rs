@@ -2,15 +2,17 @@
 
 use crate::client::council;
 use crate::client::critical::{CRITICAL_WITHIN, CriticalHandle};
-use crate::client::handle::Handle;
+use crate::client::handle::{Handle, WITHIN};
 use quorate::time::Span;
 use quorate_host::client::NoAnswer;
 use quorate_host::client::guarantee::{Guarantee, Read};
 use quorate_host::client::session::Failure;
 use quorate_host::clock::Clock;
+use quorate_host::config::GroupSetup;
 use quorate_host::server::Contact;
 use quorate_host::service::application::{Application, Class, Command, Hosted};
 use quorate_host::signing::Keys;
+use quorate_host::tls::Identity;
 use std::fmt;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -66,6 +68,18 @@ fn failure(why: NoAnswer) -> Failure {
 impl<A: Application> Group<A> {
     pub(crate) const fn new(contact: Contact, normal: Handle<Hosted<A>>) -> Self {
         Self { contact, normal, signed: None, within: None }
+    }
+
+    /// A handle for a program that runs no node; a node has [its own](crate::Node::group). With an identity the connections use TLS.
+    /// This function sends nothing.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if no group can have this setup.
+    pub fn connect(group: &GroupSetup, identity: Option<Identity>) -> Result<Self, Failure> {
+        let contact = Contact::of_group(group, identity).map_err(|it| Failure::Refused(it.0))?;
+        let (identity, known) = (contact.identity.clone(), contact.known.clone());
+        let normal = Handle::sharing(&contact.nodes, contact.group, WITHIN, identity, known)?;
+        Ok(Self::new(contact, normal))
     }
 
     /// A clone that signs with the key of a client. Where members may lie, critical commands and signed reads need one.

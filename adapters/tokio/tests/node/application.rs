@@ -131,7 +131,8 @@ async fn a_hybrid_group_applies_a_critical_command_only_if_pbft_has_ordered_it()
     let forged = nodes[0].handle().within(LONG).propose(forged).await.unwrap().own();
     assert!(forged.unwrap_err().contains("has arrived as a normal one"));
 
-    let group = unsigned.signed_by(Keys::open(&folder.path().join("client")).unwrap()).unwrap();
+    let group =
+        unsigned.signed_by(Keys::load_or_create(&folder.path().join("client")).unwrap()).unwrap();
     assert_eq!(group.propose(Command::Deliver(5)).await, Ok(5));
     assert_eq!(group.read((), Guarantee::Signed).await.unwrap().answer, (5, 0, 0));
     assert_eq!(group.propose(Command::Sell).await, Ok(4));
@@ -161,7 +162,7 @@ async fn a_council_orders_commands_of_every_class() {
     for config in council::configs(folder.path()) {
         nodes.push(start(ServerConfig::Council(config, Settings::default())).await);
     }
-    let keys = Keys::open(&folder.path().join("client")).unwrap();
+    let keys = Keys::load_or_create(&folder.path().join("client")).unwrap();
     let group = nodes[0].group().signed_by(keys).unwrap();
     for command in [Command::Deliver(5), Command::Sell, Command::Visit(2)] {
         group.propose(command).await.unwrap();

@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// The configurations of four members. The key in the file `client` belongs to three clients.
 pub(crate) fn configs(folder: &Path) -> Vec<Config> {
     let addresses = free_addresses(4);
-    let key = |file: &str| Keys::open(&folder.join(file)).unwrap().public();
+    let key = |file: &str| Keys::load_or_create(&folder.join(file)).unwrap().public();
     let mut group = String::new();
     for (slot, address) in addresses.iter().enumerate() {
         fs::create_dir_all(folder.join(format!("n{slot}"))).unwrap();
@@ -62,7 +62,7 @@ async fn three_under_way(shares: bool) {
     let connect = if shares { Client::<Table>::multiplexed } else { Client::secured };
     let folder = tempfile::tempdir().unwrap();
     let configs = configs(folder.path());
-    let keys = |file: &str| Keys::open(&folder.path().join(file)).unwrap();
+    let keys = |file: &str| Keys::load_or_create(&folder.path().join(file)).unwrap();
     // Two members decide nothing, so the requests stay under way.
     let mut members: Vec<_> = configs[..2].iter().map(start).collect();
     let client = connect(&configs[0], None, keys("client"), PATIENCE).unwrap();

@@ -23,7 +23,7 @@ use tokio::time::{sleep, timeout};
 pub(crate) fn configs(folder: &Path) -> Vec<Config> {
     let addresses = free_addresses(8);
     let address = |place: usize| addresses[place];
-    let key = |file: &str| Keys::open(&folder.join(file)).unwrap().public();
+    let key = |file: &str| Keys::load_or_create(&folder.join(file)).unwrap().public();
     let mut group = format!(
         "[consensus_group]\ntolerates = \"byzantine\"\n[[client]]\nid = 7\nkey = \"{}\"\n",
         key("client")
@@ -78,7 +78,7 @@ async fn nodes_on_tokio_and_on_threads_form_one_group() {
     let configs = configs(folder.path());
     let (first, second) = (on_tokio(&configs[0]).await, on_tokio(&configs[1]).await);
     let (third, fourth) = (on_threads(&configs[2]), on_threads(&configs[3]));
-    let keys = |file: &str| Keys::open(&folder.path().join(file)).unwrap();
+    let keys = |file: &str| Keys::load_or_create(&folder.path().join(file)).unwrap();
     let (normal, critical) = (second.handle(), second.critical(keys("client")).unwrap());
 
     assert!(is_granted(&normal.propose(acquire("one", "ann")).await.unwrap()));
@@ -126,7 +126,8 @@ async fn a_lease_of_critical_commands_is_renewed_and_is_lost_in_time_without_a_q
             Node::start(config, Settings::default(), state, None, log(config)).await.unwrap(),
         );
     }
-    let critical = nodes[0].critical(Keys::open(&folder.path().join("client")).unwrap()).unwrap();
+    let critical =
+        nodes[0].critical(Keys::load_or_create(&folder.path().join("client")).unwrap()).unwrap();
     // The start of the group must not use up the lease's time.
     critical.propose(custody::Command::Lease(acquire("first", "ann"))).await.unwrap();
 
@@ -160,7 +161,7 @@ async fn a_wrong_key_is_in_the_logs_of_both_members() {
     let folder = tempfile::tempdir().unwrap();
     let mut configs = configs(folder.path());
     // The first member's file has another key for the second member.
-    let key = Keys::open(&folder.path().join("stranger")).unwrap().public();
+    let key = Keys::load_or_create(&folder.path().join("stranger")).unwrap().public();
     configs[0].council.members[1].key = key.to_string();
     let lines = Arc::new(Mutex::new(Vec::new()));
     let mut nodes = Vec::new();

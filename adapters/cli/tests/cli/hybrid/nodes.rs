@@ -33,7 +33,7 @@ impl Nodes {
         let nodes = Self { folder, addresses, runtime, running: BTreeMap::new() };
         let key = |file: &str| {
             fs::create_dir_all(nodes.path(file).parent().unwrap()).unwrap();
-            Keys::open(&nodes.path(file)).unwrap().public()
+            Keys::load_or_create(&nodes.path(file)).unwrap().public()
         };
         let (operator, ann) = (key("operator"), key("ann"));
         let mut group = format!(

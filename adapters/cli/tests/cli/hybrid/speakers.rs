@@ -52,7 +52,8 @@ fn a_role_limits_what_a_listed_key_may_do(runtime: &'static str) {
     let council = Config::load(&nodes.file(11)).unwrap().unwrap().council;
     let send = |role: &str, key: &str, id, decree: Decree<custody::Command>| {
         let identity = Identity::load(&nodes.path(&format!("keys/{role}.pem")), None).unwrap();
-        let (keys, within) = (Keys::open(&nodes.path(key)).unwrap(), Duration::from_secs(2));
+        let (keys, within) =
+            (Keys::load_or_create(&nodes.path(key)).unwrap(), Duration::from_secs(2));
         let mut client = Client::secured(&council, Some(&identity), keys, id, 1, within).unwrap();
         client.ask::<Rules<Custody>>(&Asked::Command(decree)).err()
     };

@@ -183,6 +183,7 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
         &config.council,
         generation.beginning(),
         for_council,
+        config.keys.clone(),
         rules,
     );
     let mut council = council.map_err(StartError::Council)?;

@@ -87,6 +87,8 @@ impl fmt::Display for Violation {
     }
 }
 
+impl std::error::Error for Violation {}
+
 /// The result of a check.
 pub type Verdict = Result<(), Violation>;
 

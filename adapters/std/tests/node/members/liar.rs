@@ -25,7 +25,7 @@ const SOMETIMES: u32 = 5;
 pub(crate) fn rewriter(config: &Config) -> PacketRewriter<Command> {
     // The member signs for the present council, which the data folder knows.
     let council = open::<Table>(config, table(), Clock::default().now()).unwrap().config.council;
-    let keys = Keys::open(&council.data.join("key")).unwrap();
+    let keys = Keys::load_or_create(&council.data.join("key")).unwrap();
     let roll = council.roll().unwrap();
     let signer = Signer::new(keys, &roll, council.scope(&roll), council.me).unwrap();
     let mut sent = 0_u32;

@@ -60,8 +60,8 @@ impl Site {
     /// The configurations of the first `count` nodes, each of which lists all of them.
     pub(crate) fn configs(&self, count: usize) -> Vec<Config> {
         let folder = self.folder.path();
-        let operator = Keys::open(&self.operator()).unwrap().public();
-        let client = Keys::open(&self.client()).unwrap().public();
+        let operator = Keys::load_or_create(&self.operator()).unwrap().public();
+        let client = Keys::load_or_create(&self.client()).unwrap().public();
         let mut group = format!(
             "[consensus_group]\nid = 9\ntolerates = \"byzantine\"\noperator = \"{operator}\"\n\
              request_timeout_ms = 500\n\
@@ -70,7 +70,8 @@ impl Site {
         let councils = &self.addresses[self.addresses.len() / 2..];
         for (id, (address, council)) in (1..=count).zip(self.addresses.iter().zip(councils)) {
             fs::create_dir_all(folder.join(format!("{id}/council"))).unwrap();
-            let key = Keys::open(&folder.join(format!("{id}/council/key"))).unwrap().public();
+            let key =
+                Keys::load_or_create(&folder.join(format!("{id}/council/key"))).unwrap().public();
             let member =
                 format!("address = \"{address}\"\ncouncil = \"{council}\"\nkey = \"{key}\"");
             writeln!(group, "[[member]]\nid = {id}\n{member}").unwrap();
@@ -171,7 +172,7 @@ pub(crate) fn connect(
 ) -> Critical {
     // After a change the nodes start again.
     let council = wait_for(|| present(config));
-    let keys = Keys::open(key).unwrap();
+    let keys = Keys::load_or_create(key).unwrap();
     // Above all numbers that earlier clients have used.
     let first = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros() as u64;
     Critical::new(&council, keys, client, first, patience).unwrap()

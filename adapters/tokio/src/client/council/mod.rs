@@ -11,7 +11,7 @@
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! let config = Config::load(Path::new("member0.toml"))?;
-//! let keys = Keys::open(Path::new("ann.key"))?;
+//! let keys = Keys::load(Path::new("ann.key"))?;
 //! let group = Client::<Table>::new(&config, keys, Duration::from_secs(10))?;
 //!
 //! let acquire = |scope: &str| -> Result<Command, Box<dyn std::error::Error>> {
