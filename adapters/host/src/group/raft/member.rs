@@ -182,7 +182,10 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
     /// Checks whether a node that waits may take part in elections.
     fn found(&mut self, now: Now) -> Result<(), Stopped> {
         if self.asks.is_some() {
-            let last = self.driver.replica().raft().log().last();
+            // A crash takes the entries that are not durable, and by then the folder would count as no copy.
+            let raft = self.driver.replica().raft();
+            let term = raft.log().term_at(raft.durable());
+            let last = term.map_or(EntryId::ZERO, |it| EntryId::new(it, raft.durable()));
             let admission = self.host.record().admission(now.mono, self.driver.book(), last);
             (self.asks, self.follows) = match admission {
                 Founding::Asks => (Some(now.mono.after(CHECK)), None),
@@ -207,14 +210,15 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
         (self.asks.is_none() || self.follows.is_some()) && self.introduces.is_none()
     }
 
-    /// Whether this event would let the replica campaign or vote before it may.
+    /// Whether this event would let the replica campaign, vote or acknowledge before it may.
     fn is_too_early(&self, event: &Event<S>) -> bool {
         match (event, self.follows) {
             (Event::Tick, _) => self.asks.is_some(),
-            (Event::Member(_, it), Some(newest)) => matches!(
-                it.header.message,
-                Message::PreVote { last, .. } | Message::Vote { last, .. } if last < newest
-            ),
+            (Event::Member(_, it), Some(newest)) => match it.header.message {
+                Message::PreVote { last, .. } | Message::Vote { last, .. } => last < newest,
+                // A leader of an earlier term could commit entries beside those of its successor.
+                message => message.term().max(self.driver.replica().raft().term()) < newest.term,
+            },
             _ => false,
         }
     }

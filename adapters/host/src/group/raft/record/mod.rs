@@ -10,6 +10,7 @@
 //!    other. Then both take the smaller identity. Otherwise they refuse each other.
 //! 3. A node that has joined takes the identity of the first member that accepts it. A group that version 0.1
 //!    founded has none until a newer program leads it.
+//! 4. A founder whose first entries were never committed takes the identity with which the other founders went on (`overtaken.rs`).
 //!
 //! **Founding.** A founder whose log is empty has promised nothing yet. It first asks the other founders, and
 //! takes no part in elections until all of them have accepted it, or a majority has and the others were silent
@@ -32,6 +33,7 @@ mod copy;
 mod first_frame;
 mod inquiries;
 mod link;
+mod overtaken;
 pub(crate) mod rivals;
 
 pub use first_frame::{FirstAnswer, Peer, Received};
@@ -120,6 +122,8 @@ pub(crate) struct GroupRecord {
     is_stale: bool,
     /// The identity that each founder gave, until this node's group exists.
     identities: BTreeMap<NodeId, u64>,
+    /// What each founder last said about itself, until this node applies an entry.
+    founders_said: BTreeMap<NodeId, Description>,
     /// Members that joined with entries that this node's log lacks, until the event loop takes them.
     newer: BTreeMap<Slot, Entry>,
     /// Whether this node's identity has changed since it introduced itself.
@@ -176,6 +180,7 @@ impl GroupRecord {
             records: 0,
             is_stale: false,
             identities: BTreeMap::new(),
+            founders_said: BTreeMap::new(),
             newer: BTreeMap::new(),
             has_changed: false,
             is_closed: false,
@@ -209,7 +214,7 @@ impl GroupRecord {
         &self.me
     }
 
-    /// How far a node that has started may take part in its group now. Its log ends with `last`.
+    /// How far a node that has started may take part in its group now. Its durable log ends with `last`.
     pub(crate) fn admission(&mut self, now: Instant, book: &Book, last: EntryId) -> Founding {
         let mut verdict = self.founding(now, book);
         if verdict == Founding::TakesPart {
@@ -337,6 +342,9 @@ impl GroupRecord {
                     from.node, from.node
                 ));
                 return Err(Refusal::OtherFounders);
+            }
+            if let Some(peer) = peer.filter(|it| names(book, it.node.node)) {
+                self.note_founder(book, peer);
             }
             self.compare(book, peer, incarnation == Some(self.me.node.incarnation))?;
         }
@@ -501,6 +509,9 @@ impl GroupRecord {
         self.moved.remove(&ends.to);
         self.note_answer(ends.to);
         self.note_stranger(ends.to, answer);
+        if by.node.node == ends.to {
+            self.note_founder(book, by);
+        }
         let Some(refusal) = &answer.refusal else {
             if let Err(refusal) = self.compare(book, Some(by), true) {
                 return self.refused(book, ends, Some(by), &refusal);
@@ -639,7 +650,7 @@ impl GroupRecord {
             Refusal::OtherFounders if self.me.is_founded && by.is_some_and(|by| by.is_founded) => {
                 crate::wire::state_limits::of_joined(by.map_or(&[], |by| &by.founders), &self.me.founders)
             }
-            Refusal::OnlyAsked(_) => "it refuses this node".to_owned(),
+            Refusal::OnlyAsked(..) => "it refuses this node".to_owned(),
             Refusal::OtherFounders => {
                 format!(
                     "its configuration file names the founders {}, and the file of this node {}; make them \
@@ -687,7 +698,7 @@ impl GroupRecord {
                 "has a configuration file with other founders, `sessions` or `leases`".to_owned()
             }
             Refusal::Outdated => RUNS_WITH_OLDER.to_owned(),
-            Refusal::Hello(_) | Refusal::OnlyAsked(_) => return,
+            Refusal::Hello(_) | Refusal::OnlyAsked(..) => return,
         };
         let address = crate::wire::address_book::written(*address);
         self.log(from.node, format!("node {} at {address} is refused: it {what}", from.node));
