@@ -7,7 +7,7 @@ use crate::sockets::Sockets;
 use crate::workers::{Workers, lock};
 use mio::{Events, Poll, Token, Waker};
 use quorate::time::Instant;
-use quorate_host::clock::Clock;
+use quorate_host::clock::{Clock, Yielding};
 use quorate_host::group::Stopped;
 use quorate_host::server::{Input, Job, Listener, Output, Server};
 use quorate_host::start::StartError;
@@ -31,6 +31,7 @@ pub(crate) struct EventLoop {
     mailbox: Mutex<Option<Vec<Input>>>,
     waker: Waker,
     workers: Arc<Workers>,
+    yielding: Yielding,
     clock: Clock,
 }
 
@@ -77,7 +78,12 @@ impl EventLoop {
         };
         let it = Arc::new_cyclic(|it: &Weak<Self>| {
             let it = it.clone();
-            let workers = Workers::new(Box::new(move |job| {
+            let workers = Workers::new(Box::new(move |mut job| {
+                if job.may_grow()
+                    && let Some(it) = it.upgrade()
+                {
+                    it.extend(&mut job);
+                }
                 let result = job.run();
                 it.upgrade()?.bring(result)
             }));
@@ -86,6 +92,7 @@ impl EventLoop {
                 mailbox: Mutex::new(Some(Vec::new())),
                 waker,
                 workers,
+                yielding: Yielding::default(),
                 clock,
             }
         });
@@ -104,6 +111,17 @@ impl EventLoop {
 
     fn has_mail(&self) -> bool {
         lock(&self.mailbox).as_ref().is_some_and(|it| !it.is_empty())
+    }
+
+    /// Lets a job take the writes that have come up since it was output, unless another thread steps the server.
+    fn extend(&self, job: &mut Job) {
+        self.yielding.let_others_run(&self.clock);
+        let Ok(mut guard) = self.running.try_lock() else { return };
+        guard.iter_mut().for_each(|it| it.server.extend(job));
+        drop(guard);
+        if self.has_mail() {
+            let _ = self.waker.wake();
+        }
     }
 
     /// Passes the server the result of a job, and steps it unless another thread does. Returns the next job for this thread.

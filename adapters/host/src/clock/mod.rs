@@ -1,6 +1,7 @@
 //! The clocks that a runtime reads, and the random numbers of the operating system.
 
 mod uptime;
+mod yielding;
 
 use quorate::time::{Instant, Now, Span, Wall};
 use std::hash::RandomState;
@@ -10,6 +11,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 use uptime::COUNTS_SLEEP;
 pub use uptime::uptime;
+#[doc(hidden)]
+pub use yielding::Yielding;
 
 /// Monotonic time since the node started, and civil time. Time during which the computer was suspended counts
 /// too, except on systems whose clocks cannot tell.

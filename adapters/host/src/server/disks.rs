@@ -24,6 +24,8 @@ use std::sync::Arc;
 
 /// The least time between two checks whether the log's next file is prepared.
 const PREPARE: Span = Span::secs(1);
+/// So many syncs in a row must find no task waiting before the log counts as calm.
+const CROWDED: u8 = 4;
 
 type Perform<T, D> = Box<dyn FnMut(Vec<T>) -> D + Send>;
 type Logged<D> = Result<D, DiskFailed>;
@@ -37,11 +39,19 @@ pub(super) struct Writer<T, D> {
     began: Option<Instant>,
     /// Whether a node that ends waits for the job.
     is_awaited: bool,
+    /// Whether a job without tasks is to run if none waits.
+    has_idle_work: bool,
 }
 
 impl<T, D> Default for Writer<T, D> {
     fn default() -> Self {
-        Self { perform: None, waiting: Vec::new(), began: None, is_awaited: true }
+        Self {
+            perform: None,
+            waiting: Vec::new(),
+            began: None,
+            is_awaited: true,
+            has_idle_work: false,
+        }
     }
 }
 
@@ -58,6 +68,14 @@ impl<T: Send + 'static, D: Send + 'static> Writer<T, D> {
         }
     }
 
+    /// The files and the tasks for a job, if there is work and no job runs.
+    fn begin(&mut self, now: Instant) -> Option<(Perform<T, D>, Vec<T>)> {
+        let has_work = !self.waiting.is_empty() || self.has_idle_work;
+        let perform = self.perform.take_if(|_| has_work)?;
+        (self.began, self.has_idle_work) = (Some(now), false);
+        Some((perform, mem::take(&mut self.waiting)))
+    }
+
     /// Begins a job, if tasks wait and none runs. Returns whether it has.
     fn flush(
         &mut self,
@@ -65,11 +83,7 @@ impl<T: Send + 'static, D: Send + 'static> Writer<T, D> {
         out: &mut Vec<Output>,
         wrap: fn(Perform<T, D>, D) -> Written,
     ) -> bool {
-        let Some(mut perform) = self.perform.take_if(|_| !self.waiting.is_empty()) else {
-            return false;
-        };
-        let tasks = mem::take(&mut self.waiting);
-        self.began = Some(now);
+        let Some((mut perform, tasks)) = self.begin(now) else { return false };
         let mut job = Job::new(move || {
             let done = perform(tasks);
             Happened::Written(wrap(perform, done))
@@ -99,6 +113,21 @@ impl<T: Send + 'static, D: Send + 'static> Writer<T, Logged<D>> {
             Some(why) => Err(DiskFailed(why.clone())),
             None => perform(tasks).inspect_err(|it| failure = Some(it.0.clone())),
         })
+    }
+}
+
+/// A job for the log of a single group. It takes further tasks until it runs.
+pub(super) struct LogJob {
+    perform: Perform<store::Task, Logged<Vec<store::Done>>>,
+    pub(super) tasks: Vec<store::Task>,
+    pub(super) may_grow: bool,
+}
+
+impl LogJob {
+    pub(super) fn run(self) -> Happened {
+        let Self { mut perform, tasks, .. } = self;
+        let done = perform(tasks);
+        Happened::Written(Written::Log(perform, done))
     }
 }
 
@@ -160,6 +189,8 @@ pub(super) struct Disks {
     writes_promise: bool,
     /// How many of the awaited jobs have panicked, so that their files never come back.
     pub(super) lost: usize,
+    /// For how many more syncs the jobs of the log [may grow](Job::may_grow).
+    crowded: u8,
     prepare_at: Option<Instant>,
     /// How long the writes to the log take, and those to the council's.
     syncs: [Arc<Durations>; 2],
@@ -196,9 +227,12 @@ impl Disks {
 
     pub(super) fn add_log<D: Disk<File: Send> + Send + 'static>(&mut self, mut store: Store<D>) {
         self.syncs[0] = store.syncs();
-        self.log = Writer::strict(move |tasks| {
-            let done = store.perform(tasks.into_iter())?;
-            store.idle().map(|()| done)
+        self.log = Writer::strict(move |tasks: Vec<_>| {
+            if tasks.is_empty() {
+                store.idle().map(|()| Vec::new())
+            } else {
+                store.perform(tasks.into_iter())
+            }
         });
     }
 
@@ -260,7 +294,10 @@ impl Disks {
     }
 
     pub(super) fn write_logs(&mut self, now: Instant, out: &mut Vec<Output>) {
-        self.log.flush(now, out, Written::Log);
+        if let Some((perform, tasks)) = self.log.begin(now) {
+            let may_grow = self.crowded > 0 && !tasks.is_empty();
+            out.push(Output::Run(Job::of_log(LogJob { perform, tasks, may_grow })));
+        }
         self.shared.flush(now, out, Written::Shared);
         self.council.flush(now, out, Written::Council);
         self.divergence.flush(now, out, Written::Divergence);
@@ -299,6 +336,11 @@ impl Io {
                 let took = disks.log.finish(now, files);
                 if done.iter().flatten().any(|it| matches!(it, store::Done::Persisted(_))) {
                     disks.syncs[0].add(took);
+                    // The log notes the sync after the node has acknowledged it, and only if no record follows that does so.
+                    disks.log.has_idle_work = true;
+                    let is_crowded = !disks.log.waiting.is_empty();
+                    disks.crowded =
+                        if is_crowded { CROWDED } else { disks.crowded.saturating_sub(1) };
                 }
                 Some(Durable::Log(done))
             }

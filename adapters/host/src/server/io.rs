@@ -1,6 +1,6 @@
 //! What goes into a server, and what comes out. A runtime only passes these values on, so most of them show no content.
 
-use super::disks::{Durable, Written};
+use super::disks::{Durable, LogJob, Written};
 use crate::group::Stopped;
 use crate::group::council::TakeStatus;
 use crate::logging::Line;
@@ -227,21 +227,44 @@ pub(crate) enum Lane {
 
 /// Work that blocks or takes long: writing to a disk, resolving a name, checking signatures.
 pub struct Job {
-    work: Box<dyn FnOnce() -> Happened + Send>,
+    work: Work,
     /// Whether a node that ends waits for it.
     pub(super) is_awaited: bool,
 }
 
+enum Work {
+    Fixed(Box<dyn FnOnce() -> Happened + Send>),
+    Log(LogJob),
+}
+
 impl Job {
     pub(super) fn new(work: impl FnOnce() -> Happened + Send + 'static) -> Self {
-        Self { work: Box::new(work), is_awaited: false }
+        Self { work: Work::Fixed(Box::new(work)), is_awaited: false }
+    }
+
+    pub(super) const fn of_log(job: LogJob) -> Self {
+        Self { work: Work::Log(job), is_awaited: true }
+    }
+
+    pub(super) const fn as_log(&mut self) -> Option<&mut LogJob> {
+        if let Work::Log(job) = &mut self.work { Some(job) } else { None }
+    }
+
+    /// Whether [`Server::extend`](super::Server::extend) is worth a call, because writes have lately waited for each other.
+    #[must_use]
+    pub const fn may_grow(&self) -> bool {
+        matches!(self.work, Work::Log(LogJob { may_grow: true, .. }))
     }
 
     /// Does the work, on any thread. A job that panics stops the node.
     #[must_use = "the server waits for the result"]
     pub fn run(self) -> Input {
         let panicked = Happened::Panicked { was_awaited: self.is_awaited };
-        Input(catch_unwind(AssertUnwindSafe(self.work)).unwrap_or(panicked))
+        let work = || match self.work {
+            Work::Fixed(work) => work(),
+            Work::Log(job) => job.run(),
+        };
+        Input(catch_unwind(AssertUnwindSafe(work)).unwrap_or(panicked))
     }
 }
 

@@ -172,6 +172,14 @@ impl Server {
         self.settle(out);
     }
 
+    /// Adds to a job of this server what has come up since it was output. A runtime may call this just before it runs the job. Then more
+    /// writes share one sync.
+    pub fn extend(&mut self, job: &mut Job) {
+        if let Some(job) = job.as_log().filter(|_| !self.io.disks.has_promise()) {
+            job.tasks.append(&mut self.io.disks.log.waiting);
+        }
+    }
+
     /// When to call [`step`](Self::step) even if nothing happens.
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {

@@ -235,8 +235,15 @@ impl Site {
             let delay = left + self.about(self.settings.disk);
             return self.after(delay, Due::Job { process, job });
         }
-        if let Some(Process { jobs, inputs, .. }) = self.woken(process) {
-            inputs.extend(jobs.remove(&job).map(Job::run));
+        let extends = job.is_multiple_of(2);
+        if let Some(Process { server, jobs, inputs, .. }) = self.woken(process)
+            && let Some(mut job) = jobs.remove(&job)
+        {
+            // A runtime may do that, and need not.
+            if extends {
+                server.extend(&mut job);
+            }
+            inputs.push(job.run());
         }
     }
 
