@@ -128,9 +128,8 @@ pub(super) fn write_state<P: Platform>(
     let snapshots = Snapshots::open(platform.open(&path.join("snapshots"))?);
     keep(&snapshots.map_err(OpenError::Snapshot)?, &base.snapshot, state)
         .map_err(OpenError::Snapshot)?;
-    let usual = Options::default();
-    let segment_bytes = platform.segment_bytes(usual.segment_bytes);
-    let options = Options { salt: platform.random(), segment_bytes, ..usual };
+    let segment_bytes = platform.segment_bytes(Options::default().segment_bytes);
+    let options = Options { salt: platform.random(), segment_bytes };
     let disk = platform.open(&path.join("log"))?;
     let (mut log, _) = open_log::<LogWrite<()>, _>(folder, disk, options)?;
     let term = base.snapshot.boundary.term;
