@@ -202,13 +202,13 @@ impl Roster {
             return Verdict::End;
         };
         let ends = &link.ends;
-        // A proxy also closes connections while its member is down, and an answer to the old hello lets any copy pass. So a copy
-        // repeats its introduction after such an answer, and believes only the second one in a row.
+        // A proxy also closes connections while its member is down, and so does a node that ends. An answer to the old hello hides a rival
+        // and lets any copy pass. So an inquiry is repeated after such an answer, and a copy believes only the second one in a row.
         let doubts_old = ends.is_inquiry() && record.is_copy();
         let linked = match greeting {
             Greeting::Opened(local) => {
                 link.is_old = now < link.old_until;
-                if doubts_old {
+                if ends.is_inquiry() {
                     link.old_until = Instant::ORIGIN;
                 }
                 io.answer(

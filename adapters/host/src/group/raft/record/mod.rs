@@ -539,7 +539,7 @@ impl GroupRecord {
         ends: &Ends,
         welcome: &Welcome,
     ) -> Result<(), NoLink> {
-        if ends.is_inquiry() && (self.rivals.is_some() || self.copied.is_some()) {
+        if ends.is_inquiry() {
             // The answer to the old hello does not tell how the other node stands.
             if let Some(copied) = &mut self.copied {
                 copied.consent(ends.to);
