@@ -125,8 +125,12 @@ pub(super) struct LogJob {
 
 impl LogJob {
     pub(super) fn run(self) -> Happened {
-        let Self { mut perform, tasks, .. } = self;
-        let done = perform(tasks);
+        let Self { mut perform, tasks, may_grow } = self;
+        let marks = !may_grow && !tasks.is_empty();
+        let mut done = perform(tasks);
+        if marks {
+            done = done.and_then(|it| perform(Vec::new()).map(|_| it));
+        }
         Happened::Written(Written::Log(perform, done))
     }
 }
@@ -336,8 +340,8 @@ impl Io {
                 let took = disks.log.finish(now, files);
                 if done.iter().flatten().any(|it| matches!(it, store::Done::Persisted(_))) {
                     disks.syncs[0].add(took);
-                    // The log notes the sync after the node has acknowledged it, and only if no record follows that does so.
-                    disks.log.has_idle_work = true;
+                    // A calm log has marked the sync in the same job. In a crowded one the next record usually does that.
+                    disks.log.has_idle_work = disks.crowded > 0;
                     let is_crowded = !disks.log.waiting.is_empty();
                     disks.crowded =
                         if is_crowded { CROWDED } else { disks.crowded.saturating_sub(1) };
