@@ -131,13 +131,6 @@ mod nodes {
         assert_eq!(run_kind(49, Kind::Raft, false).violation, None);
     }
 
-    /// In this run a restored node closes two connections while it ends, as an older program does, and then starts again.
-    #[test]
-    fn a_restored_node_goes_on_asking_a_rival_that_has_closed_its_connections() {
-        let report = run_kind(770, Kind::Raft, false);
-        assert_eq!((report.violation, report.marks.count_of(ServerMark::Forked)), (None, 1));
-    }
-
     #[test]
     fn a_seed_always_gives_the_same_run_with_or_without_its_story() {
         for (seed, kind) in (0..).zip(Kind::ALL) {

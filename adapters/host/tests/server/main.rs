@@ -16,6 +16,7 @@ mod members;
 mod older_copies;
 mod promises;
 mod queues;
+mod restores;
 mod signed;
 mod starting;
 mod stopping;
