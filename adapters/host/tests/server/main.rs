@@ -17,6 +17,7 @@ mod older_copies;
 mod promises;
 mod queues;
 mod renewal;
+mod restores;
 mod signed;
 mod starting;
 mod stopping;
