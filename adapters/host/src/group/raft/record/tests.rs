@@ -171,9 +171,10 @@ fn members_that_know_each_other_agree_on_the_smaller_identity() {
 #[test]
 fn the_words_of_one_peer_do_not_end_a_member() {
     let mut removed = node(1, &ALL, Some(7), 7, 10);
+    let hello = removed.book.hello(Slot::new(1)).expect("a hello");
     let ends = |to: u64| Ends {
         group: GroupId::new(1),
-        hello: Hello::Client,
+        hello: hello.clone(),
         to: NodeId::new(to),
         address: String::new(),
     };
