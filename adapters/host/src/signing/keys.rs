@@ -51,6 +51,21 @@ impl Keys {
         Self(Zeroizing::new(SigningKey::from_bytes(seed)))
     }
 
+    /// A new key from the operating system's randomness, which is stored nowhere. For a key that must outlast the process, use
+    /// [`load_or_create`](Self::load_or_create), or keep a seed for [`from_seed`](Self::from_seed).
+    ///
+    /// # Errors
+    /// [`KeysError::NoRandomness`].
+    pub fn generate() -> Result<Self, KeysError> {
+        Self::draw_seed().map(|seed| Self::from_seed(&seed))
+    }
+
+    fn draw_seed() -> Result<Zeroizing<[u8; SEED]>, KeysError> {
+        let mut seed = Zeroizing::new([0; SEED]);
+        getrandom::fill(&mut *seed).map_err(|_| KeysError::NoRandomness)?;
+        Ok(seed)
+    }
+
     /// Reads the seed of a key from a file: 32 bytes. It never creates one, because no group would know a new key.
     ///
     /// A file to which all users have access is refused. If only its group has, as when Kubernetes mounts a secret, a
@@ -106,8 +121,7 @@ impl Keys {
     }
 
     fn make(path: &Path) -> Result<Self, KeysError> {
-        let mut seed = Zeroizing::new([0; SEED]);
-        getrandom::fill(&mut *seed).map_err(|_| KeysError::NoRandomness)?;
+        let seed = Self::draw_seed()?;
         // Another process may be creating a key under the same name, so the temporary file has a name of its
         // own.
         let mut temporary = path.as_os_str().to_owned();

@@ -11,7 +11,7 @@
 //! | `lease.group-1.quorate.internal` | a client that may also [change](Role::Lease) leases and data |
 //! | `administer.group-1.quorate.internal` | a client that may do everything |
 //!
-//! `quorate keys` makes such certificates. Any other authority can, too.
+//! `quorate keys` makes such certificates, and so does `Authority` in memory. Any other authority can, too.
 //!
 //! A node is told of its [`Identity`] in its configuration file:
 //!
@@ -25,6 +25,8 @@
 //! Without this section a node neither encrypts nor authenticates. A host adds the sockets: it wraps each connection with
 //! [`Identity::server`] or [`Identity::client`], and asks [`Guest`] about the other end.
 
+#[cfg(feature = "authority")]
+mod authority;
 mod chain;
 mod expiry;
 pub(crate) mod file;
@@ -33,6 +35,8 @@ mod identity;
 mod loaded;
 mod reason;
 
+#[cfg(feature = "authority")]
+pub use authority::Authority;
 pub use chain::Chain;
 pub use expiry::Expiry;
 pub use file::read_file;
