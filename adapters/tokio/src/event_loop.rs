@@ -11,7 +11,9 @@ use std::net::SocketAddr;
 use std::pin::pin;
 use std::task::{Context, Poll};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::select;
 use tokio::sync::mpsc::{self, Receiver, Sender, UnboundedReceiver, UnboundedSender};
+use tokio::sync::{oneshot, watch};
 use tokio::task::{JoinSet, spawn_blocking, yield_now};
 use tokio::time::{self, sleep_until};
 
@@ -34,6 +36,8 @@ pub(crate) struct EventLoop {
     /// The results of jobs, and the inputs of the node's owner.
     mailbox: (UnboundedSender<Input>, UnboundedReceiver<Input>),
     inputs: Vec<Input>,
+    /// Each job that runs has a receiver.
+    jobs: watch::Sender<()>,
 }
 
 impl EventLoop {
@@ -42,7 +46,7 @@ impl EventLoop {
         listeners: Vec<(Listener, TcpListener)>,
         clock: Clock,
     ) -> Self {
-        let (orders, tasks, inputs) = Default::default();
+        let (orders, tasks, inputs, jobs) = Default::default();
         let (from_streams, mailbox) = (BATCHES.map(mpsc::channel), mpsc::unbounded_channel());
         Self {
             server,
@@ -54,6 +58,7 @@ impl EventLoop {
             from_streams,
             mailbox,
             inputs,
+            jobs,
         }
     }
 
@@ -62,13 +67,21 @@ impl EventLoop {
         self.mailbox.0.clone()
     }
 
-    /// Runs until the node has stopped. Then its sockets are closed.
-    pub(crate) async fn run(mut self) -> Result<(), Stopped> {
+    /// Runs until the node has stopped or is killed. Then its sockets are closed, and its data folder is free.
+    pub(crate) async fn run(mut self, killed: oneshot::Receiver<()>) -> Result<(), Stopped> {
+        let ended = select! { biased; Ok(()) = killed => None, it = self.serve() => Some(it) };
+        self.tasks.shutdown().await;
+        if ended.is_none() {
+            self.jobs.closed().await;
+        }
+        ended.unwrap_or(Ok(()))
+    }
+
+    async fn serve(&mut self) -> Result<(), Stopped> {
         let (mut outputs, mut alarm) = (Vec::new(), pin!(sleep_until(time::Instant::now())));
         loop {
             self.server.step(self.clock.now(), self.inputs.drain(..), &mut outputs);
             if let Some(ended) = outputs.drain(..).find_map(|it| self.perform(it)) {
-                self.tasks.shutdown().await;
                 return ended;
             }
             let deadline = self.server.deadline().map(|at| time::Instant::from(self.clock.at(at)));
@@ -132,8 +145,8 @@ impl EventLoop {
             // A connection that has ended needs none.
             Output::Order(id, order) => drop(self.orders.get(&id).map(|it| it.send(order))),
             Output::Run(job) => {
-                let mailbox = self.mailbox();
-                spawn_blocking(move || drop(mailbox.send(job.run())));
+                let (mailbox, runs) = (self.mailbox(), self.jobs.subscribe());
+                spawn_blocking(move || drop((mailbox.send(job.run()), runs)));
             }
             Output::Connect(dial) => {
                 let address = dial.address();

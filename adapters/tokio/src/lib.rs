@@ -78,4 +78,6 @@ pub use quorate_host::service::application::{self, Application, Class};
 pub use quorate_host::service::codec::Serde;
 pub use quorate_host::signing::{Keys, PublicKey};
 pub use quorate_host::start::StartError;
-pub use quorate_host::tls::Identity;
+#[cfg(feature = "authority")]
+pub use quorate_host::tls::Authority;
+pub use quorate_host::tls::{Identity, Role};

@@ -1,7 +1,6 @@
 //! A running node of any kind.
 
 use crate::client::critical::{CRITICAL_WITHIN, CriticalHandle};
-use crate::client::group::Group;
 use crate::client::handle::{Handle, WITHIN};
 use crate::event_loop::EventLoop;
 use crate::task::boxed;
@@ -16,13 +15,12 @@ use quorate_host::group::council::Monitor;
 use quorate_host::observer::recording::Recorder;
 use quorate_host::server::{Builder, Contact, Input};
 use quorate_host::service::Service;
-use quorate_host::service::application::{Application, Hosted};
 use quorate_host::signing::Keys;
 use quorate_host::start::StartError;
 use std::io;
 use std::net::SocketAddr;
 use tokio::net::TcpListener;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 
 /// A running node. Dropping it shuts the node down in the background.
@@ -30,10 +28,11 @@ use tokio::task::spawn_blocking;
 pub struct Node<S: Service> {
     address: SocketAddr,
     handle: Handle<S>,
-    contact: Contact,
+    pub(crate) contact: Contact,
     /// How the node has ended. None while it runs.
     ended: watch::Receiver<Option<Result<(), Stopped>>>,
     stay: Stay,
+    kill: oneshot::Sender<()>,
 }
 
 /// Asks the node to stop when it is dropped.
@@ -75,15 +74,11 @@ impl<S: Service> Node<S> {
         let handle = handle.map_err(|error| StartError::Threads(io::Error::other(error)))?;
         let (event_loop, (end, ended)) =
             (EventLoop::new(server, listeners, clock), watch::channel(None));
-        let stay = Stay(event_loop.mailbox());
-        tokio::spawn(boxed(async move { drop(end.send_replace(Some(event_loop.run().await))) }));
-        Ok(Self {
-            address: address.unwrap_or(([0, 0, 0, 0], 0).into()),
-            handle,
-            contact,
-            ended,
-            stay,
-        })
+        let (stay, (kill, killed)) = (Stay(event_loop.mailbox()), oneshot::channel());
+        let address = address.unwrap_or(([0, 0, 0, 0], 0).into());
+        let running = async move { drop(end.send_replace(Some(event_loop.run(killed).await))) };
+        tokio::spawn(boxed(running));
+        Ok(Self { address, handle, contact, ended, stay, kill })
     }
 
     /// Starts a node of a group that tolerates crashes from its data folder. If the folder is empty, the node begins there. If `config` was read from a file with
@@ -192,13 +187,15 @@ impl<S: Service> Node<S> {
         drop(self);
         outcome(ended).await
     }
-}
 
-impl<A: Application> Node<Hosted<A>> {
-    /// The handle for the commands and queries of the application. It sends a request to this node first.
-    #[must_use]
-    pub fn group(&self) -> Group<A> {
-        Group::new(self.contact.clone(), self.handle())
+    /// Ends the node as a crash of its process would, for tests: it sends nothing more, and hands no leadership over. This returns
+    /// when the disk has finished the write that it has begun. Then the port and the data folder are free.
+    ///
+    /// # Errors
+    /// As [`shutdown`](Self::shutdown).
+    pub async fn kill(self) -> Result<(), Stopped> {
+        let _ = self.kill.send(());
+        outcome(self.ended).await
     }
 }
 

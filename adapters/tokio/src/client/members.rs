@@ -165,6 +165,12 @@ impl<A: Application> Group<A> {
 }
 
 impl<A: Application> Node<Hosted<A>> {
+    /// The handle for the commands and queries of the application. It sends a request to this node first.
+    #[must_use]
+    pub fn group(&self) -> Group<A> {
+        Group::new(self.contact.clone(), self.handle())
+    }
+
     /// Starts a node that founds no group, but joins that of the member at this address. A node that has joined before just starts.
     ///
     /// A Raft node asks the group to add it, and this returns when it is a member. A hybrid node [waits](Builder::joining) in the
