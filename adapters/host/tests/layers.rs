@@ -130,6 +130,13 @@ fn the_server_and_the_groups_use_no_clock_thread_lock_file_or_socket() {
 }
 
 #[test]
+fn the_examples_share_one_short_shop() {
+    let [own, linked] = ["sim", "tokio"].map(|it| folder_of(it).join("examples/shop/shop.rs"));
+    assert_eq!(own.canonicalize().unwrap(), linked.canonicalize().unwrap());
+    assert!(fs::read_to_string(own).unwrap().lines().count() <= 50);
+}
+
+#[test]
 fn the_runtimes_are_thin() {
     let lines = |file: &Path| fs::read_to_string(file).unwrap().lines().count();
     for (adapter, limit) in [("std", 1_000), ("tokio", 600)] {

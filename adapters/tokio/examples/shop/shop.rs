@@ -1,0 +1,1 @@
+../../../sim/examples/shop/shop.rs
