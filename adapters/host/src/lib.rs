@@ -1,27 +1,66 @@
-//! A Quorate node and its clients without their sockets, threads and clock.
+//! A Quorate node without its sockets, threads and clock.
 //!
-//! One [`Server`](server::Server) runs every kind of node: a member of a Raft group, of a council or of a hybrid group, and a node with
-//! many groups. A *runtime* moves its bytes, runs its jobs and tells it the time. `quorate-std` (threads) and `quorate-tokio` are such
-//! runtimes, so most programs start there. To write your own, read [`server`] and `examples/own_runtime.rs`.
+//! To run a node, begin with the crate `quorate-tokio` or `quorate-std`. Both export what they need of this crate. Use this one to write
+//! a runtime of your own, or a state machine that depends on no runtime:
 //!
-//! Each module uses only those below it in this table.
+//! 1. Implement [`Application`](service::application::Application) for your state.
+//! 2. Describe the group with [`GroupSetup`](config::GroupSetup), or read a file with [`ServerConfig::load`](config::ServerConfig::load).
+//! 3. Open a [`Server`](server::Server) with [`Builder::application`](server::Builder::application).
+//! 4. Move its bytes, run its jobs and tell it the time. [`server`] describes that loop, and `examples/own_runtime.rs` is a complete one.
 //!
-//! | module | what it does |
+//! ```
+//! use quorate_host::server::{Builder, Input, Output};
+//! use quorate_host::service::application::{Application, Hosted};
+//! use quorate_host::{clock::Clock, config::GroupSetup};
+//! # use quorate::Position;
+//! # use serde::{Deserialize, Serialize};
+//! # #[derive(Clone, Default, Serialize, Deserialize)]
+//! # struct Sum(i64);
+//! # impl Application for Sum {
+//! #     type Command = i64;
+//! #     type Response = i64;
+//! #     type Query = ();
+//! #     type Answer = i64;
+//! #     fn apply(&mut self, _: Position, amount: &i64) -> i64 {
+//! #         self.0 = self.0.saturating_add(*amount);
+//! #         self.0
+//! #     }
+//! #     fn answer(&self, (): &()) -> i64 {
+//! #         self.0
+//! #     }
+//! # }
+//!
+//! # fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let folder = tempfile::tempdir()?;
+//! let config = GroupSetup::new().member(1, "127.0.0.1:7001").node(1, folder.path()).build()?;
+//! let clock = Clock::default();
+//! let (mut server, listeners) = Builder::<Hosted<Sum>>::application(config).open(clock.now())?;
+//! assert_eq!(listeners[0].address(), "127.0.0.1:7001");
+//!
+//! // A runtime without sockets, which only stops the node.
+//! let (mut inputs, mut outputs) = (vec![Input::stop()], Vec::new());
+//! loop {
+//!     server.step(clock.now(), inputs.drain(..), &mut outputs);
+//!     for output in outputs.drain(..) {
+//!         match output {
+//!             Output::Run(job) => inputs.push(job.run()),
+//!             Output::Stopped(how) => return Ok(how?),
+//!             _ => {}
+//!         }
+//!     }
+//! }
+//! # }
+//! ```
+//!
+//! | for | modules |
 //! |---|---|
-//! | [`stream`] | turns the bytes of one connection into checked frames, with TLS |
-//! | [`server`] | handshakes, timeouts, limits and retries, for every kind of node |
-//! | [`start`] | recovers a member from its data folder |
-//! | [`client`] | which request a client sends to which node, and what an answer means |
-//! | [`group`] | steps the library's machines and encodes their outputs |
-//! | [`storage`] | what a node keeps in its data folder, and backups |
-//! | [`observer`] | log lines, counters, health and recordings |
-//! | [`config`] | the configuration file |
-//! | [`signing`] | keys, signatures and evidence, where members may lie |
-//! | [`tls`] | who may connect, and do what |
-//! | [`service`] | the state machines that a node serves: yours, leases, data |
-//! | [`wire`] | frames and messages |
-//! | [`disk`] | the write-ahead log and snapshot files |
-//! | [`clock`], [`logging`], [`text`] | clocks, lines for the operator, and text files |
+//! | the state machine | [`service`]: yours, leases, data |
+//! | the setup of a node | [`config`]; [`tls`] for certificates; [`signing`] for keys, where members may lie |
+//! | a runtime | [`server`], [`stream`], [`clock`], [`logging`] |
+//! | a host with its own network | [`storage`], [`disk`] |
+//! | tools | [`observer`] for health and recordings, [`text`] |
+//!
+//! Hidden modules are for the runtimes and the program of this repository, and may change.
 //!
 //! # Why a runtime cannot break safety
 //!
@@ -39,6 +78,7 @@ compile_error!(
 );
 
 #[cfg(feature = "node")]
+#[doc(hidden)]
 pub mod client;
 #[cfg(feature = "node")]
 pub mod clock;
@@ -46,6 +86,7 @@ pub mod clock;
 pub mod config;
 pub mod disk;
 #[cfg(feature = "node")]
+#[doc(hidden)]
 pub mod group;
 #[cfg(not(quorate_without_legacy))]
 mod legacy;
@@ -60,6 +101,7 @@ pub mod service;
 #[cfg(feature = "node")]
 pub mod signing;
 #[cfg(feature = "node")]
+#[doc(hidden)]
 pub mod start;
 #[cfg(feature = "node")]
 pub mod storage;
@@ -69,6 +111,7 @@ pub mod text;
 #[cfg(feature = "node")]
 pub mod tls;
 #[cfg(feature = "node")]
+#[doc(hidden)]
 pub mod wire;
 
 #[cfg(not(quorate_without_legacy))]

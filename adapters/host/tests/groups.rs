@@ -1,9 +1,12 @@
 //! Three nodes with several groups on simulated disks, with time, network and disks under control: nodes are killed and lose
 //! power, messages are lost, and every command that a client has sent takes effect exactly once.
 
+#![allow(deprecated, reason = "the types of earlier releases are tested here too")]
+
 use quorate::id::{ClientId, GroupId, NodeId};
 use quorate::time::{Instant, Now, Wall};
 use quorate::{Position, replica};
+use quorate_host::app::{App, Replicated};
 use quorate_host::config::cluster::Config;
 use quorate_host::disk::folder::{Folder, Identity};
 use quorate_host::disk::log::Options;
@@ -14,7 +17,6 @@ use quorate_host::group::cluster::known::{Known, Life};
 use quorate_host::group::cluster::state::{OneOf, State};
 use quorate_host::group::cluster::wire::read_batch;
 use quorate_host::logging::Line;
-use quorate_host::service::app::{App, Replicated};
 use quorate_host::start::cluster::{Opened, open_on};
 use quorate_host::storage::shared_log::{SharedLog, Task};
 use quorate_host::wire::frame::{self, Kind};

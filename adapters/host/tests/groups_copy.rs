@@ -1,11 +1,14 @@
 //! A node with many groups whose data folder is put back from a copy, and is accepted because the others have not written down how much
 //! log it had. The folders are real. Time and network are under control.
 
+#![allow(deprecated, reason = "the types of earlier releases are tested here too")]
+
 use quorate::Position;
 use quorate::id::{ClientId, GroupId, NodeId, Term};
 use quorate::raft::{Message, Raft};
 use quorate::replica::{self, Header};
 use quorate::time::{Instant, Now, Wall};
+use quorate_host::app::{App, Replicated};
 use quorate_host::config::cluster::Config;
 use quorate_host::group::cluster::Io;
 use quorate_host::group::cluster::admission::Admission;
@@ -14,7 +17,6 @@ use quorate_host::group::cluster::driver::Event;
 use quorate_host::group::cluster::state::{CommandOf, OneOf, State};
 use quorate_host::group::cluster::wire::{Item, NODES, read_batch};
 use quorate_host::logging::Line;
-use quorate_host::service::app::{App, Replicated};
 use quorate_host::start::cluster::{Opened, open};
 use quorate_host::storage::shared_log::Task;
 use quorate_host::wire::protocol::{Ask, MemberMessage, Request};

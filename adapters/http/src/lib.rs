@@ -37,6 +37,7 @@ mod shared;
 mod waiting;
 
 /// What [`serve`] takes.
+#[doc(no_inline)]
 pub use axum::Router;
 pub use council::member_routes;
 pub use gateway::Gateway;

@@ -7,7 +7,8 @@ mod grants;
 #[path = "gateway/names.rs"]
 mod names;
 
-use quorate_host::config::Config;
+use quorate_host::config::{Config, settings::Settings};
+use quorate_host::server::Builder;
 use quorate_host::service::data::Beside;
 use quorate_host::service::lease::table;
 use quorate_http::{Gateway, serve};
@@ -49,7 +50,10 @@ impl Group {
             "[node]\nid = 1\nlisten = \"{address}\"\ndata = \"data\"\n[[member]]\nid = 1\naddress = \"{address}\"\n{members}"
         );
         let config = Config::parse("node.toml", &text, folder.path()).unwrap();
-        let node = Node::start(&config, Beside::new(table)).await.unwrap();
+        let node =
+            Node::run(Builder::raft(config.clone(), Settings::default(), Beside::new(table)))
+                .await
+                .unwrap();
         let nodes = [std::slice::from_ref(&address), others].concat();
         let gateway = Gateway::new(&nodes, GroupId::new(config.group.id), Duration::from_secs(20));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -5,7 +5,7 @@
 //! state machine is called from several threads, one at a time. [`Client`] and [`ask`] are for programs that send requests to a
 //! group, and [`council`] for those with a key.
 //!
-//! For a state machine of your own, implement [`App`] and start the node with [`Replicated`]. For a runtime of your own, see
+//! For a state machine of your own, pass [`Builder::application`] to [`Node::run`]. For a runtime of your own, see
 //! `cargo run -p quorate-host --example own_runtime`.
 
 pub mod client;
@@ -16,23 +16,28 @@ pub mod node;
 mod sockets;
 mod workers;
 
+#[doc(hidden)]
 pub use client::mismatch::tls_mismatch;
 pub use client::{Client, ask, council};
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]
 #[allow(deprecated)]
-pub use legacy::{groups, hybrid};
+pub use legacy::{App, Replicated, groups, hybrid};
 pub use node::Node;
 pub use quorate;
-pub use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
+pub use quorate::Position;
 pub use quorate::id::{GroupId, NodeId};
-pub use quorate::{Position, StateMachine};
 pub use quorate_host;
 pub use quorate_host::client::session::Failure;
-pub use quorate_host::config::Config;
 pub use quorate_host::group::Stopped;
 pub use quorate_host::server::Builder;
-pub use quorate_host::service::Service;
-pub use quorate_host::service::app::{App, Replicated};
-pub use quorate_host::service::codec::Serde;
 pub use quorate_host::start::StartError;
+
+// An `Application` needs none of these. They are documented where they are defined.
+#[doc(hidden)]
+pub use {
+    quorate::StateMachine,
+    quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all},
+    quorate_host::config::Config,
+    quorate_host::service::{Service, codec::Serde},
+};

@@ -1,17 +1,12 @@
 //! A running node of any kind.
 
 use crate::event_loop::{EventLoop, panicked};
-use quorate::group::Mergeable;
 use quorate_host::clock::Clock;
-use quorate_host::config::Config;
-use quorate_host::config::settings::Settings;
 use quorate_host::group::council::Monitor;
-use quorate_host::observer::recording::file::recorder;
 use quorate_host::server::{Builder, Input, Listener, Server};
 use quorate_host::service::Service;
 use std::fmt;
 use std::net::SocketAddr;
-use std::path::Path;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
@@ -62,59 +57,6 @@ impl Node {
         let stepping =
             thread::Builder::new().name("step".to_owned()).spawn(move || event_loop.run(poll));
         Ok(Self { address, stop, stepping: stepping.map_err(StartError::Threads)? })
-    }
-
-    /// Starts a node of a group that tolerates crashes from its data folder. If the folder is empty, the node begins there. If `config` was read from a file with
-    /// `[tls]`, the node has that certificate.
-    ///
-    /// # Errors
-    /// [`StartError`]. Then nothing on the disk was changed, and no thread is running.
-    pub fn start<S: Service>(config: &Config, state: S) -> Result<Self, StartError> {
-        Self::start_recorded(config, state, None)
-    }
-
-    /// Starts a node as [`start`](Node::start) does, and records its inputs in `file`, if there is one. If
-    /// the file cannot be written, the node prints one line to standard error and works without a recording.
-    /// An existing recording is renamed to `FILE.old`. See [`recording`](quorate_host::observer::recording).
-    ///
-    /// # Errors
-    /// As [`start`](Node::start).
-    pub fn start_recorded<S: Service>(
-        config: &Config,
-        state: S,
-        file: Option<&Path>,
-    ) -> Result<Self, StartError> {
-        Self::start_with(config, &Settings::default(), state, file)
-    }
-
-    /// Starts a node as [`start_recorded`](Node::start_recorded) does, with all settings of its file. Those for a group without
-    /// a quorum have no effect here, and the log says so.
-    ///
-    /// # Errors
-    /// As [`start`](Node::start).
-    pub fn start_with<S: Service>(
-        config: &Config,
-        settings: &Settings,
-        state: S,
-        file: Option<&Path>,
-    ) -> Result<Self, StartError> {
-        Self::run(Builder::raft(config.clone(), settings.clone(), state).record(file.map(recorder)))
-    }
-
-    /// Starts a node as [`start_with`](Node::start_with) does. Without a quorum it answers clients that
-    /// [accept](quorate_host::wire::degraded) old states, and takes changes that the group merges later.
-    ///
-    /// # Errors
-    /// As [`start`](Node::start).
-    pub fn start_mergeable<S: Service + Mergeable>(
-        config: &Config,
-        settings: Settings,
-        state: S,
-        file: Option<&Path>,
-    ) -> Result<Self, StartError> {
-        Self::run(
-            Builder::raft(config.clone(), settings, state).mergeable().record(file.map(recorder)),
-        )
     }
 
     /// The address on which the node listens. For a hybrid node it is the one for clients of normal commands.

@@ -1,7 +1,8 @@
 //! A node and a client in a process without a free file. The test is alone in its process, which has one limit.
 
 use quorate::id::GroupId;
-use quorate_host::config::Config;
+use quorate_host::config::{Config, settings::Settings};
+use quorate_host::server::Builder;
 use quorate_host::service::lease::table;
 use quorate_std::ask::status;
 use quorate_std::node::Node;
@@ -19,7 +20,7 @@ fn a_client_without_a_free_file_tries_again() {
          [[member]]\nid = 1\naddress = \"127.0.0.1:{port}\"\n"
     );
     let config = Config::parse("node.toml", &text, folder.path()).unwrap();
-    let node = Node::start(&config, table()).unwrap();
+    let node = Node::run(Builder::raft(config.clone(), Settings::default(), table())).unwrap();
 
     let limit = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: Some(3), ..limit }).unwrap();

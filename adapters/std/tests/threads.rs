@@ -4,7 +4,8 @@
 
 use quorate::id::GroupId;
 use quorate::lease::Table;
-use quorate_host::config::Config;
+use quorate_host::config::{Config, settings::Settings};
+use quorate_host::server::Builder;
 use quorate_host::service::lease::{Answer, Query, table};
 use quorate_std::client::Client;
 use quorate_std::node::Node;
@@ -30,7 +31,7 @@ fn connected_clients_need_no_threads() {
          [[member]]\nid = 1\naddress = \"127.0.0.1:{port}\"\n"
     );
     let config = Config::parse("node.toml", &text, folder.path()).unwrap();
-    let node = Node::start(&config, table()).unwrap();
+    let node = Node::run(Builder::raft(config.clone(), Settings::default(), table())).unwrap();
     let ask = |client: &mut Client<Table>| {
         let listed = client.query(Query::List { prefix: String::new() });
         assert_eq!(listed, Ok(Answer::Leases(Vec::new())));

@@ -1,42 +1,65 @@
-//! The host on tokio: a [`Node`] inside a service that uses tokio anyway, and a [`Handle`] that sends
-//! requests to the group.
+//! Replicates a state machine of your own inside a service on tokio.
+//!
+//! 1. Implement [`Application`] for your state.
+//! 2. Describe the group with [`GroupSetup`], or read a file with [`ServerConfig::load`].
+//! 3. Pass [`Builder::application`] to [`Node::run`].
+//! 4. Send commands and queries through the handle [`Group`].
 //!
 //! ```
-//! use quorate::lease::Name;
-//! use quorate_host::{config::Config, lease::table};
-//! use quorate_tokio::Node;
-//! use std::time::Duration;
+//! use quorate_tokio::{Application, Builder, GroupSetup, Guarantee, Node, Position};
+//! use serde::{Deserialize, Serialize};
+//!
+//! #[derive(Clone, Default, Serialize, Deserialize)]
+//! struct Sum(i64);
+//!
+//! impl Application for Sum {
+//!     type Command = i64;
+//!     type Response = i64;
+//!     type Query = ();
+//!     type Answer = i64;
+//!
+//!     fn apply(&mut self, _: Position, amount: &i64) -> i64 {
+//!         self.0 = self.0.saturating_add(*amount);
+//!         self.0
+//!     }
+//!     fn answer(&self, (): &()) -> i64 {
+//!         self.0
+//!     }
+//! }
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let folder = tempfile::tempdir()?;
-//! # let port = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
-//! # let text = format!("[node]\nid = 1\nlisten = \"127.0.0.1:{port}\"\ndata = \"data\"\n\
-//! #     [[member]]\nid = 1\naddress = \"127.0.0.1:{port}\"\n");
-//! # let file = folder.path().join("node.toml");
-//! # std::fs::write(&file, text)?;
-//! let node = Node::start(&Config::load(&file)?, table()).await?;
-//! let group = node.handle(); // Clone it into every task that needs it.
+//! # let address = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
+//! // A group of one. With three members, the same program survives the loss of one.
+//! let config = GroupSetup::new().member(1, address).node(1, folder.path()).build()?;
+//! let node = Node::run(Builder::application(config)).await?;
+//! let group: quorate_tokio::Group<Sum> = node.group(); // Clone it into every task that needs it.
 //!
-//! let door = group.lease(Name::new("door")?, Name::new("ann")?, Duration::from_secs(10)).await?;
-//! if !door.left().is_zero() { // The lease is renewed until it is dropped. Check it before each use.
-//!     println!("we hold the door with fencing token {}", door.token());
-//! }
-//! door.release().await?;
-//!
-//! node.shutdown().await?; // Hands leadership over first, if there are other nodes.
+//! assert_eq!(group.propose(5).await?, 5);
+//! assert_eq!(group.read((), Guarantee::Linearizable).await?.answer, 5);
+//! node.shutdown().await?;
 //! # Ok(())
 //! # }
 //! ```
 //!
-//! For a state machine of your own, implement [`App`] and start the node with [`Replicated`].
-//! `cargo run -p quorate-tokio --example kv` is a key-value store in that way.
+//! | to | use |
+//! |---|---|
+//! | protect a command against lying members, or take it without a quorum | [`Class`], and the fields in [`application`] |
+//! | encrypt and sign | [`Identity`], [`Keys`] |
+//! | choose what a read promises | [`Guarantee`] |
+//! | change the members, and follow the leader | [`Group::add_member`], [`Node::join`], [`Group::changes`] |
+//! | send requests from a program without a node | [`Group::connect`] |
+//! | test the state machine under faults | `Simulation` of the crate `quorate-sim` |
 //!
-//! A node has one task that steps its [`Server`](quorate_host::server::Server), and one for each connection. Its jobs, such as writing
-//! to the disk, run on tokio's threads for blocking work. Nodes on threads and nodes on tokio can form one group.
+//! A node has one task that steps its server, and one for each connection. Its jobs, such as writing to the disk, run on tokio's threads
+//! for blocking work. Nodes on threads (`quorate-std`) and nodes on tokio can form one group.
 //!
-//! [`Node::run`] starts every kind of node. [`CriticalHandle`] sends the critical commands of a group with Raft and PBFT, and
-//! [`council`] has the client of a group with PBFT alone.
+//! # Leases
+//!
+//! The lease table of `quorate serve` is no `Application`, and has clients of its own. [`Handle`] holds a [`Lease`] and makes a [`Watch`].
+//! [`CriticalHandle`] signs commands for a group with Raft and PBFT, and [`council::Client`] for one with PBFT alone. These clients
+//! also work with any other `quorate_host::service::Service`.
 
 mod client;
 mod connection;
@@ -46,7 +69,7 @@ mod legacy;
 mod node;
 mod task;
 
-pub use client::ask::{Asker, answer, status};
+pub use client::ask::Asker;
 pub use client::changes::Changes;
 pub use client::council;
 pub use client::critical::CriticalHandle;
@@ -56,12 +79,11 @@ pub use client::lease::{Lease, Watch};
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]
 #[allow(deprecated)]
-pub use legacy::hybrid;
+pub use legacy::{App, Replicated, answer, hybrid, status};
 pub use node::Node;
 pub use quorate;
-pub use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
+pub use quorate::Position;
 pub use quorate::id::{GroupId, NodeId};
-pub use quorate::{Position, StateMachine};
 pub use quorate_host;
 pub use quorate_host::client::changes::{Change, Mode};
 pub use quorate_host::client::guarantee::{Guarantee, Read};
@@ -69,15 +91,23 @@ pub use quorate_host::client::join::NotJoined;
 pub use quorate_host::client::lease::{Cursor, NotHeld, Watched};
 pub use quorate_host::client::members::NewMember;
 pub use quorate_host::client::session::Failure;
-pub use quorate_host::config::{Config, GroupSetup, NodeSetup, ServerConfig};
+pub use quorate_host::config::{GroupSetup, NodeSetup, ServerConfig};
 pub use quorate_host::group::Stopped;
+pub use quorate_host::group::hybrid::Certified;
 pub use quorate_host::server::Builder;
-pub use quorate_host::service::Service;
-pub use quorate_host::service::app::{App, Replicated};
 pub use quorate_host::service::application::{self, Application, Class};
-pub use quorate_host::service::codec::Serde;
 pub use quorate_host::signing::{Keys, PublicKey};
 pub use quorate_host::start::StartError;
 #[cfg(feature = "authority")]
 pub use quorate_host::tls::Authority;
 pub use quorate_host::tls::{Identity, Role};
+pub use quorate_host::wire::protocol::{Member, Status};
+
+// An `Application` needs none of these. They are documented where they are defined.
+#[doc(hidden)]
+pub use {
+    quorate::StateMachine,
+    quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all},
+    quorate_host::config::Config,
+    quorate_host::service::{Service, codec::Serde},
+};

@@ -1,6 +1,7 @@
 //! A node and a handle in a process without a free file. The test is alone in its process, which has one limit.
 
-use quorate_host::config::Config;
+use quorate_host::config::{Config, settings::Settings};
+use quorate_host::server::Builder;
 use quorate_host::service::lease::table;
 use quorate_tokio::Node;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -17,7 +18,7 @@ async fn a_handle_without_a_free_file_tries_again() {
          [[member]]\nid = 1\naddress = \"127.0.0.1:{port}\"\n"
     );
     let config = Config::parse("node.toml", &text, folder.path()).unwrap();
-    let node = Node::start(&config, table()).await.unwrap();
+    let node = Node::run(Builder::raft(config, Settings::default(), table())).await.unwrap();
 
     let limit = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: Some(3), ..limit }).unwrap();

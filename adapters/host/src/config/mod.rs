@@ -49,8 +49,10 @@
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod address;
+#[doc(hidden)]
 pub mod cluster;
 pub mod council;
+#[doc(hidden)]
 pub mod hybrid;
 mod kind;
 pub(crate) mod member_keys;

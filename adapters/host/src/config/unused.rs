@@ -51,7 +51,7 @@ pub(crate) fn in_plain_group(file: &File, data: &Path) -> Vec<String> {
 
 /// For such a node if its settings have no limits of the state.
 pub(crate) fn without_limits(file: &File) -> Option<String> {
-    let why = "this program starts the node without limits; it must pass both results of `settings::load` to `Node::start_with`, \
+    let why = "this program starts the node without limits; it must pass both results of `settings::load` to `Builder::raft`, \
                and found a new group with empty data folders";
     line(limits(file), why)
 }
@@ -66,7 +66,7 @@ pub(crate) fn without_settings(file: &File) -> Option<String> {
 
 /// For a node of any kind that is started for a state that does not merge.
 pub(crate) fn without_merging(file: &File) -> Option<String> {
-    let why = "this node takes no changes without a quorum; remove it, or start the node with `Node::start_mergeable`";
+    let why = "this node takes no changes without a quorum; remove it, or start the node with `Builder::mergeable`";
     line([divergence(file)], why)
 }
 

@@ -7,10 +7,19 @@
 #![allow(deprecated)]
 
 #[cfg(feature = "node")]
+#[cfg_attr(
+    not(test),
+    deprecated(
+        note = "implement `Application`, and start nodes with `Builder::application`; that needs a new group, because the log differs"
+    )
+)]
+pub(crate) mod app;
+#[cfg(feature = "node")]
 #[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
 pub(crate) mod aside;
 #[cfg(feature = "node")]
 #[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
+#[doc(hidden)]
 pub mod connections;
 #[cfg(feature = "node")]
 #[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
@@ -38,10 +47,13 @@ pub(crate) mod paths;
 pub(crate) mod pool;
 #[cfg(feature = "node")]
 #[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
+#[doc(hidden)]
 pub mod runtime;
 #[cfg(feature = "node")]
 #[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
+#[doc(hidden)]
 pub mod work;
 #[cfg(feature = "node")]
 #[cfg_attr(not(test), deprecated(note = "use `server::Builder` and a runtime"))]
+#[doc(hidden)]
 pub mod writing;

@@ -19,7 +19,8 @@ pub(crate) use events::rules_line;
 
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]
-pub use crate::legacy::exports::observer::*;
+#[allow(deprecated)]
+pub use crate::legacy::exports::observer::LinkLog;
 
 use crate::logging::{Level, Line};
 use crate::service::Service;

@@ -19,15 +19,19 @@ mod kind;
 mod renewal;
 mod verification;
 
+pub use crate::{group::Stopped, start::StartError};
 pub use builder::{Builder, Contact};
 pub use io::{ConnectionId, Dial, Input, Job, Listener, Order, Output};
 
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]
-pub use crate::legacy::exports::server::*;
+#[allow(deprecated)]
+pub use crate::legacy::exports::server::{
+    Ends, FirstAnswer, HANDSHAKE, IDLE, NoLink, PAUSE, REPLIES, Received, SILENCE, ServerContext,
+    SharedBook, Surroundings, break_when_cut, linked,
+};
 
 use crate::clock::Pulse;
-use crate::group::Stopped;
 use crate::logging::{Level, Line};
 use connections::{Connections, FAREWELL};
 use dialer::Links;

@@ -1,8 +1,7 @@
 //! The state machines that a node serves: the trait [`Service`], and the ones that come with the library.
 //!
-//! For a state machine of your own, implement [`app::App`].
+//! For a state machine of your own, implement [`application::Application`].
 
-pub mod app;
 pub mod application;
 pub mod codec;
 pub mod data;

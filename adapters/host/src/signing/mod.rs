@@ -99,4 +99,5 @@ pub use wire::{
 
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]
-pub use crate::legacy::exports::signing::*;
+#[allow(deprecated)]
+pub use crate::legacy::exports::signing::Pool;

@@ -1,15 +1,20 @@
 //! What a node keeps in its data folder.
 
 pub mod backup;
+#[doc(hidden)]
 pub mod council;
+#[doc(hidden)]
 pub mod divergence;
 pub(crate) mod evidence;
 pub mod files;
 pub(crate) mod group_file;
+#[doc(hidden)]
 pub mod open_files;
 pub mod platform;
 pub(crate) mod records;
+#[doc(hidden)]
 pub mod shared_log;
 pub(crate) mod small_value;
+#[doc(hidden)]
 pub mod store;
 pub mod unmerged;

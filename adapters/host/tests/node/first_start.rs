@@ -1,10 +1,12 @@
 //! The first start of a restored group, which writes its first snapshot anew.
 
+#![allow(deprecated, reason = "the types of earlier releases are tested here too")]
+
 use quorate::Position;
 use quorate::id::Index;
 use quorate::time::{Instant, Now, Wall};
+use quorate_host::app::{App, Replicated};
 use quorate_host::config::Config;
-use quorate_host::service::app::{App, Replicated};
 use quorate_host::service::data::Beside;
 use quorate_host::storage::backup::{Backup, begin_now, restore};
 use quorate_host::storage::store;

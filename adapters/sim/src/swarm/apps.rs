@@ -1,7 +1,9 @@
 //! State machines that serde encodes, under the simulator.
 
+#![allow(deprecated)]
+
 use super::yours::Workload;
-use quorate_host::service::app::{App, Replicated};
+use quorate_host::app::{App, Replicated};
 use std::fmt::Debug;
 
 /// An [`App`], and the commands that the simulator gives it. Run it with

@@ -23,6 +23,9 @@
 //! | `steered` | a short run from the bytes of a fuzzer |
 
 pub mod action;
+#[cfg(not(quorate_without_legacy))]
+#[doc(hidden)]
+#[deprecated(note = "use `Simulation` with an `Application`")]
 pub mod apps;
 mod bare;
 mod chaos;

@@ -42,7 +42,7 @@ pub use quorate_host::client::session::Failure;
 /// How often a connection is read to find out whether it has ended.
 const LOOKS: usize = 4;
 
-/// A client of a group. It stays with [the group that it began with](KnownGroup).
+/// A client of a group. It stays with the group that it began with.
 pub struct Client<S: Service> {
     asking: Asking<S>,
     connections: BTreeMap<u8, Connection>,
@@ -132,6 +132,7 @@ impl<S: Service> Client<S> {
 
     /// What this client knows of its group.
     #[must_use]
+    #[doc(hidden)]
     pub const fn known_group(&self) -> &KnownGroup {
         self.asking.known_group()
     }

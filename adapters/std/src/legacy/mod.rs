@@ -1,4 +1,4 @@
-//! The types of node that earlier releases had, one for each kind. Each is a [`Node`](crate::Node) now.
+//! What exists only for programs of earlier releases: a type of node for each kind, and the former ways to start one.
 
 #![allow(deprecated)]
 
@@ -8,3 +8,6 @@ pub(crate) mod council;
 pub mod groups;
 #[deprecated(note = "use `quorate_std::Node::run` with `Builder::hybrid`")]
 pub mod hybrid;
+mod start;
+
+pub use quorate_host::app::{App, Replicated};

@@ -34,6 +34,7 @@ impl Asker {
 
     /// Asks only nodes of this group.
     #[must_use]
+    #[doc(hidden)]
     pub fn sharing(self, group: KnownGroup) -> Self {
         Self { known: Some(group), ..self }
     }
@@ -157,24 +158,6 @@ impl Asker {
         };
         answer_to(heard.await.unwrap_or_else(|heard| heard), address, within)
     }
-}
-
-/// [`Asker::status`], without TLS.
-///
-/// # Errors
-/// [`Failure`].
-pub async fn status(address: &str, group: GroupId, within: Duration) -> Result<Status, Failure> {
-    Asker::default().status(address, group, within).await
-}
-
-/// [`Asker::answer`], without TLS.
-pub async fn answer(
-    address: &str,
-    group: GroupId,
-    within: Duration,
-    number: u64,
-) -> Option<String> {
-    Asker::default().answer(address, group, within, number).await
 }
 
 /// Runs a function that blocks on the disk in another thread.

@@ -31,7 +31,7 @@ pub const SESSIONS: usize = 16;
 pub(crate) const WITHIN: Duration = Duration::from_secs(10);
 
 /// Sends requests to a group, and finds its leader. Clones share sessions and connections, and stay with
-/// [the group that the first of them began with](KnownGroup).
+/// the group that the first of them began with.
 ///
 /// A request takes a session from a pool. A separate task completes the request and returns the session. So
 /// the caller may drop the future at any time. If the request was still waiting for a session, it has no
@@ -97,6 +97,7 @@ impl<S: Service> Handle<S> {
     ///
     /// # Errors
     /// As [`new`](Self::new).
+    #[doc(hidden)]
     pub fn sharing(
         nodes: &[String],
         group: GroupId,
@@ -128,6 +129,7 @@ impl<S: Service> Handle<S> {
 
     /// What this handle knows of its group.
     #[must_use]
+    #[doc(hidden)]
     pub fn known_group(&self) -> &KnownGroup {
         &self.pool.known
     }
@@ -221,7 +223,7 @@ impl<S: Service> Handle<S> {
     }
 
     /// Makes a node a member of the group, unless it is one. A node that is no founder must join before it is
-    /// [started](crate::Node::start). The future may be dropped: a node that joins again gets the same slot.
+    /// [started](crate::Node::run). The future may be dropped: a node that joins again gets the same slot.
     ///
     /// # Errors
     /// [`NotJoined`].

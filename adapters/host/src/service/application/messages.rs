@@ -15,6 +15,7 @@ use std::hash::{Hash, Hasher};
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(bound = "")]
 #[non_exhaustive]
+#[doc(hidden)]
 pub enum Command<A: Application> {
     /// The application's own.
     Own(A::Command),
@@ -28,6 +29,7 @@ pub enum Command<A: Application> {
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(bound = "")]
 #[non_exhaustive]
+#[doc(hidden)]
 pub enum Response<A: Application> {
     /// The application has applied the command.
     Own(A::Response),

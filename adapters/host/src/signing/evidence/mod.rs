@@ -22,7 +22,8 @@ pub use statement::Kind;
 
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]
-pub use crate::legacy::exports::evidence::*;
+#[allow(deprecated)]
+pub use crate::legacy::exports::evidence::EvidenceFolder;
 
 use super::accusation::Accusation;
 use super::hash::signed_bytes;

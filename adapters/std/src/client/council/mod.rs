@@ -8,7 +8,7 @@ pub mod status;
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]
 #[allow(deprecated)]
-pub use crate::legacy::council::*;
+pub use crate::legacy::council::{Logger, Node, PacketRewriter, Tell, Tongue, hybrid};
 pub use quorate_host::start::council::StartError;
 
 use super::boxed;

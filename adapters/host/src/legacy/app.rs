@@ -1,33 +1,7 @@
-//! The short way to a replicated state machine: serde encodes the state, the commands and the responses.
-//!
-//! ```
-//! use quorate_host::service::app::{App, Replicated};
-//! use quorate::Position;
-//! use serde::{Deserialize, Serialize};
-//!
-//! #[derive(Default, Serialize, Deserialize)]
-//! struct Counter(u64);
-//!
-//! impl App for Counter {
-//!     type Command = u64;
-//!     type Response = u64;
-//!     type Query = ();
-//!     type Answer = u64;
-//!
-//!     fn apply(&mut self, _: Position, add: &u64) -> u64 {
-//!         self.0 = self.0.wrapping_add(*add);
-//!         self.0
-//!     }
-//!     fn answer(&self, (): &()) -> u64 {
-//!         self.0
-//!     }
-//! }
-//!
-//! let state = Replicated(Counter::default()); // Pass this to `Node::start`.
-//! ```
+//! The trait that came before [`Application`](crate::service::application::Application). Its groups have another log.
 
-use super::Service;
-use super::codec::{Serde, encode};
+use crate::service::Service;
+use crate::service::codec::{Serde, encode};
 use postcard::ser_flavors::Size;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
 use quorate::{Position, StateMachine};
@@ -41,6 +15,7 @@ use std::hash::Hash;
 /// Implement [`StateMachine`] and [`Service`] instead if the state machine needs
 /// [commands that are due at some time](StateMachine::due), or a snapshot format of its own. The limits of
 /// [`Serde`] hold for all types here.
+#[doc(hidden)]
 pub trait App: Serialize + DeserializeOwned + Send + 'static {
     /// A change that clients ask for. Nodes refuse one whose encoding is longer than about
     /// [`MOST_REQUEST`](crate::wire::frame::MOST_REQUEST) bytes.
@@ -66,6 +41,7 @@ pub trait App: Serialize + DeserializeOwned + Send + 'static {
 
 /// Makes a [`Service`] of an [`App`].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[doc(hidden)]
 pub struct Replicated<A>(pub A);
 
 impl<A: App> StateMachine for Replicated<A> {
