@@ -2,6 +2,7 @@
 #![cfg(feature = "node")]
 
 mod any_input;
+mod application;
 mod cluster;
 mod connections;
 mod copies;

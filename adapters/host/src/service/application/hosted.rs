@@ -7,7 +7,7 @@
 use super::messages::{Command, Response};
 use super::{Application, Class, mergeable_part};
 use crate::service::Service;
-use crate::service::codec::{Serde, encode};
+use crate::service::codec::Serde;
 use postcard::ser_flavors::Size;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all, digest};
 use quorate::crdt::{Delta, Document};
@@ -17,6 +17,7 @@ use quorate::limits::{LARGEST_DOCUMENT, SERVER};
 use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine};
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use std::fmt;
 
 /// A node without a quorum takes no change once the fields of its state that [merge](Application::merge) have so many bytes. It writes
@@ -53,6 +54,13 @@ fn size_of(value: &impl Serialize) -> usize {
     postcard::serialize_with_flavor(value, Size::default()).unwrap_or(usize::MAX)
 }
 
+/// The encoding of a value, unless serde cannot make one or cannot decode it.
+fn readable<T: DeserializeOwned>(value: &impl Serialize) -> Option<Vec<u8>> {
+    let is_whole =
+        |it: &Vec<u8>| postcard::take_from_bytes::<T>(it).is_ok_and(|it| it.1.is_empty());
+    postcard::to_stdvec(value).ok().filter(is_whole)
+}
+
 impl<A: Application> Hosted<A> {
     /// The state with which a group begins.
     pub(crate) fn new(is_hybrid: bool) -> Self {
@@ -73,19 +81,31 @@ impl<A: Application> Hosted<A> {
         self.merged = (self.document.digest(), values.collect());
     }
 
-    /// Applies a command without a quorum.
+    /// Merges the values of the document that the state lacks.
+    fn merge_values(&mut self) {
+        for value in self.document.all(&()).filter(|it| !self.merged.1.contains(&digest(it))) {
+            // Only a forged value is no state, and every replica ignores it.
+            postcard::from_bytes(value).iter().for_each(|other| self.state.merge(other));
+        }
+        self.note_merged();
+    }
+
+    /// Applies a command without a quorum. A refusal changes nothing.
     fn apply_alone(&mut self, at: Position, command: &A::Command) -> Response<A> {
         if size_of(&mergeable_part(&self.state)) >= MERGEABLE_BYTES {
             return Response::TooLarge;
         }
-        let response = self.state.apply(at, command);
-        let part = postcard::to_stdvec(&mergeable_part(&self.state)).ok();
-        // A change that is too long stays in this copy of the state, which then takes no other. So it never reaches the log.
-        let change = part.filter(|it| it.len() <= LONGEST);
+        let mut state = self.state.clone();
+        let response = state.apply(at, command);
+        let Some(part) = readable::<A>(&mergeable_part(&state)) else {
+            return Response::Unreadable;
+        };
+        let change = Some(part).filter(|it| it.len() <= LONGEST);
         let change = change.and_then(|it| self.document.write_at(at, &(), it).ok());
         if change.is_none_or(|it| self.document.join(&it).is_err()) {
             return Response::TooLarge;
         }
+        self.state = state;
         self.note_merged();
         Response::Own(response)
     }
@@ -108,7 +128,8 @@ impl<A: Application> StateMachine for Hosted<A> {
             Command::Merge(part) => {
                 // The leader asks again for a part that the document does not take.
                 let _ = self.document.join(part);
-                self.document_changed();
+                // A liar can make a part that leaves the digest of the document as it is.
+                self.merge_values();
                 Response::Done
             }
             Command::RaiseRules(to) => {
@@ -144,7 +165,8 @@ impl<A: Application> StateMachine for Hosted<A> {
 
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.document.encode(sink)?;
-        encode(&(self.rules, &self.state), sink)
+        // The log is dropped for a snapshot, so one that cannot be restored would lose the state.
+        sink.put(&readable::<(RulesNumber, A)>(&(self.rules, &self.state)).ok_or(NoRoom)?)
     }
 
     fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
@@ -168,14 +190,9 @@ impl<A: Application> Mergeable for Hosted<A> {
     }
 
     fn document_changed(&mut self) {
-        if self.merged.0 == self.document.digest() {
-            return;
+        if self.merged.0 != self.document.digest() {
+            self.merge_values();
         }
-        for value in self.document.all(&()).filter(|it| !self.merged.1.contains(&digest(it))) {
-            // Only a forged value is no state, and every replica ignores it.
-            postcard::from_bytes(value).iter().for_each(|other| self.state.merge(other));
-        }
-        self.note_merged();
     }
 
     fn may_diverge(command: &Command<A>) -> bool {

@@ -39,6 +39,8 @@ pub enum Response<A: Application> {
     NotCertified,
     /// A node without a quorum cannot store the change.
     TooLarge,
+    /// No other node could decode the change of a node without a quorum.
+    Unreadable,
 }
 
 impl<A: Application> Response<A> {
@@ -57,6 +59,9 @@ impl<A: Application> Response<A> {
                 "the fields of the state that merge take more than {MERGEABLE_BYTES} bytes, so they change only with a quorum; \
                  try again when the group has one"
             )),
+            Self::Unreadable => Err(
+                "serde cannot encode and decode the state after this command; keep its types within the limits of `Serde`".to_owned(),
+            ),
         }
     }
 }
@@ -78,6 +83,7 @@ impl<A: Application> fmt::Debug for Response<A> {
             Self::Done => f.write_str("Done"),
             Self::NotCertified => f.write_str("NotCertified"),
             Self::TooLarge => f.write_str("TooLarge"),
+            Self::Unreadable => f.write_str("Unreadable"),
         }
     }
 }

@@ -81,7 +81,7 @@ pub enum Class {
 /// A replicated state machine. See [the module](self) for an example.
 ///
 /// A group begins with the [`Default`]. serde encodes the state and all four types, within the limits of
-/// [`Serde`](super::codec::Serde).
+/// [`Serde`](super::codec::Serde). A node takes no snapshot of a state that it cannot decode, so its log then fills up.
 pub trait Application: Clone + Default + Serialize + DeserializeOwned + Send + 'static {
     /// A change that clients ask for.
     type Command: Clone + Debug + Serialize + DeserializeOwned + Send + 'static;
@@ -112,6 +112,8 @@ pub trait Application: Clone + Default + Serialize + DeserializeOwned + Send + '
     ///
     /// A node merges states in any order and more than once, so neither may matter. [`Counter`], [`Register`] and [`Set`] have such a
     /// function, and [`laws::check`] tests one of your own. These fields may take [`MERGEABLE_BYTES`] in all.
+    ///
+    /// A lying member can give these fields any value. So keep what a [critical](Class::Critical) command decides in other fields.
     fn merge(&mut self, _other: &Self) {}
 }
 
