@@ -252,6 +252,12 @@ impl Server {
             (Some(Event::Durable(durable)), Phase::Ends(Ok(()))) => {
                 durable.failure().into_iter().for_each(|it| self.io.warn(Stopped::from(it).0));
             }
+            // A recovery would read what the failed write has left in memory, and take it for durable.
+            (Some(Event::Durable(durable)), Phase::Ends(Err(why))) if renewal::goes_on(why) => {
+                if let Some(failed) = durable.failure() {
+                    self.phase = Phase::Ends(Err(failed.into()));
+                }
+            }
             _ => {}
         }
     }

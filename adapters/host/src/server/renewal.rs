@@ -29,10 +29,14 @@ pub(super) struct Renewal {
     pub(super) is_stopped: bool,
 }
 
+/// Whether a node ends only to be recovered anew.
+pub(super) fn goes_on(why: &Stopped) -> bool {
+    [MEMBERS_CHANGED, HAS_MOVED].contains(&why.0.as_str())
+}
+
 impl Server {
     /// The node has ended, and its data folder is free.
     pub(super) fn finish(&mut self, how: Result<(), Stopped>, out: &mut Vec<Output>) {
-        let goes_on = |it: &Stopped| [MEMBERS_CHANGED, HAS_MOVED].contains(&it.0.as_str());
         let Some(recover) = self.renewal.recover.take_if(|_| how.as_ref().is_err_and(goes_on))
         else {
             return out.push(Output::Stopped(how));

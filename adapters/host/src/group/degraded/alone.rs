@@ -27,6 +27,9 @@ const REPAIR: Span = Span::millis(500);
 /// Why a change is refused then.
 const NO_DISK: &str =
     "it cannot write to its disk at present; free some space there, or see its log";
+/// Why a removed node refuses one.
+const REMOVED: &str =
+    "it is no member any more, so the group would never merge the change; ask a member";
 
 /// What a node does about its quorum.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -59,6 +62,7 @@ pub(crate) struct Alone<S: Service + Mergeable> {
     unrecorded: Option<Index>,
     /// From when on a disk that has failed may be tried again.
     repair_at: Instant,
+    is_removed: bool,
 }
 
 type Stored<S> = Document<<S as Mergeable>::Place, <S as Mergeable>::Data>;
@@ -96,6 +100,7 @@ impl<S: Service + Mergeable> Alone<S> {
             written: 0,
             unrecorded,
             repair_at: Instant::ORIGIN,
+            is_removed: false,
         }
     }
 
@@ -243,6 +248,9 @@ impl<S: Service + Mergeable> Alone<S> {
             Ask::Submit(replica::Request::Open { .. }) => Some(ReplyBody::Opened),
             Ask::Submit(replica::Request::Command { client, sequence, command }) => {
                 let is_new = !self.degraded.has_answered(client, sequence);
+                if is_new && self.is_removed {
+                    return Some(ReplyBody::Busy(REMOVED.to_owned()));
+                }
                 if is_new && self.disk.durable().is_none() {
                     return Some(ReplyBody::Busy(NO_DISK.to_owned()));
                 }
@@ -334,6 +342,10 @@ impl<S: Service + Mergeable> Merging<S> for Alone<S> {
             ("degraded_overdue", u64::from(self.phase == Phase::Overdue)),
             ("unmerged_bytes", self.degraded.diverged() as u64),
         ]
+    }
+
+    fn set_removed(&mut self, is_removed: bool) {
+        self.is_removed = is_removed;
     }
 
     fn take(

@@ -30,6 +30,8 @@ pub(crate) trait Merging<S: Service>: Send {
     /// What the node does without a quorum, if it has none.
     fn trouble(&self) -> Option<String>;
     fn figures(&self) -> [(&'static str, u64); 3];
+    /// Says whether the node [is removed](Core::is_removed).
+    fn set_removed(&mut self, is_removed: bool);
     fn take(
         &mut self,
         replica: &Replica<S>,
@@ -106,7 +108,10 @@ impl<S: Service, M: Core<S>> Core<S> for Degradable<S, M> {
 
     fn take(&mut self, now: Now, connection: u64, request: RequestOf<S>) -> Option<RequestOf<S>> {
         match &mut self.alone {
-            Some(alone) => alone.take(self.inner.replica(), now, connection, request),
+            Some(alone) => {
+                alone.set_removed(self.inner.is_removed());
+                alone.take(self.inner.replica(), now, connection, request)
+            }
             None => Some(request),
         }
     }

@@ -37,6 +37,8 @@ pub struct GroupCore<S: Service> {
     nodes: Vec<u64>,
     /// `None` until the member of the council has started.
     council: Option<CouncilView>,
+    /// Whether another node has proved that this one is no member any more.
+    pub(super) is_left_out: bool,
 }
 
 /// What the node's member of the council says, for operators.
@@ -95,12 +97,17 @@ impl CouncilView {
 impl<S: Service<Command: Codec>> GroupCore<S> {
     pub(crate) fn new(group: Group<S, LogHash>, generation: &Generation, nodes: Vec<u64>) -> Self {
         let generation = Answers::new(generation);
-        Self { group, errands: Vec::new(), generation, nodes, council: None }
+        Self { group, errands: Vec::new(), generation, nodes, council: None, is_left_out: false }
     }
 
     /// Answers others with a newer generation from now on.
     pub(super) fn tell(&mut self, generation: &Generation) {
         self.generation = Answers::new(generation);
+    }
+
+    /// Notes that a later generation lacks this node.
+    pub(super) const fn leave_out(&mut self) {
+        self.is_left_out = true;
     }
 
     /// Takes what the member of the council says.
@@ -201,6 +208,11 @@ impl<S: Service<Command: Codec>> Core<S> for GroupCore<S> {
 
     fn room_for_requests(&self) -> Option<usize> {
         self.group.room_for_requests()
+    }
+
+    fn is_removed(&self) -> bool {
+        let [members, _] = self.group.members();
+        self.is_left_out || !members.contains(self.group.replica().raft().config().me)
     }
 
     fn recall_commit(&mut self, entry: EntryId) {

@@ -97,7 +97,8 @@ impl Generation {
         self.clone().proved::<S>(config, None).is_some()
     }
 
-    /// This generation with those earlier ones that prove it, if it is proved. `known` is the generation of `config`.
+    /// This generation with those earlier ones that prove it, if it is proved. `known` is the generation of `config`. A node
+    /// without one also keeps those before the first that it can check, for nodes that trust earlier members.
     fn proved<S: Service<Command: Codec>>(
         mut self,
         config: &Config,
@@ -105,13 +106,18 @@ impl Generation {
     ) -> Option<Self> {
         let (mut trusted, mut last) = (None, known.unwrap_or(0));
         for link in std::mem::take(&mut self.earlier) {
-            if (last.saturating_add(1)..self.number).contains(&link.number)
-                && link.is_signed::<S>(trusted.as_ref().unwrap_or(config))
+            if !(last.saturating_add(1)..self.number).contains(&link.number) {
+                continue;
+            }
+            if link.is_signed::<S>(trusted.as_ref().unwrap_or(config))
                 && let Ok(next) = link.config::<S>(trusted.as_ref().unwrap_or(config))
             {
-                (trusted, last) = (Some(next), link.number);
-                self.earlier.push(link);
+                trusted = Some(next);
+            } else if known.is_some() || trusted.is_some() {
+                continue;
             }
+            last = link.number;
+            self.earlier.push(link);
         }
         let is_signed = trusted.iter().chain([config]).any(|it| self.is_signed::<S>(it));
         is_signed.then_some(self)
@@ -195,6 +201,13 @@ impl Generation {
             self.earlier.remove(0);
         }
         self
+    }
+
+    /// The packets by which a member of the council before learns how that has ended.
+    pub(super) fn end_of_council(&self) -> Vec<council::Packet> {
+        let Some(End { stable, state, .. }) = self.end.clone() else { return Vec::new() };
+        let state = council::Packet::State(stable.stable.checkpoint, state);
+        vec![council::Packet::Stable(stable), state]
     }
 
     pub(crate) fn beginning(&self) -> Beginning {
@@ -314,6 +327,8 @@ pub struct Search {
     parts: u64,
     length: usize,
     bytes: Vec<u8>,
+    /// The last newer generation that was proved, and that the node does not enter: it is no member, or too few take part.
+    passed: Option<Box<Generation>>,
 }
 
 /// Who searches.
@@ -350,6 +365,7 @@ impl Search {
             parts: 0,
             length: 0,
             bytes,
+            passed: None,
         }
     }
 
@@ -421,6 +437,7 @@ impl Search {
         // If the file lacks a member, the node says so when it starts.
         let next = found.config::<S>(config).ok();
         if !found.members.contains(next.as_ref().unwrap_or(config).council.me) {
+            self.passed = Some(Box::new(found));
             return None;
         }
         next.iter().for_each(|it| self.meet(it));
@@ -431,7 +448,13 @@ impl Search {
         if !has_hurried {
             self.hurries = self.nodes.len();
         }
+        self.passed = Some(Box::new(found));
         None
+    }
+
+    /// A newer generation that is proved, and that [`hear`](Self::hear) has not returned.
+    pub(crate) const fn take_passed(&mut self) -> Option<Box<Generation>> {
+        self.passed.take()
     }
 
     /// Asks the members of a generation too. Those that this node has known may all have left.

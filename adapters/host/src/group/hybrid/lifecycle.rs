@@ -32,12 +32,13 @@ pub(crate) struct Lifecycle {
     held_back: Span,
     /// The generation in which the node takes part. `None` if the node keeps no earlier ones.
     present: Option<Generation>,
+    has_said_removed: bool,
 }
 
 impl Lifecycle {
     /// `held_back` is what the record says.
     pub(crate) const fn new(held_back: Span) -> Self {
-        Self { succession: Succession::None, held_back, present: None }
+        Self { succession: Succession::None, held_back, present: None, has_said_removed: false }
     }
 
     /// The same for a node in this generation. It keeps that with the next one, for nodes that must check both.
@@ -94,7 +95,9 @@ impl Lifecycle {
             Succession::At(..) | Succession::Removed => return Ok(None),
             Succession::None => {}
         }
-        let Some(generation) = member.next_generation() else { return Ok(None) };
+        let Some(generation) = member.next_generation() else {
+            return Ok(member.is_left_out().then(|| self.say_removed()).flatten());
+        };
         let generation = self.with_earlier(generation);
         member.tell(&generation);
         if generation.members().contains(member.council.council().pbft().config().me) {
@@ -102,6 +105,10 @@ impl Lifecycle {
             return Ok(None);
         }
         self.succession = Succession::Removed;
-        Ok(Some(REMOVED))
+        Ok(self.say_removed())
+    }
+
+    fn say_removed(&mut self) -> Option<&'static str> {
+        (!std::mem::replace(&mut self.has_said_removed, true)).then_some(REMOVED)
     }
 }

@@ -80,6 +80,9 @@ impl<S: Service<Command: Codec>> HybridNode<S> {
         if let Some(generation) = self.searching.follow::<S>(io) {
             self.lifecycle.found(io.now.mono, Box::new(generation));
         }
+        if let Some(generation) = self.searching.take_passed() {
+            self.member.learn(io.now, &generation, &mut self.effects);
+        }
         Lifecycle::check(&self.member)?;
         let goes_on = self.member.turn(io.now, &mut self.inbox, &mut self.effects)?;
         if goes_on && let Some(line) = self.lifecycle.follow(io.now, &mut self.member)? {

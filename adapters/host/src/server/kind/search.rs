@@ -93,6 +93,11 @@ impl Searching {
         self.stage = Stage::Answered(None);
     }
 
+    /// See [`Search::take_passed`].
+    pub(super) const fn take_passed(&mut self) -> Option<Box<Generation>> {
+        self.search.take_passed()
+    }
+
     /// Takes the next step. Returns the newer generation, once one is found and proved.
     pub(super) fn follow<S: Service<Command: Codec>>(&mut self, io: &mut Io) -> Option<Generation> {
         if let Stage::Answered(answer) = &mut self.stage {

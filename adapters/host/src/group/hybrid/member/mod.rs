@@ -15,6 +15,7 @@ use crate::group::raft::member::{self as raft, Host, Inbox};
 use crate::service::Service;
 use crate::signing::{Accusation, LogHash, Reply, Signer, Verifier};
 use crate::storage::council::Done;
+use crate::wire::generation::generation_of;
 use crate::wire::protocol::MemberMessage;
 use quorate::codec::Codec;
 use quorate::council::Work as CouncilWork;
@@ -182,6 +183,38 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     /// Answers other nodes that ask for the members.
     pub(crate) fn tell(&mut self, generation: &Generation) {
         self.node.step_core(|core, _| core.inner_mut().tell(generation));
+    }
+
+    /// Takes a newer generation that is proved, and that this node does not enter at once.
+    ///
+    /// If a member has left the council before the others had its last signature, they may have no quorum to end it. They get the
+    /// proof from that generation.
+    pub(crate) fn learn(
+        &mut self,
+        now: Now,
+        generation: &Generation,
+        effects: &mut Vec<Effect<S::Command>>,
+    ) {
+        if !generation.members().contains(self.me) {
+            self.node.step_core(|core, _| core.inner_mut().leave_out());
+        }
+        if generation.number().checked_sub(1) == Some(self.number_of_generation()) {
+            let (verifier, mut all) = (self.council.verifier(), Vec::new());
+            for heard in check::<Rules<S>>(&verifier, generation.end_of_council()).flatten() {
+                self.council.hear(now, self.me, heard, &mut all);
+            }
+            self.go_on(now, all, effects);
+        }
+    }
+
+    /// The generation of this member's council.
+    fn number_of_generation(&self) -> u32 {
+        generation_of(self.group, self.verifier().scope().group)
+    }
+
+    /// Whether this node knows that it is no member of a later generation.
+    pub(crate) fn is_left_out(&self) -> bool {
+        self.node.driver.core().inner().is_left_out
     }
 
     /// Takes an event of the council, for the log and the counters of the node.

@@ -164,6 +164,12 @@ pub trait Core<S: Service>: Send {
         None
     }
 
+    /// Whether the group has removed this node, and will merge no further change of it.
+    #[doc(hidden)]
+    fn is_removed(&self) -> bool {
+        false
+    }
+
     /// The answer to a request under one of the numbers in [`diagnostics`], if the machine has one.
     fn answer(&self, _: u64) -> Option<String> {
         None
