@@ -1,6 +1,7 @@
 //! Nodes of an application, which follow changes of the members by themselves, also to nodes that their files lack.
 
 mod faults;
+mod operator;
 
 use crate::harness::computer::keys;
 use crate::harness::files::{cluster_config, hybrid_file, parse_hybrid};

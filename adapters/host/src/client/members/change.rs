@@ -102,15 +102,25 @@ impl MemberChange {
                     "the group tolerates lying members, and the new node only crashes; give it `tolerates = \"byzantine\"` and a key",
                 );
             }
-            (Some(Applicant::Hybrid { key, .. }), Some(slot))
+            (Some(Applicant::Hybrid { address, council, key, .. }), Some(slot))
                 if key_at(&config, slot) == Some(*key) =>
             {
+                let own = all.iter().find(|it| it.node == node.number());
+                let has = [own.map(|it| it.address.as_str()), config.council.address(slot)];
+                let has = has.map(Option::unwrap_or_default);
+                let asked = [address, council].map(|it| config::address(it).unwrap_or_default());
+                if !self.is_sent && asked != has {
+                    return refused(format!(
+                        "node {node} is a member at {}, and keeps these addresses; remove it, and add a node with a new id",
+                        has.join(" and ")
+                    ));
+                }
                 return Ok(Step::Done);
             }
             (Some(Applicant::Hybrid { address, council, key, .. }), _) => {
                 present.with(list(&mut config, present, node, [address, council], key)?)
             }
-            (None, None) if self.is_sent => {
+            (None, None) if self.is_sent || was_member(&config, node) => {
                 return Ok(if known.is_settled() { Step::Done } else { Step::Wait });
             }
             (None, None) => {
@@ -121,6 +131,7 @@ impl MemberChange {
                     "a group that tolerates lying members has at least four; add another node before you remove node {node}"
                 ));
             }
+            (None, Some(_)) if self.silent_quorum(known).is_some() => return Ok(Step::Wait),
             (None, Some(slot)) => present.without(slot),
         };
         let seats = seats(&config, present.and(members))?;
@@ -140,6 +151,17 @@ impl MemberChange {
         };
         self.is_sent = true;
         Ok(Step::Send(asked))
+    }
+
+    /// The addresses of the members that are silent, if the others would have no quorum after a removal. The group would stop, and could
+    /// decide no further change.
+    fn silent_quorum(&self, known: &KnownMembers) -> Option<Vec<String>> {
+        let mut others = known.members(None);
+        others.retain(|it| it.node != self.node.number());
+        let may_fail = quorum::liars(others.len());
+        others.retain(|it| !known.has_confirmed(it));
+        (self.new.is_none() && others.len() > may_fail)
+            .then(|| others.into_iter().map(|it| it.address).collect())
     }
 
     /// Takes the answer to [`Step::Ask`].
@@ -183,9 +205,22 @@ impl MemberChange {
                 "the group has rules {rules}, and this change needs rules {needs}; start or upgrade every member. `quorate status` \
                  shows which one holds the number back"
             )),
-            None => known.no_answer(within),
+            None => match self.silent_quorum(known).filter(|_| known.is_confirmed()) {
+                Some(silent) => Failure::Refused(format!(
+                    "without node {} the group would have no quorum, because the members at {} do not answer; start or remove \
+                     those first",
+                    self.node,
+                    silent.join(", ")
+                )),
+                None => known.no_answer(within),
+            },
         }
     }
+}
+
+/// A node that was removed keeps its id in a configuration, and has no address.
+fn was_member(config: &Config, node: NodeId) -> bool {
+    config.node.members.iter().any(|it| it.id == node.number() && it.address.is_empty())
 }
 
 fn key_at(config: &Config, slot: Slot) -> Option<PublicKey> {

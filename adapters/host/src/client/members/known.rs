@@ -2,15 +2,15 @@
 
 use crate::client::session::Failure;
 use crate::config::hybrid::Config;
-use crate::group::hybrid::{Present, Search};
+use crate::group::hybrid::{Present, Search, council_of};
 use crate::service::Service;
 use crate::wire::diagnostics::GENERATION;
 use crate::wire::generation::generation_of;
 use crate::wire::protocol::Member;
 use quorate::codec::Codec;
-use quorate::id::{GroupId, NodeId};
+use quorate::id::{GroupId, Members, NodeId, Slot};
 use quorate::quorum;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How long one node may take for all parts of its proof. Otherwise a liar could make a round last for minutes.
@@ -20,14 +20,21 @@ const FETCH: Duration = Duration::from_secs(5);
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct KnownMembers {
-    config: Config,
+    /// The members whose signatures prove a change.
+    trusted: Config,
+    /// The same without nodes that wait to be added, if the members have never changed and the configuration has such nodes.
+    founders: Option<Config>,
     search: Search,
     /// How many nodes this round has asked.
     asked: usize,
     /// How long the node that is asked has taken for its answers.
     took: Duration,
-    /// The addresses of the nodes that have said in this round that they have this generation or a later one.
-    confirmed: BTreeSet<String>,
+    /// The addresses of the nodes that have said in this round that they have this generation, with the members that they named.
+    said: BTreeMap<String, Members>,
+}
+
+fn slots_of(config: &Config) -> Members {
+    config.council.members.iter().map(|it| Slot::new(it.slot)).collect()
 }
 
 impl KnownMembers {
@@ -41,19 +48,20 @@ impl KnownMembers {
     pub fn new(config: Config) -> Self {
         let known = generation_of(GroupId::new(config.node.group.id), config.council.group);
         let search = Search::of_client(&config, known);
-        Self { config, search, asked: 0, took: Duration::ZERO, confirmed: BTreeSet::new() }
+        let (took, said) = (Duration::ZERO, BTreeMap::new());
+        Self { trusted: config, founders: None, search, asked: 0, took, said }
     }
 
     /// The configuration with the newest members that are known.
     #[must_use]
-    pub const fn config(&self) -> &Config {
-        &self.config
+    pub fn config(&self) -> &Config {
+        self.founders.as_ref().unwrap_or(&self.trusted)
     }
 
     /// How often the members have changed.
     #[must_use]
     pub fn generation(&self) -> u32 {
-        generation_of(GroupId::new(self.config.node.group.id), self.config.council.group)
+        generation_of(GroupId::new(self.trusted.node.group.id), self.trusted.council.group)
     }
 
     /// Which node to ask next, under which [number](crate::wire::diagnostics::request_under). `None` ends a round.
@@ -64,7 +72,7 @@ impl KnownMembers {
         }
         let (address, number) = self.search.next();
         if self.asked == 0 {
-            self.confirmed.clear();
+            self.said.clear();
         }
         Some((address.to_owned(), number))
     }
@@ -73,58 +81,78 @@ impl KnownMembers {
     pub fn hear<S: Service<Command: Codec>>(&mut self, answer: Option<String>, took: Duration) {
         let (address, number) = self.search.next();
         let present = answer.as_deref().filter(|_| number == GENERATION).and_then(Present::read);
-        if present.is_some_and(|it| it.generation >= self.generation()) {
-            self.confirmed.insert(address.to_owned());
+        if let Some(present) = present.filter(|it| it.generation == self.generation()) {
+            self.said.insert(address.to_owned(), present.members);
+            self.note_founders(present.members);
         }
         self.took = if number == GENERATION { took } else { self.took.saturating_add(took) };
-        let found = self.search.hear::<S>(&self.config, answer.filter(|_| self.took < FETCH));
-        match found.and_then(|it| it.config::<S>(&self.config).ok()) {
+        let found = self.search.hear::<S>(&self.trusted, answer.filter(|_| self.took < FETCH));
+        match found.and_then(|it| it.config::<S>(&self.trusted).ok()) {
             Some(config) => *self = Self::new(config),
             None => self.asked += usize::from(!self.search.is_fetching()),
+        }
+    }
+
+    /// Takes these as the founders, if a correct node has named them. No signature says who they are.
+    fn note_founders(&mut self, members: Members) {
+        let (all, said) = (slots_of(&self.trusted), self.said.values());
+        if self.generation() == 0
+            && members != slots_of(self.config())
+            && members.minus(all).is_empty()
+            && said.filter(|it| **it == members).count() > quorum::liars(all.len())
+            && let Ok(council) = council_of(&self.trusted, 0, members)
+        {
+            self.founders = Some(Config { council, ..self.trusted.clone() });
         }
     }
 
     /// The members. The one that is `leader` has that role.
     #[must_use]
     pub fn members(&self, leader: Option<NodeId>) -> Vec<Member> {
-        let ids = self.config.node.member_ids();
+        let (config, ids) = (self.config(), self.trusted.node.member_ids());
         let member = |slot: u8| {
             let node = *ids.get(usize::from(slot))?;
-            let address = self.config.node.members.iter().find(|it| it.id == node)?.address.clone();
+            let address = config.node.members.iter().find(|it| it.id == node)?.address.clone();
             let role =
                 if leader == Some(NodeId::new(node)) { "leader" } else { "voter" }.to_owned();
             Some(Member { node, life: None, slot, address, role, leaves: false })
         };
         let mut all =
-            Vec::from_iter(self.config.council.members.iter().filter_map(|it| member(it.slot)));
+            Vec::from_iter(config.council.members.iter().filter_map(|it| member(it.slot)));
         all.sort_by_key(|it| it.slot);
         all
     }
 
+    /// Whether this member has said in the last round that these are the members.
+    pub(super) fn has_confirmed(&self, member: &Member) -> bool {
+        self.said.get(&member.address) == Some(&slots_of(self.config()))
+    }
+
     fn confirmations(&self) -> usize {
-        self.members(None).iter().filter(|it| self.confirmed.contains(&it.address)).count()
+        self.members(None).iter().filter(|it| self.has_confirmed(it)).count()
     }
 
     /// Whether a correct member has said in the last round that these are the members.
     #[must_use]
     pub fn is_confirmed(&self) -> bool {
-        self.confirmations() > quorum::liars(self.config.council.members.len())
+        self.confirmations() > quorum::liars(self.config().council.members.len())
     }
 
     /// Whether a quorum has said so. Then no removed member is needed any more.
     pub(super) fn is_settled(&self) -> bool {
-        self.confirmations() >= quorum::correct(self.config.council.members.len())
+        self.confirmations() >= quorum::correct(self.config().council.members.len())
     }
 
     /// The failure of a request for which too few members have answered.
     #[must_use]
     pub fn no_answer(&self, within: Duration) -> Failure {
         let said = |it: Member| {
-            let has = self.confirmed.contains(&it.address);
-            (
-                it.address,
-                if has { "has answered" } else { "has not said who the members are" }.to_owned(),
-            )
+            let what = match self.said.contains_key(&it.address) {
+                _ if self.has_confirmed(&it) => "has answered",
+                true => "has named other members than this configuration has",
+                false => "has not said who the members are, or has not proved it",
+            };
+            (it.address, what.to_owned())
         };
         Failure::NoAnswer { within, nodes: self.members(None).into_iter().map(said).collect() }
     }
