@@ -10,9 +10,9 @@ use crate::harness::files::{hybrid_file, parse_hybrid};
 use crate::harness::peers::open_and;
 use crate::harness::{Computer, Elsewhere, GROUP, World};
 use quorate::group::OPERATOR;
-use quorate::id::ClientId;
+use quorate::id::{ClientId, NodeId};
 use quorate::rules::RulesNumber;
-use quorate_host::client::members::KnownMembers;
+use quorate_host::client::members::{KnownMembers, MemberChange};
 use quorate_host::config::{ServerConfig, settings::Settings};
 use quorate_host::group::hybrid::Generation;
 use quorate_host::server::Builder;
@@ -177,58 +177,76 @@ fn a_command_whose_answers_were_lost_is_not_applied_again_by_the_next_members() 
     assert_eq!(add(&mut world, 100), 111);
 }
 
-/// Node 4 is down for good, and node 5 is added. The fault comes when the nodes have taken so many turns with the request.
-/// Returns whether they still had something to do then.
-fn survives(turns: usize, fault: fn(&mut World)) -> bool {
+/// Node 4 is down for good. Node 5 is added, or it is a member and is removed. The fault comes when the nodes have taken so many turns with
+/// the request. Returns whether they still had something to do then.
+fn survives(is_removal: bool, turns: usize, fault: fn(&mut World)) -> bool {
     println!("after {turns} turns");
-    let mut world = founded();
+    let fifth = || if is_removal { MemberChange::remove(NodeId::new(5)) } else { adding(5) };
+    let (mut world, mut known) = (founded(), KnownMembers::new(config(1)));
+    start(&mut world, 5, Computer::new(5));
+    if is_removal {
+        change(&mut world, adding(5)).unwrap();
+    }
     assert_eq!(add(&mut world, 1), 1);
     world.crash(4);
-    start(&mut world, 5, Computer::new(5));
     world.pass(500);
-    let asked = prepare(&mut world, &mut KnownMembers::new(config(1)), &mut adding(5));
-    let mut operator = Client::new(&mut world, &config(1).council, OPERATOR, 0);
-    operator.begin(&world, &asked.unwrap().unwrap());
+    let asked = prepare(&mut world, &mut known, &mut fifth()).unwrap().unwrap();
+    let mut operator = Client::new(&mut world, &known.config().council, OPERATOR, 0);
+    operator.begin(&world, &asked);
     operator.turn(&world);
     world.settle();
     operator.turn(&world);
-    let is_busy = (0..turns).all(|_| (1..=3).filter(|id| world.turn(*id)).count() > 0);
+    let is_busy = (0..turns).all(|_| [1, 2, 3, 5].map(|id| world.turn(id)).contains(&true));
     fault(&mut world);
-    world.pass(20_000);
-    change(&mut world, adding(5)).unwrap();
-    world.pass(10_000);
-    assert_eq!((present(&mut world).generation(), add(&mut world, 10)), (1, 11));
+    world.pass(16_000);
+    change(&mut world, fifth()).unwrap();
+    assert_eq!(present(&mut world).generation(), known.generation() + 1);
+    assert_eq!(add(&mut world, 10), 11);
     is_busy
 }
 
-fn at_each_point(fault: fn(&mut World)) {
-    let (first, step) = (std::env::var("FIRST").map_or(1, |it| it.parse().unwrap()), 1);
-    let mut failed = Vec::new();
-    for turns in (first..).step_by(step) {
-        match std::panic::catch_unwind(|| survives(turns, fault)) {
-            Ok(true) => {}
-            Ok(false) => break,
-            Err(_) => failed.push(turns),
-        }
-        assert!(failed.len() < 4, "{failed:?}");
+fn at_each_point(is_removal: bool, fault: fn(&mut World)) {
+    let points = (1..).take_while(|turns| survives(is_removal, *turns, fault)).count();
+    assert!(points > 20, "the change has taken only {points} turns");
+}
+
+/// The others lose what node 2 sends in the next second.
+fn silence(world: &mut World) {
+    [1, 3, 5].into_iter().for_each(|other| world.cut_one_way(2, other));
+    world.pass(1_000);
+    world.cuts.clear();
+}
+
+/// Cuts the power of these nodes for a second.
+fn restart<const N: usize>(world: &mut World, ids: [u8; N]) {
+    let computers = ids.map(|id| (id, world.crash(id)));
+    world.pass(1_000);
+    for (id, computer) in computers {
+        computer.state().fails = None;
+        start(world, id, computer);
     }
-    assert!(failed.is_empty(), "{failed:?}");
 }
 
 #[test]
-fn sweep_a_change_is_completed_whenever_the_messages_of_a_member_are_lost_for_a_second() {
-    at_each_point(|world| {
-        [1, 3].into_iter().for_each(|other| world.cut_one_way(2, other));
-        world.pass(1_000);
-        world.cuts.clear();
-    });
+fn a_node_is_added_whenever_the_messages_of_a_member_are_lost() {
+    at_each_point(false, silence);
 }
 
 #[test]
-fn sweep_a_change_is_completed_whenever_all_members_but_one_lose_power() {
-    at_each_point(|world| {
-        let computers = [2, 3].map(|id| (id, world.crash(id)));
+fn a_node_is_removed_whenever_the_messages_of_a_member_are_lost() {
+    at_each_point(true, silence);
+}
+
+#[test]
+fn a_node_is_added_whenever_all_members_but_one_lose_power() {
+    at_each_point(false, |world| restart(world, [2, 3]));
+}
+
+#[test]
+fn a_node_is_added_whenever_the_disk_of_a_member_is_full_and_all_lose_power() {
+    at_each_point(false, |world| {
+        world[2].computer.state().fails = Some("/data/");
         world.pass(1_000);
-        computers.into_iter().for_each(|(id, computer)| start(world, id, computer));
+        restart(world, [1, 2, 3, 5]);
     });
 }
