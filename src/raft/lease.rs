@@ -110,13 +110,25 @@ impl Raft {
     /// clocks drift no more than configured.
     #[must_use]
     pub fn has_lease(&self) -> bool {
-        let (Role::Leader(leading), Some(drift)) = (&self.role, self.config.clock_drift) else {
-            return false;
-        };
+        self.config.clock_drift.is_some_and(|drift| self.has_lease_at(self.now, drift))
+    }
+
+    /// The index up to which a state must be applied to answer a read now, if this member leads and has a lease with this drift. For a
+    /// host that chooses for each read whether it trusts the clocks: it leaves [`clock_drift`](super::Config::clock_drift) unset, and
+    /// calls this. The host must read `now` after the read has arrived, from a clock that never goes back. The election timeout of no
+    /// member may be shorter than this one's.
+    #[must_use]
+    pub fn lease_index(&self, now: Instant, drift: u32) -> Option<Index> {
+        (now >= self.now && self.may_serve() && self.has_lease_at(now, drift))
+            .then_some(self.commit)
+    }
+
+    fn has_lease_at(&self, now: Instant, drift: u32) -> bool {
+        let Role::Leader(leading) = &self.role else { return false };
         let timeout = self.config.election_timeout;
         let slack = timeout.times(u64::from(drift)).divided(1_000_000).plus(Span::micros(1));
         leading.transfer.is_none()
             && !self.configuration().is_joint()
-            && leading.lease.covers(self.now, timeout.minus(slack))
+            && leading.lease.covers(now, timeout.minus(slack))
     }
 }

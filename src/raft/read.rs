@@ -141,7 +141,7 @@ impl Raft {
     }
 
     /// Whether this leader knows what is committed: an entry of its own term is.
-    fn may_serve(&self) -> bool {
+    pub(super) fn may_serve(&self) -> bool {
         matches!(&self.role, Role::Leader(leading) if leading.noop_index() <= self.commit)
     }
 
