@@ -12,6 +12,8 @@ pub mod state_machine {}
 pub mod leases {}
 #[doc = include_str!("members.md")]
 pub mod members {}
+#[doc = include_str!("reads.md")]
+pub mod reads {}
 #[doc = include_str!("watches.md")]
 pub mod watches {}
 #[doc = include_str!("simulator.md")]

@@ -141,7 +141,7 @@ fn help(name: &str) -> &'static str {
     HELP.iter().find(|it| it.0 == name).map_or("A figure of a later version", |it| it.1)
 }
 
-const HELP: [(&str, &str); 50] = [
+const HELP: [(&str, &str); 52] = [
     ("clock_ahead", "How far the clock of the node is ahead of the group's time"),
     ("clock_behind", "How far the clock of the node is behind the group's time"),
     ("connections", "The open connections of members and clients"),
@@ -180,6 +180,8 @@ const HELP: [(&str, &str); 50] = [
     ("overslept", "How often the node was suspended"),
     ("pre_votes_started", "How often the node has asked whether it would win an election"),
     ("primary", "The slot of the member that proposes in the view"),
+    ("reads_by_lease", "How many reads the node has answered by its lease as the leader"),
+    ("reads_without_lease", "How many reads that asked for the lease have waited for a quorum"),
     ("requests_waiting", "The requests of clients that wait to be executed"),
     ("roster_changes", "How often a node has joined, moved or left"),
     ("rules", "The rules number of the state"),

@@ -15,6 +15,11 @@ pub enum Guarantee {
     /// `f + 1` members sign the answer, so no liar can change it. In a group with Raft and PBFT it shows the state at the beginning of
     /// the present epoch, and says how old that is.
     Signed,
+    /// As [`Linearizable`](Self::Linearizable), if the drift of the members' clocks is
+    /// [bounded](crate::config::GroupSetup::read_lease_drift_ppm). The leader answers without asking the others, so the read takes one
+    /// round trip. A leader that has no valid lease asks a quorum. A leader without `read_lease_drift_ppm` refuses the read, and so do
+    /// nodes with many groups and groups that tolerate lying members.
+    Lease,
 }
 
 /// The answer to a query.

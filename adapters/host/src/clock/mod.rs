@@ -9,7 +9,7 @@ use std::hash::{BuildHasher as _, Hasher as _};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
-use uptime::COUNTS_SLEEP;
+pub(crate) use uptime::COUNTS_SLEEP;
 pub use uptime::uptime;
 #[doc(hidden)]
 pub use yielding::Yielding;

@@ -128,6 +128,7 @@ pub(super) fn read(
     if Tolerance::of(file, &node.node.data)? != Tolerance::Liars {
         return Ok(None);
     }
+    super::read_lease::refuse(file)?;
     let ids = node.member_ids();
     let slot_of = |id: u64| ids.iter().position(|it| *it == id).unwrap_or_default() as u8;
     let (mut members, mut removed) = (Vec::new(), Vec::new());

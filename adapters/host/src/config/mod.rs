@@ -15,6 +15,7 @@
 //! replication_factor = 1       # how many voters the group should have; default: the number of members
 //! election_timeout_ms = 150    # or: preset = "lan" (150, the default) or "wan" (1000)
 //! evict_after_ms = 600000      # remove a voter that was silent for this long; default: never
+//! read_lease_drift_ppm = 200000 # turns reads by lease on: see `GroupSetup::read_lease_drift_ppm`; default: off
 //! sessions = 8                 # for a group with microcontrollers: see `quorate_host::disk::folder::StateLimits`
 //! leases = 16
 //!
@@ -56,6 +57,7 @@ pub mod council;
 pub mod hybrid;
 mod kind;
 pub(crate) mod member_keys;
+pub(crate) mod read_lease;
 mod server;
 pub mod settings;
 mod setup;
@@ -360,6 +362,8 @@ pub(crate) struct GroupTable {
     /// For how long a node takes changes without a quorum.
     #[serde(default, deserialize_with = "values::optional")]
     max_divergence_duration_ms: Option<Spanned<u64>>,
+    #[serde(default, deserialize_with = "values::optional")]
+    read_lease_drift_ppm: Option<Spanned<u32>>,
     /// How much the state may hold.
     #[serde(default, deserialize_with = "values::optional")]
     sessions: Option<Spanned<u32>>,
@@ -392,6 +396,7 @@ pub(crate) fn parse_file(text: &str) -> Result<File, Wrong> {
 
 fn read(file: &File, folder: &Path) -> Result<Config, Wrong> {
     read_drift(file.lease.as_ref())?;
+    read_lease::read(file)?;
     let members = read_members(file)?;
     let node = read_node(&file.node, &members, folder)?;
     let group = read_group(file.consensus_group.as_ref(), members.len())?;
@@ -410,6 +415,11 @@ pub(crate) fn divergence_in(text: &str) -> Result<Option<u64>, Wrong> {
     let file = parse_file(text)?;
     let group = file.consensus_group.as_ref().map(Spanned::get_ref);
     Ok(group.and_then(|it| it.max_divergence_duration_ms.as_ref()).map(|it| *it.get_ref()))
+}
+
+/// The value of `read_lease_drift_ppm`.
+fn read_lease_in(text: &str) -> Result<Option<u32>, Wrong> {
+    read_lease::read(&parse_file(text)?)
 }
 
 /// The values of `sessions` and `leases`.

@@ -24,6 +24,9 @@ pub struct Settings {
     pub keys: Option<Keys>,
     /// How much the group's state may hold: `sessions` and `leases`.
     pub state: StateLimits,
+    /// Turns reads by the leader's lease on: [`read_lease_drift_ppm`](super::GroupSetup::read_lease_drift_ppm), which says what that
+    /// assumes about clocks.
+    pub read_lease_drift_ppm: Option<u32>,
     /// When the node agrees to raise the [rules number](crate::service::rules). No file says this. A group with limits of its
     /// [`state`](Self::state) keeps rules 1, because boards know no others.
     pub rules: Policy,
@@ -62,6 +65,7 @@ impl Settings {
             identity: config::identity_in(&text, folder).map_err(located)?,
             state: config::state_limits_in(&text).map_err(located)?,
             unused: config::unused_in(&text, folder).map_err(located)?,
+            read_lease_drift_ppm: config::read_lease_in(&text).map_err(located)?,
             ..Self::default()
         };
         if let Some(millis) = config::divergence_in(&text).map_err(located)? {
@@ -70,8 +74,9 @@ impl Settings {
         Ok(settings)
     }
 
-    /// The settings with which a node runs that tolerates only crashes: these, and the `[tls]` and `max_divergence_duration_ms` of its
-    /// file where these have the default. Its file is the last one that this process has read for its data folder, or else for its id
+    /// The settings with which a node runs that tolerates only crashes: these, and the `[tls]`, `max_divergence_duration_ms` and
+    /// `read_lease_drift_ppm` of its file where these have the default.
+    /// Its file is the last one that this process has read for its data folder, or else for its id
     /// and address. A host calls this when it starts a node.
     ///
     /// # Errors

@@ -157,6 +157,18 @@ impl GroupSetup {
         self
     }
 
+    /// Lets the leader answer reads with [`Guarantee::Lease`](crate::client::guarantee::Guarantee::Lease) in one round trip. By default
+    /// it refuses them. Only a group that tolerates crashes has this setting, and all its members need it.
+    ///
+    /// It assumes a **bounded clock drift**: while one member's monotonic clock counts an election timeout, that of every other member
+    /// loses at most `drift` parts per million on it. `drift` is from 1 to 500,000; 200,000 also covers `chrony` at its highest slew
+    /// rate. If a leader's clock loses more, or stands still in a paused virtual machine, such a read can miss a command that another
+    /// leader has acknowledged. No other request rests on this assumption.
+    pub fn read_lease_drift_ppm(mut self, drift: u32) -> Self {
+        self.group.read_lease_drift_ppm = Some(given(drift));
+        self
+    }
+
     /// The most sessions and leases of a group that has microcontrollers among its members.
     pub fn state_limits(mut self, sessions: u32, leases: u32) -> Self {
         (self.group.sessions, self.group.leases) = (Some(given(sessions)), Some(given(leases)));
@@ -254,6 +266,7 @@ impl NodeSetup {
             return Ok(ServerConfig::Cluster(cluster::Config { accept_copy, ..config }));
         }
         settings.state = read_state_limits(&file)?;
+        settings.read_lease_drift_ppm = super::read_lease::read(&file)?;
         if let Some(longest) = &self.group.group.max_divergence_duration_ms {
             settings.degraded.longest = Span::millis(*longest.get_ref());
         }

@@ -49,7 +49,7 @@ impl Source {
         parse_file(&self.text).ok()
     }
 
-    /// These settings, and the file's `[tls]` and `max_divergence_duration_ms` where they have the default.
+    /// These settings, and the file's `[tls]`, `max_divergence_duration_ms` and `read_lease_drift_ppm` where they have the default.
     pub(crate) fn complete(&self, mut settings: Settings) -> Result<Settings, Error> {
         let Self { name, text, folder } = self;
         if text.is_empty() {
@@ -58,6 +58,9 @@ impl Source {
         let located = |wrong: Wrong| wrong.located(name, text);
         if settings.identity.is_none() {
             settings.identity = identity_in(text, folder).map_err(located)?;
+        }
+        if settings.read_lease_drift_ppm.is_none() {
+            settings.read_lease_drift_ppm = super::read_lease_in(text).map_err(located)?;
         }
         if let Some(millis) = divergence_in(text).map_err(located)?
             && settings.degraded.longest == degraded::Config::default().longest

@@ -391,6 +391,13 @@ fn server(
     Ok((Server { node, io, phase, deferred: None, pulse, contact, renewal }, listeners))
 }
 
+const fn refuse_read_lease(settings: &Settings) -> Result<(), StartError> {
+    match settings.read_lease_drift_ppm {
+        Some(_) => Err(StartError::Unsupported(config::read_lease::NOT_AMONG_LIARS)),
+        None => Ok(()),
+    }
+}
+
 fn unusable(error: disk::Error) -> OpenError {
     OpenError::Folder(error.into())
 }
@@ -404,6 +411,7 @@ fn raft<S: Service, P: Platform>(
 ) -> Opened {
     choices.check(true, true)?;
     let settings = settings.complete(config).map_err(StartError::Settings)?;
+    start::raft::check_read_lease(platform, &settings)?;
     let settings =
         if choices.merge.is_some() { settings } else { settings.without_merging(config) };
     let (data, group, identity) =
@@ -424,6 +432,8 @@ fn raft<S: Service, P: Platform>(
         ..Contact::of(&book, group, identity.cloned())
     };
     let driver = Driver::new(config, core, book).recorded_by(choices.recorder).with_syncs(syncs);
+    let promised = start::raft::promised(platform, data).map_err(StartError::Open)?;
+    let driver = driver.with_read_lease(now.mono, settings.read_lease_drift_ppm, promised);
     let mut driver = driver.with_settings(&settings).reading_short_form();
     driver.probe();
     let node = RaftNode::new(
@@ -449,6 +459,7 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
     state: S,
 ) -> Opened {
     choices.check(true, false)?;
+    refuse_read_lease(&settings)?;
     let settings = config.complete(settings).map_err(StartError::Hybrid)?;
     let mut config = if choices.merge.is_some() { config } else { config.without_merging() };
     config.keys.clone_from(&settings.keys);
@@ -544,6 +555,7 @@ fn newcomer<S: Service<Command: Codec>, P: Platform>(
     member: String,
 ) -> Opened {
     choices.check(true, false)?;
+    refuse_read_lease(&settings)?;
     let unclear = "`joining` needs the address of a member, as HOST:PORT";
     let member = config::address(&member).map_err(|_| StartError::Unsupported(unclear))?;
     let (data, group, identity) =
@@ -578,6 +590,7 @@ fn council<S: Service, P: Platform>(
     state: S,
 ) -> Opened {
     choices.check(false, false)?;
+    refuse_read_lease(&settings)?;
     let (data, identity) = (&config.data, settings.identity.as_ref());
     let records = (settings.accept_copy, Outbox::Queue(Vec::new()));
     let opened = start::council::open_after(

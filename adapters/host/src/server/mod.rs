@@ -166,6 +166,10 @@ impl fmt::Debug for Server {
 
 impl Server {
     /// Takes all inputs that wait, and the passing of time. Appends to `out` what the runtime must do.
+    ///
+    /// [Reads by lease](crate::config::GroupSetup::read_lease_drift_ppm) need two things of `now`: the runtime has read it after the
+    /// bytes of these inputs, and its monotonic part counts the time in which the computer was suspended, as
+    /// [`Clock`](crate::clock::Clock) does.
     pub fn step(
         &mut self,
         now: Now,

@@ -77,6 +77,12 @@ pub trait Platform: Clone + Send + Sync + 'static {
     #[doc(hidden)]
     fn check_signatures(&self) {}
 
+    /// Whether the monotonic clock goes on while the computer is suspended. Reads by lease need that.
+    #[doc(hidden)]
+    fn counts_sleep(&self) -> bool {
+        true
+    }
+
     /// Keeps other processes out of a council's data folder.
     #[doc(hidden)]
     fn lock(&self, _folder: &Path) -> Result<Option<Lock>, String> {
@@ -113,6 +119,10 @@ impl Platform for Os {
 
     fn random(&self) -> u64 {
         random()
+    }
+
+    fn counts_sleep(&self) -> bool {
+        crate::clock::COUNTS_SLEEP
     }
 
     fn check_signatures(&self) {

@@ -1,7 +1,7 @@
 //! The small files of a data folder, which a running node writes beside its logs.
 
 use super::platform::{Os, Platform, replace_file};
-use super::small_value::{self, HELD_BACK, MEMBERS};
+use super::small_value::{self, HELD_BACK, MEMBERS, PROMISED};
 use super::store::DiskFailed;
 use super::{evidence, group_file};
 use crate::disk::{self, Disk as _};
@@ -36,6 +36,8 @@ pub(crate) enum Record {
     Evidence(Box<Evidence>, String),
     /// How far the group's time is behind this node's civil clock.
     HeldBack(Span),
+    /// For how long after a start the node must vote for nobody, because a leader may read by its lease.
+    Promised(Span),
     /// The generation of the members with this number.
     Generation(u32, Vec<u8>),
 }
@@ -79,6 +81,11 @@ impl<P: Platform> Records<P> {
                 let bytes = by.as_micros().to_le_bytes();
                 small_value::write(platform, &folder.join(HELD_BACK), None, &bytes)
                     .map_err(|error| failed("the record of the group's time", &error))?;
+            }
+            Record::Promised(span) => {
+                let bytes = span.as_micros().to_le_bytes();
+                small_value::write(platform, &folder.join(PROMISED), None, &bytes)
+                    .map_err(|error| failed("the promise for reads by lease", &error))?;
             }
             Record::Generation(number, bytes) => {
                 small_value::write(platform, &folder.join(MEMBERS), Some(number.into()), &bytes)

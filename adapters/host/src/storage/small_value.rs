@@ -1,4 +1,4 @@
-//! A small value in a subfolder of the council's data folder. A crash leaves the old value or the new one.
+//! A small value in a subfolder of a data folder. A crash leaves the old value or the new one.
 
 use super::platform::Platform;
 use crate::disk::snapshot::{Error, Key, Snapshots};
@@ -10,6 +10,8 @@ pub(crate) const HOLDERS: &str = "holders";
 pub(crate) const HELD_BACK: &str = "held-back";
 /// The subfolder with the newest generation of the members.
 pub(crate) const MEMBERS: &str = "members";
+/// The subfolder with the election timeout that the node has promised for reads by lease, in microseconds.
+pub(crate) const PROMISED: &str = "promised";
 
 /// The value, if one was written.
 pub(crate) fn read(platform: &impl Platform, folder: &Path) -> Result<Option<Vec<u8>>, Error> {

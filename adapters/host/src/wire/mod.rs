@@ -8,6 +8,8 @@ pub(crate) mod generation;
 pub mod inbox;
 pub mod introduction;
 pub mod protocol;
+#[doc(hidden)]
+pub mod read_lease;
 pub(crate) mod report;
 pub mod short;
 pub mod socket;

@@ -17,6 +17,7 @@ mod members;
 mod older_copies;
 mod promises;
 mod queues;
+mod read_lease;
 mod renewal;
 mod restores;
 mod signed;

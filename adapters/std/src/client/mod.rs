@@ -97,6 +97,15 @@ impl<S: Service> Client<S> {
         self.ask(&Work::Query(query))?.answer()
     }
 
+    /// Reads like [`query`](Self::query), in one round trip, [by the leader's lease](quorate_host::client::guarantee::Guarantee::Lease).
+    ///
+    /// # Errors
+    /// [`Failure`]. [`Failure::Refused`] if the group has no reads by lease; the text says what to set.
+    pub fn query_by_lease(&mut self, query: S::Query) -> Result<S::Answer, Failure> {
+        let next = self.asking.begin_by_lease(self.clock.now(), &Work::Query(query));
+        self.finish(next)?.answer()
+    }
+
     /// Sends a command like [`command`](Self::command). A node that knows that it has no quorum applies the command at once, if
     /// it can, and the group merges the change later. Then the second value is how old that node's state is at most.
     ///

@@ -150,6 +150,12 @@ impl<A: Application> Group<A> {
         query: A::Query,
         guarantee: Guarantee,
     ) -> Result<Read<A::Answer>, Failure> {
+        if guarantee == Guarantee::Lease {
+            return match self.contact.council {
+                Some(_) => Err(refused(quorate_host::wire::read_lease::AMONG_LIARS)),
+                None => self.normal.read_by_lease(query).await.map(|it| Read::new(it, None)),
+            };
+        }
         if self.contact.council.is_none() && guarantee != Guarantee::Signed {
             return if guarantee == Guarantee::PossiblyStale {
                 self.normal.read_anyway(query).await.map(|(answer, age)| Read::new(answer, age))

@@ -1,7 +1,7 @@
 //! The handle with which a service sends requests to its group.
 
 use crate::client::ask::Asker;
-use crate::client::session::Session;
+use crate::client::session::{Accepts, Session};
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::holder;
 use quorate::time::Span;
@@ -144,7 +144,7 @@ impl<S: Service> Handle<S> {
     /// # Errors
     /// [`Failure`].
     pub async fn propose(&self, command: S::Command) -> Result<S::Response, Failure> {
-        self.ask(Work::Command(command), false).await?.0.response()
+        self.ask(Work::Command(command), Accepts::Quorum).await?.0.response()
     }
 
     /// Sends a command under a key. If it is sent again under the same key, through this handle or another one, the group
@@ -170,7 +170,15 @@ impl<S: Service> Handle<S> {
     /// # Errors
     /// [`Failure`].
     pub async fn read(&self, query: S::Query) -> Result<S::Answer, Failure> {
-        self.ask(Work::Query(query), false).await?.0.answer()
+        self.ask(Work::Query(query), Accepts::Quorum).await?.0.answer()
+    }
+
+    /// Reads like [`read`](Self::read), in one round trip, [by the leader's lease](crate::Guarantee::Lease).
+    ///
+    /// # Errors
+    /// [`Failure`]. [`Failure::Refused`] if the group has no reads by lease; the text says what to set.
+    pub async fn read_by_lease(&self, query: S::Query) -> Result<S::Answer, Failure> {
+        self.ask(Work::Query(query), Accepts::Lease).await?.0.answer()
     }
 
     /// Sends a command like [`propose`](Self::propose). A node that knows that it has no quorum applies the command at once, if it
@@ -183,7 +191,7 @@ impl<S: Service> Handle<S> {
         &self,
         command: S::Command,
     ) -> Result<(S::Response, Option<Span>), Failure> {
-        let (said, age) = self.ask(Work::Command(command), true).await?;
+        let (said, age) = self.ask(Work::Command(command), Accepts::Anything).await?;
         Ok((said.response()?, age))
     }
 
@@ -193,7 +201,7 @@ impl<S: Service> Handle<S> {
     /// # Errors
     /// [`Failure`].
     pub async fn read_anyway(&self, query: S::Query) -> Result<(S::Answer, Option<Span>), Failure> {
-        let (said, age) = self.ask(Work::Query(query), true).await?;
+        let (said, age) = self.ask(Work::Query(query), Accepts::Anything).await?;
         Ok((said.answer()?, age))
     }
 
@@ -264,19 +272,18 @@ impl<S: Service> Handle<S> {
         }
     }
 
-    /// `anyway` says that the request accepts an answer without a quorum.
-    async fn ask(&self, work: WorkOf<S>, anyway: bool) -> Result<Aged<SaidOf<S>>, Failure> {
+    async fn ask(&self, work: WorkOf<S>, accepts: Accepts) -> Result<Aged<SaidOf<S>>, Failure> {
         let pool = Arc::clone(&self.pool);
         let [strict, changes, reads] = &self.pool.turns;
         let among = match work {
-            _ if !anyway => strict,
+            _ if accepts != Accepts::Anything => strict,
             Work::Command(_) => changes,
             Work::Query(_) => reads,
         };
         let (turn, left) = self.turn(among).await?;
         let asking = tokio::spawn(async move {
             let mut session = pool.session()?;
-            let outcome = session.ask(work, left, anyway).await;
+            let outcome = session.ask(work, left, accepts).await;
             pool.idle.lock().unwrap_or_else(PoisonError::into_inner).push(session);
             drop(turn);
             outcome

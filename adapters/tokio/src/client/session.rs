@@ -15,6 +15,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
+/// What a request accepts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Accepts {
+    /// Only what a quorum has confirmed.
+    Quorum,
+    /// Also an answer by the leader's lease.
+    Lease,
+    /// Also an answer without a quorum.
+    Anything,
+}
+
 /// A session with its connections to nodes, which stay open between requests.
 pub(crate) struct Session<S: Service> {
     asking: Asking<S>,
@@ -43,23 +54,26 @@ impl<S: Service> Session<S> {
         within: Option<Duration>,
     ) -> Result<Aged<SaidOf<S>>, Failure> {
         let own = self.asking.enter_key(key)?;
-        let outcome = self.ask(work, within, false).await;
+        let outcome = self.ask(work, within, Accepts::Quorum).await;
         self.asking.leave_key(own);
         outcome
     }
 
-    /// Sends a request, and repeats it until the outcome is known or the time is over. `within` is a timeout of its own, and
-    /// `anyway` says that it accepts an answer without a quorum.
+    /// Sends a request, and repeats it until the outcome is known or the time is over. `within` is a timeout of its own.
     pub(crate) async fn ask(
         &mut self,
         work: WorkOf<S>,
         within: Option<Duration>,
-        anyway: bool,
+        accepts: Accepts,
     ) -> Result<Aged<SaidOf<S>>, Failure> {
         if let Some(within) = within {
             self.asking.within(within);
         }
-        let begin = if anyway { Asking::begin_anyway } else { Asking::begin };
+        let begin = match accepts {
+            Accepts::Quorum => Asking::begin,
+            Accepts::Lease => Asking::begin_by_lease,
+            Accepts::Anything => Asking::begin_anyway,
+        };
         let mut next = begin(&mut self.asking, self.clock.now(), &work);
         loop {
             let (node, heard) = match next {

@@ -119,6 +119,34 @@ async fn changes_that_a_node_takes_alone_survive_its_restart_and_are_merged_once
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_read_by_lease_is_answered_only_with_the_setting() {
+    let folder = tempfile::tempdir().unwrap();
+    let files = without_quorum::files(folder.path()).0;
+    for drift in [None, Some(200_000)] {
+        let mut nodes = Vec::new();
+        for file in &files {
+            let (config, mut settings) =
+                quorate_host::config::settings::load(file.as_ref()).unwrap();
+            settings.read_lease_drift_ppm = drift;
+            nodes.push(start(ServerConfig::Raft(config, settings)).await);
+        }
+        for node in &nodes {
+            let group = node.group().within(LONG);
+            let stock = group.propose(Command::Deliver(1)).await.unwrap();
+            match (group.read((), Guarantee::Lease).await, drift) {
+                (Ok(read), Some(_)) => assert_eq!((read.answer.0, read.age), (stock, None)),
+                (Err(Failure::Refused(why)), None) => assert!(why.contains("read_lease_drift_ppm")),
+                other => panic!("{other:?}"),
+            }
+            group.read((), Guarantee::Linearizable).await.unwrap();
+        }
+        for node in nodes {
+            node.shutdown().await.unwrap();
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_hybrid_group_applies_a_critical_command_only_if_pbft_has_ordered_it() {
     let (folder, mut nodes) = (tempfile::tempdir().unwrap(), Vec::new());
     for config in hybrid::configs(folder.path()) {

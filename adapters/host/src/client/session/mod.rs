@@ -17,6 +17,7 @@ use crate::service::Service;
 use crate::wire::diagnostics::IDENTITY;
 use crate::wire::frame;
 use crate::wire::protocol::{self, Ask, ReplyBody, Status, Welcome};
+use crate::wire::read_lease;
 use anyway::Accepting;
 use nodes::{Node, START_AGAIN};
 use quorate::client::{self, Input, Kind, Outcome, Output, What};
@@ -259,6 +260,8 @@ pub struct Asking<S: Service> {
     sent: (Instant, Option<Instant>),
     /// Set if the present request accepts an answer without a quorum.
     accepting: Option<Accepting<S>>,
+    /// Whether the leader may answer the present query by its lease.
+    is_by_lease: bool,
     /// The client and the number under which the last such request was sent. It has no session in the group.
     alone: (ClientId, u64),
     /// How old the state is from which the last request was answered, if that was without a quorum.
@@ -312,6 +315,7 @@ impl<S: Service> Asking<S> {
             rejection: String::new(),
             sent: (Instant::ORIGIN, None),
             accepting: None,
+            is_by_lease: false,
             // Sessions with the highest numbers belong to critical commands.
             alone: (ClientId::new(random() >> 2), 0),
             age: None,
@@ -364,10 +368,19 @@ impl<S: Service> Asking<S> {
         }
     }
 
+    /// Begins a request like [`begin`](Self::begin). The leader may answer a query [by its lease](super::guarantee::Guarantee::Lease).
+    pub fn begin_by_lease(&mut self, now: Now, work: &WorkOf<S>) -> Next<SaidOf<S>> {
+        if let Err(failure) = self.forget_last() {
+            return Next::Done(Err(failure));
+        }
+        self.is_by_lease = matches!(work, Work::Query(_));
+        self.ask_group(now, None, Span::from(self.timeout), work)
+    }
+
     /// Forgets the last request, and takes the timeout of the next.
     fn forget_last(&mut self) -> Result<(), Failure> {
         self.timeout = self.next_timeout.take().unwrap_or(self.usual);
-        (self.accepting, self.age) = (None, None);
+        (self.accepting, self.age, self.is_by_lease) = (None, None, false);
         self.nodes.iter_mut().for_each(|node| crate::tls::forget_cause(&mut node.why));
         if Span::from(self.timeout) == Span::ZERO {
             return Err(Failure::Refused("the timeout is zero; give a longer one".to_owned()));
@@ -409,7 +422,7 @@ impl<S: Service> Asking<S> {
     fn hear_group(&mut self, now: Now, node: u8, heard: Heard<ReplyOf<S>>) -> Next<SaidOf<S>> {
         let input = match heard {
             Heard::Reply(protocol::Reply { number, body }) => {
-                let attempt = self.numbers.attempt(number);
+                let attempt = self.numbers.attempt(read_lease::unmarked(number));
                 self.reply(node, body).map_or(Input::Tick, |reply| Input::Reply {
                     node,
                     attempt,
@@ -495,6 +508,7 @@ impl<S: Service> Asking<S> {
             (What::Query, Some(Work::Query(query))) => Ask::Query(query),
             (What::Command { .. } | What::Query, _) => return Err(frame::Error::Malformed),
         };
+        let number = if self.is_by_lease { read_lease::marked(number) } else { number };
         frame::encode(frame::Kind::Request, self.group, &protocol::Request { number, ask })
     }
 

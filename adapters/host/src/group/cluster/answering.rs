@@ -10,6 +10,7 @@ use crate::service::Service;
 use crate::service::queries::TOO_MUCH;
 use crate::wire::diagnostics;
 use crate::wire::protocol::{Ask, ReplyBody};
+use crate::wire::read_lease;
 use crate::wire::transfer::Transfer;
 use quorate::id::{GroupId, Slot};
 use quorate::node::Input;
@@ -40,6 +41,9 @@ impl<S: Service> Driver<S> {
         let Some(replica) = self.node.group(group) else { return };
         let body = match ask {
             Ask::Submit(_) => return, // `work_on` submits these together.
+            Ask::Query(_) if read_lease::is_marked(from.1) => {
+                ReplyBody::Rejected(read_lease::IN_MANY_GROUPS.to_owned())
+            }
             Ask::Query(query) => return self.read(group, Reading::Query(from, query), io),
             Ask::Status if from.1 == diagnostics::FIGURES => ReplyBody::Busy(self.figures(replica)),
             Ask::Status if from.1 == diagnostics::UNUSED && !self.settings.unused.is_empty() => {

@@ -132,6 +132,7 @@ impl<S: Service> Node for RaftNode<S> {
             }
         }
         write(io, &mut self.member);
+        io.disks.records.waiting.extend(self.member.driver.read_lease_record(io.now.mono));
         if self.clients.is_some() {
             self.tell_clients(io);
         }

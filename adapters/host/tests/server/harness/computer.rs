@@ -23,6 +23,7 @@ pub(crate) struct State {
     handles: Arc<()>,
     is_copy: bool,
     pub(crate) connections: usize,
+    pub(crate) counts_sleep: bool,
     pub(crate) names: BTreeMap<String, Vec<SocketAddr>>,
     /// Writes to paths that contain this fail, or panic.
     pub(crate) fails: Option<&'static str>,
@@ -49,6 +50,7 @@ impl Computer {
             handles: Arc::default(),
             is_copy: false,
             connections: usize::MAX,
+            counts_sleep: true,
             names: BTreeMap::new(),
             fails: None,
             panics: None,
@@ -150,6 +152,10 @@ impl Platform for Computer {
 
     fn connections(&self) -> usize {
         self.state().connections
+    }
+
+    fn counts_sleep(&self) -> bool {
+        self.state().counts_sleep
     }
 
     fn segment_bytes(&self, _: u64) -> u64 {

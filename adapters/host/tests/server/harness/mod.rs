@@ -93,6 +93,8 @@ pub(crate) struct World {
     pub(crate) elsewhere: Elsewhere,
     /// A node that does nothing for now.
     pub(crate) suspended: Option<u8>,
+    /// A node that receives no frame with these bytes, as if its program did not know them.
+    pub(crate) loses: Option<(u8, &'static [u8])>,
     /// The first node of each pair cannot connect to the second.
     pub(crate) cuts: BTreeSet<(u8, u8)>,
     /// The time in milliseconds and the port of each attempt to connect.
@@ -124,6 +126,7 @@ impl World {
             nodes,
             elsewhere,
             suspended: None,
+            loses: None,
             cuts,
             attempts,
             dialed,
@@ -275,6 +278,9 @@ impl World {
 
     /// Moves the bytes of a node, and steps it once if it has a reason. Returns whether anything has happened.
     pub(crate) fn turn(&mut self, id: u8) -> bool {
+        if let Some((_, part)) = self.loses.filter(|it| it.0 == id) {
+            self[id].streams.values().for_each(|it| it.1.lose(part));
+        }
         let (now, node, mut outputs) = (self.now(), &mut self[id], Vec::new());
         if node.stopped.is_some() {
             return false;

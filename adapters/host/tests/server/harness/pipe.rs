@@ -92,6 +92,14 @@ impl End {
         frame::value_of(&self.frame().expect("a frame has arrived"), kind, group).unwrap()
     }
 
+    /// Removes the frames that have arrived and contain these bytes.
+    pub(crate) fn lose(&self, part: &[u8]) {
+        let frames = std::iter::from_fn(|| self.frame());
+        let kept = frames.filter(|it| it.windows(part.len()).all(|it| it != part));
+        let kept = [kept.flatten().collect(), self.arrived()].concat();
+        self.incoming.borrow_mut().bytes = kept.into();
+    }
+
     /// Takes all whole frames, and counts them.
     pub(crate) fn count(&self) -> usize {
         std::iter::from_fn(|| self.frame()).count()

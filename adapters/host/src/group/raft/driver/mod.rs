@@ -16,6 +16,7 @@
 mod age;
 mod alone;
 mod health;
+mod read_lease;
 mod rules_number;
 mod transfer;
 
@@ -39,6 +40,7 @@ use crate::wire::frame::{self, Kind};
 use crate::wire::protocol::{
     Ask, Member, MemberMessage, Outgoing, Reply, ReplyBody, Request, Status, session_of,
 };
+use crate::wire::read_lease::is_marked;
 use crate::wire::short::{self, Readers};
 use crate::wire::transfer::Transfer;
 use alone::Alone;
@@ -51,6 +53,7 @@ use quorate::raft::{Message, Read, Write};
 use quorate::replica::{self, Body, Entry, Header, Input, Outcome, Output, Replica};
 use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, Outbox, Refused};
+use read_lease::ReadLease;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -362,6 +365,7 @@ pub struct Driver<S: Service, M = Replica<S>> {
     turn: Instant,
     alone: Alone,
     health: Health,
+    read_lease: ReadLease,
     observer: Observer,
 }
 
@@ -380,6 +384,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             core,
             alone: Alone::new(book.applied),
             health: Health::new(config.node.data.clone()),
+            read_lease: ReadLease::OFF,
             observer: Observer::new(&book),
             book,
             outbox: Vec::new(),
@@ -426,7 +431,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.has_boards = settings.state != StateLimits::default();
         let agreement = self.agreement.filter(|_| !self.has_boards);
         self.agreement = agreement.map(|_| Agreement::new(self.book.slot(), settings.rules));
-        self.observer.note_unused(&settings.unused);
+        let mut unused = settings.unused.clone();
+        if settings.read_lease_drift_ppm.is_some() && !self.read_lease.is_on() {
+            unused.push(read_lease::NO_SERVER.to_owned());
+        }
+        self.observer.note_unused(&unused);
         self.alone.after = settings.degraded.after;
         self.saving_commits()
     }
@@ -574,7 +583,12 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                     self.submit(now, io);
                 }
             }
-            Ask::Query(query) => self.queries.push((connection, number, Reading::Query(query))),
+            Ask::Query(query) => {
+                let from = (connection, number);
+                if !(is_marked(number) && self.read_by_lease(now.mono, from, &query, io)) {
+                    self.queries.push((connection, number, Reading::Query(query)));
+                }
+            }
             other => {
                 self.begin_collected(now, io);
                 self.answer(now, (connection, number), other, io);
@@ -600,6 +614,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             answers.iter().for_each(|it| self.send_beside(from, it, io));
         } else if crate::group::agreement::is_meant(chunk) {
             self.hear_rules(now, from, chunk, io);
+        } else if let Some(bytes) = chunk.strip_prefix(read_lease::MARK) {
+            self.hear_of_promise(from, bytes, io);
         } else {
             self.core.hear(now, from, chunk);
         }
@@ -649,6 +665,12 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 if let Some(question) = self.readers.heard(from, now.mono) {
                     self.send_beside(from, &question, io);
                 }
+                if self.read_lease.abstains(now.mono, &header.message) {
+                    return;
+                }
+                if self.read_lease.is_on() {
+                    self.rely_on(now.mono, from, io);
+                }
                 let input = Input::Message { from, header, entries: &entries, chunk: &chunk };
                 let stepped = self.step(now, input);
                 self.alone.age.hear(now.mono, &header.message, self.core.replica());
@@ -668,6 +690,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 {
                     self.send_beside(slot, &question, io);
                 }
+                self.ask_for_promise(now.mono, slot, io);
                 return self.introduce(now, io);
             }
             Event::Request(..) => return, // `take` passes these to `request`.
@@ -1191,6 +1214,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     fn figures(&self, now: Now, io: &impl Io) -> String {
         let replica = self.core.replica();
         let state = replica.state().figures().into_iter().chain(self.core.figures());
+        let state = state.chain(self.read_lease.figures());
         let state = state.map(|(name, value)| (name.to_owned(), value));
         let state = state.chain(self.core.named_figures());
         let node = |slot| self.node(slot).map_or(0, NodeId::number);
