@@ -375,9 +375,15 @@ fn changes_without_a_quorum_survive_the_rewriting_of_their_log() {
 }
 
 #[test]
-fn the_manual_has_the_message_delays() {
+fn the_message_delays_meet_their_goals_and_are_in_the_manual() {
     let delays = simulation::<Shop>().delays().unwrap();
     println!("{delays:?}");
+    let most = |request| delays.iter().find(|it| it.0 == request).unwrap().2;
+    assert_eq!([most("raft: read by lease"), most("hybrid: read from f + 1 members")], [2, 2]);
+    assert_eq!([most("raft: write"), most("hybrid: write")], [4, 4]);
+    assert!(
+        most("hybrid: critical command").max(most("hybrid: critical command after a pause")) <= 8
+    );
     let manual = include_str!("../../../docs/simulator.md");
     for (request, fewest, most) in delays {
         assert!(

@@ -17,6 +17,7 @@ use quorate::replica;
 use quorate::time::Span;
 use quorate_host::service::either::Extended::First;
 use quorate_host::wire::protocol::{Ask, ReplyBody};
+use quorate_host::wire::read_lease;
 use std::collections::BTreeMap;
 
 /// A client of a group.
@@ -94,7 +95,8 @@ impl Site {
 
     pub(super) fn reply(&mut self, caller: usize, at: usize, reply: Reply) -> Verdict {
         let client = &mut self.callers.all[caller];
-        let (place, number) = (client.nodes.iter().position(|it| *it == at), reply.number);
+        let (place, number) =
+            (client.nodes.iter().position(|it| *it == at), read_lease::unmarked(reply.number));
         let Some((place, reply)) = place.zip(translate(reply)) else { return Ok(()) };
         let came = client.process.hear(self.now, place as u8, number, reply);
         self.came(caller, came)
@@ -134,7 +136,9 @@ impl Site {
             }
             _ => return Ok(()),
         };
-        self.ask(Who::Client(caller), to, group, &Request { number: attempt, ask });
+        let is_by_lease = self.reads_by_lease && matches!(ask, Ask::Query(_));
+        let number = if is_by_lease { read_lease::marked(attempt) } else { attempt };
+        self.ask(Who::Client(caller), to, group, &Request { number, ask });
         Ok(())
     }
 

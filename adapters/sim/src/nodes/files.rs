@@ -25,6 +25,13 @@ const REQUEST_MS: u64 = 1_000;
 pub(super) type Opener =
     fn(&File, &Computer, Now, bool, Option<&Liar>) -> Result<(Server, Vec<Listener>), String>;
 
+/// Settings with reads by lease. The monotonic clocks of simulated nodes are exact, so the lease is as long as it can be.
+pub(super) fn with_read_lease() -> Settings {
+    let mut settings = Settings::default();
+    settings.read_lease_drift_ppm = Some(1);
+    settings
+}
+
 /// What a node's configuration file says.
 #[derive(Clone, Debug)]
 pub(super) enum File {
@@ -132,8 +139,29 @@ impl File {
         merges: bool,
         liar: Option<&Liar>,
     ) -> Result<(Server, Vec<Listener>), String> {
-        let (settings, slot) =
-            (Settings::default(), quorate::id::Slot::new(computer.node as u8 - 1));
+        self.open_with(Settings::default(), computer, now, merges, liar)
+    }
+
+    /// Recovers a Raft node that has reads by lease.
+    pub(super) fn open_with_read_lease(
+        &self,
+        computer: &Computer,
+        now: Now,
+        merges: bool,
+        liar: Option<&Liar>,
+    ) -> Result<(Server, Vec<Listener>), String> {
+        self.open_with(with_read_lease(), computer, now, merges, liar)
+    }
+
+    fn open_with(
+        &self,
+        settings: Settings,
+        computer: &Computer,
+        now: Now,
+        merges: bool,
+        liar: Option<&Liar>,
+    ) -> Result<(Server, Vec<Listener>), String> {
+        let slot = quorate::id::Slot::new(computer.node as u8 - 1);
         let builder = match self.clone() {
             Self::Raft(config) => Builder::raft(config, settings, state::empty()),
             Self::Hybrid(config) => Builder::hybrid(*config, settings, state::empty())

@@ -125,8 +125,20 @@ pub fn run(seed: u64, with_story: bool) -> Report {
 /// Runs a seed with nodes of this kind.
 #[must_use]
 pub fn run_kind(seed: u64, kind: Kind, with_story: bool) -> Report {
-    let mut site = Site::new(seed, kind, with_story);
-    let violation = phases(&mut site).err();
+    report(seed, Site::new(seed, kind, with_story))
+}
+
+/// Runs a seed with Raft nodes whose clients read by the leader's lease. The nodes send more messages, so the run differs from that of
+/// [`run_kind`].
+#[must_use]
+pub fn run_with_read_lease(seed: u64, with_story: bool) -> Report {
+    let mut site = Site::new(seed, Kind::Raft, with_story);
+    (site.reads_by_lease, site.opener) = (true, files::File::open_with_read_lease);
+    report(seed, site)
+}
+
+fn report(seed: u64, mut site: Site) -> Report {
+    let (kind, violation) = (site.settings.kind, phases(&mut site).err());
     let Site { now, skipped, events, hash, marks, story, .. } = site;
     Report { seed, kind, events, hash, span: now - skipped, marks, violation, story }
 }

@@ -87,6 +87,8 @@ pub(super) struct Site {
     pub(super) restores: Restores,
     pub(super) liar: Option<Liar>,
     pub(super) opener: Opener,
+    /// Whether clients ask for reads by lease.
+    pub(super) reads_by_lease: bool,
     /// Whether the nodes run an [application](super::application). Its clients, and what the nodes have applied.
     pub(super) has_application: bool,
     pub(super) guests: Guests,
@@ -132,6 +134,7 @@ impl Site {
             restores: Restores::default(),
             liar: None,
             opener: File::open,
+            reads_by_lease: false,
             has_application: false,
             guests: Guests::default(),
             replicas: Replicas::default(),

@@ -1,11 +1,12 @@
 //! Counts the message delays of requests. Every packet takes the same time, and disks and steps take none.
 
 use super::guests::Wish;
-use super::play::site_for;
+use super::play::{open_with, site_for};
 use super::script::Script;
 use super::subject::Subject;
 use super::watched::{What, watching};
 use crate::nodes::Kind;
+use crate::nodes::files::with_read_lease;
 use crate::nodes::node::Node;
 use crate::swarm::oracle::ensure;
 use crate::swarm::run::caught;
@@ -26,8 +27,9 @@ const IDLE: u64 = 733_000;
 const NORMAL: Wish = Wish::Command(What::Probe { is_critical: false });
 const CRITICAL: Wish = Wish::Command(What::Probe { is_critical: true });
 
-const REQUESTS: [(&str, Kind, Wish, u64); 10] = [
+const REQUESTS: [(&str, Kind, Wish, u64); 11] = [
     ("raft: write", Kind::Raft, NORMAL, IDLE),
+    ("raft: read by lease", Kind::Raft, Wish::Query(None, Guarantee::Lease), IDLE),
     ("raft: linearizable read", Kind::Raft, Wish::Query(None, Guarantee::Linearizable), IDLE),
     ("hybrid: write", Kind::Hybrid, NORMAL, IDLE),
     ("hybrid: linearizable read", Kind::Hybrid, Wish::Query(None, Guarantee::Linearizable), IDLE),
@@ -47,6 +49,11 @@ pub(super) fn count(subject: &Rc<Subject>) -> Result<Vec<(&'static str, u64, u64
         let settings = &mut site.settings;
         (settings.network, settings.disk, settings.step, settings.window) = (DELAY, 0, 0, 1 << 20);
         site.is_exact = true;
+        if matches!(wish, Wish::Query(_, Guarantee::Lease)) {
+            site.opener = |file, computer, now, _, liar| {
+                open_with(with_read_lease(), file, computer, now, liar)
+            };
+        }
         let run = || {
             site.found(&script)?;
             for step in 0..UNCOUNTED + COUNTED {

@@ -17,7 +17,7 @@ use quorate_host::group::council::{Answered, Asked};
 use quorate_host::group::hybrid::{Certified, Decided};
 use quorate_host::service::application::{Application as _, Class, Command, Response};
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
-use quorate_host::wire::{degraded, frame};
+use quorate_host::wire::{degraded, frame, read_lease};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// For how long a client repeats a request that is refused, and its pause, in microseconds.
@@ -132,6 +132,10 @@ impl Site {
             self.ask(Who::Guest, node, GROUP, &Request { number, ask });
         };
         match wish {
+            Wish::Query(query, Guarantee::Lease) => {
+                let (number, ask) = (read_lease::marked(step.into()), Ask::<(), _>::Query(query));
+                self.ask(Who::Guest, node, GROUP, &Request { number, ask });
+            }
             Wish::Query(query, it) => send(step, it == Guarantee::PossiblyStale, Ask::Query(query)),
             Wish::Command(what) | Wish::Unsigned(what) => {
                 let (order, client) =

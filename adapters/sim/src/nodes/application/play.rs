@@ -102,7 +102,17 @@ fn open(
     _: bool,
     liar: Option<&Liar>,
 ) -> Result<(Server, Vec<Listener>), String> {
-    let (settings, slot) = (Settings::default(), Slot::new(computer.node as u8 - 1));
+    open_with(Settings::default(), file, computer, now, liar)
+}
+
+pub(super) fn open_with(
+    settings: Settings,
+    file: &File,
+    computer: &Computer,
+    now: Now,
+    liar: Option<&Liar>,
+) -> Result<(Server, Vec<Listener>), String> {
+    let slot = Slot::new(computer.node as u8 - 1);
     let config = match file.clone() {
         File::Raft(it) => ServerConfig::Raft(it, settings),
         File::Hybrid(it) => ServerConfig::Hybrid(it, settings),
