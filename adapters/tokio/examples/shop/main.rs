@@ -68,8 +68,11 @@ async fn main() -> Result<()> {
 async fn story() -> Result<()> {
     // The clerk signs critical commands, and the operator changes the members.
     let (clerk, operator, mut free) = (Keys::generate()?, Keys::generate()?, free_addresses());
+    let setup = GroupSetup::new().client(1, clerk.public()).operator(operator.public());
+    // All nodes share one disk, which may be busy. So they wait longer than usual for each other.
+    let setup = setup.election_timeout(Duration::from_millis(300));
     let mut site = Site {
-        setup: GroupSetup::new().client(1, clerk.public()).operator(operator.public()),
+        setup: setup.request_timeout(Duration::from_secs(4)),
         keys: BTreeMap::new(),
         authority: Authority::generate(1)?,
         folder: tempfile::tempdir()?,
