@@ -1,10 +1,11 @@
 //! A running node of any kind.
 
-use crate::client::critical::{CRITICAL_WITHIN, CriticalHandle};
-use crate::client::handle::{Handle, WITHIN};
+use crate::client::critical::CriticalHandle;
+use crate::client::handle::Handle;
 use crate::event_loop::EventLoop;
 use crate::task::boxed;
 use quorate::codec::Codec;
+use quorate_host::client::group::{SIGNED_WITHIN, WITHIN};
 use quorate_host::client::session::Failure;
 use quorate_host::clock::Clock;
 use quorate_host::group::Stopped;
@@ -101,7 +102,7 @@ impl<S: Service> Node<S> {
         let why = "only a group with `tolerates = \"byzantine\"` has critical commands";
         let config =
             self.contact.hybrid.as_ref().ok_or_else(|| Failure::Refused(why.to_owned()))?;
-        CriticalHandle::secured(config, self.contact.identity.as_ref(), keys, CRITICAL_WITHIN)
+        CriticalHandle::secured(config, self.contact.identity.as_ref(), keys, SIGNED_WITHIN)
     }
 
     /// A handle that asks a council's member for its status. No other kind of node answers it.

@@ -1,9 +1,12 @@
 //! Finds the changes of a group's leader, members and mode in what one node answers, without sockets.
 
-use super::session::Failure;
+use super::group::{Router, WITHIN};
+use super::links::PATIENCE;
+use super::members::NO_LEADER;
+use super::session::{Failure, Heard, answer_to};
 use crate::wire::diagnostics::{DEGRADED, named_in, request_under};
 use crate::wire::frame;
-use crate::wire::protocol::{Ask, ReplyBody};
+use crate::wire::protocol::{Ask, Reply, ReplyBody};
 use quorate::id::{GroupId, NodeId};
 use std::time::Duration;
 
@@ -42,12 +45,21 @@ pub enum Mode {
     WithoutQuorum,
 }
 
-/// Remembers what was told last. The runtime sends the [questions](Self::questions) to one node again and again.
+/// The answers to a tracker's questions, or what has happened instead.
+#[doc(hidden)]
+pub type Answers = Result<[ReplyBody<(), ()>; 2], Heard<Reply<(), ()>>>;
+
+/// Remembers what was told last. The runtime sends the [questions](Self::questions) to one [node](Self::node) again and again.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Tracker {
     group: GroupId,
     has_mode: bool,
+    /// The first is asked. If it does not answer, it becomes the last.
+    nodes: Vec<String>,
+    within: Duration,
+    /// When a node last answered, counted from the beginning of the wait.
+    answered_at: Duration,
     /// The members, the leader and the mode: what the node has said last, and what was told.
     said: [Option<Change>; 3],
     told: [Option<Change>; 3],
@@ -57,10 +69,37 @@ impl Tracker {
     /// The pause before the node is asked again.
     pub const PAUSE: Duration = Duration::from_millis(50);
 
-    /// A node with many groups has no mode.
+    /// A tracker for a handle. A node with many groups has no mode.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] in a group with PBFT alone.
+    pub fn new(router: &Router) -> Result<Self, Failure> {
+        let contact = router.contact();
+        if contact.council.is_some() {
+            return Err(Failure::Refused(NO_LEADER.to_owned()));
+        }
+        let asked = if contact.has_node { 1 } else { contact.nodes.len() };
+        Ok(Self {
+            group: contact.group,
+            has_mode: !contact.is_cluster,
+            nodes: contact.nodes.iter().take(asked).cloned().collect(),
+            within: router.timeout(),
+            answered_at: Duration::ZERO,
+            said: Default::default(),
+            told: Default::default(),
+        })
+    }
+
+    /// Begins a wait for a change.
+    pub const fn begin(&mut self) {
+        self.answered_at = Duration::ZERO;
+    }
+
+    /// The address of the node to ask, its group, and how long to wait for both answers.
     #[must_use]
-    pub fn new(group: GroupId, has_mode: bool) -> Self {
-        Self { group, has_mode, said: Default::default(), told: Default::default() }
+    pub fn node(&self) -> (&str, GroupId, Duration) {
+        let longest = if self.nodes.len() > 1 { PATIENCE } else { WITHIN };
+        (self.nodes.first().map_or("", String::as_str), self.group, self.within.min(longest))
     }
 
     /// The frames of two requests. Send the second when the first is answered.
@@ -74,11 +113,28 @@ impl Tracker {
         ])
     }
 
-    /// Takes their answers.
+    /// Takes their answers, `elapsed` after the wait began. After an `Err` in `heard` the runtime must connect anew.
     ///
     /// # Errors
-    /// [`Failure::Refused`] if the node has not listed the members.
-    pub fn hear(&mut self, [members, mode]: [ReplyBody<(), ()>; 2]) -> Result<(), Failure> {
+    /// [`Failure`] if no node has listed the members for the timeout of the handle.
+    pub fn hear(&mut self, heard: Answers, elapsed: Duration) -> Result<(), Failure> {
+        let failure = match heard.map(|it| self.note(it)) {
+            Ok(Ok(())) => {
+                self.answered_at = elapsed;
+                return Ok(());
+            }
+            Ok(Err(failure)) => failure,
+            Err(heard) => {
+                let (outcome, turn) =
+                    (answer_to(heard, self.node().0, self.within), self.nodes.len());
+                self.nodes.rotate_left(turn.min(1));
+                outcome.err().unwrap_or_else(Failure::nonsense)
+            }
+        };
+        if elapsed.saturating_sub(self.answered_at) < self.within { Ok(()) } else { Err(failure) }
+    }
+
+    fn note(&mut self, [members, mode]: [ReplyBody<(), ()>; 2]) -> Result<(), Failure> {
         let all = super::admin::members_in(members)?;
         let leader = all.iter().find(|it| it.role == "leader").map(|it| NodeId::new(it.node));
         let members = all.iter().filter(|it| it.role != "none").map(|it| NodeId::new(it.node));

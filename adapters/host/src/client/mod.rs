@@ -4,6 +4,8 @@ pub mod admin;
 pub mod backup;
 pub mod changes;
 pub mod degraded;
+#[doc(hidden)]
+pub mod group;
 pub mod guarantee;
 pub(crate) mod identities;
 pub mod join;

@@ -176,6 +176,18 @@ impl Caller {
         Self { insists: true, ..self }
     }
 
+    /// Its ID.
+    #[must_use]
+    pub const fn client(&self) -> ClientId {
+        self.client
+    }
+
+    /// Gives the next requests this timeout.
+    #[doc(hidden)]
+    pub const fn within(&mut self, give_up: Span) {
+        self.group.give_up = give_up;
+    }
+
     /// Goes on with the council that follows a change of the members. The request that is under way keeps its number, so it takes
     /// effect once even if the council before has executed it. The runtime must connect anew.
     ///

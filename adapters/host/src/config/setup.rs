@@ -187,6 +187,10 @@ impl GroupSetup {
         NodeSetup { group, id, data, listen: None, advertise: None, settings }
     }
 
+    pub(crate) const fn has_many(&self) -> bool {
+        self.has_many
+    }
+
     /// The addresses of the members, the number of the group, and its configuration if it has Raft and PBFT.
     pub(crate) fn for_clients(
         &self,

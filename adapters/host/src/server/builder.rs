@@ -14,11 +14,11 @@ use super::kind::newcomer::Newcomer;
 use super::kind::raft::RaftNode;
 use super::renewal::Renewal;
 use super::{ConnectionId, Io, Listener, Output, Phase, Server};
+use crate::client::group::Contact;
 use crate::client::session::KnownGroup;
 use crate::clock::Pulse;
-use crate::config::council::ConfigError;
 use crate::config::settings::Settings;
-use crate::config::{self, Config, GroupSetup, ServerConfig};
+use crate::config::{self, Config, ServerConfig};
 use crate::disk::{self, log::Options};
 use crate::group::cluster::admission::Admission;
 use crate::group::council::{self, Beginning};
@@ -40,7 +40,6 @@ use crate::storage::records::Outbox;
 use crate::storage::store::OpenError;
 use crate::storage::{divergence, shared_log};
 use crate::tls::Identity;
-use crate::wire::address_book::{Book, written};
 use quorate::codec::Codec;
 use quorate::group::{Mergeable, degraded};
 use quorate::id::{GroupId, NodeId};
@@ -89,48 +88,6 @@ struct Choices<S: Service, P> {
     accepted: hybrid::AllAccepted,
     /// The address of a member, if the node is no founder.
     member: Option<String>,
-}
-
-/// What clients in the node's process need to reach its group.
-#[doc(hidden)]
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Contact {
-    /// The addresses of all nodes, this node's own first.
-    pub nodes: Vec<String>,
-    /// The group. For a node with many groups it is group 1.
-    pub group: GroupId,
-    /// The node's certificate.
-    pub identity: Option<Identity>,
-    /// What its clients know of the group.
-    pub known: KnownGroup,
-    /// The configuration, if the group has Raft and PBFT.
-    pub hybrid: Option<config::hybrid::Config>,
-    /// The configuration, if the group has PBFT alone.
-    pub council: Option<config::council::Config>,
-    /// Whether the node has many groups.
-    pub is_cluster: bool,
-}
-
-impl Contact {
-    fn new(nodes: Vec<String>, group: GroupId, identity: Option<Identity>) -> Self {
-        let known = KnownGroup::default();
-        Self { nodes, group, identity, known, hybrid: None, council: None, is_cluster: false }
-    }
-
-    /// What a client needs that runs in no node.
-    ///
-    /// # Errors
-    /// [`ConfigError`], if no node could start with these settings.
-    pub fn of_group(group: &GroupSetup, identity: Option<Identity>) -> Result<Self, ConfigError> {
-        let (nodes, id, hybrid) = group.for_clients()?;
-        Ok(Self { hybrid, ..Self::new(nodes, id, identity) })
-    }
-
-    fn of(book: &Book, group: GroupId, identity: Option<Identity>) -> Self {
-        let others = book.others().map(|(_, entry)| entry.address.clone());
-        Self::new(std::iter::once(written(book.address())).chain(others).collect(), group, identity)
-    }
 }
 
 impl<S: Service, P> fmt::Debug for Builder<S, P> {

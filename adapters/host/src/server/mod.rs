@@ -15,13 +15,17 @@ mod dialer;
 mod disks;
 mod handshake;
 pub(crate) mod io;
+mod joining;
 mod kind;
 mod renewal;
 mod verification;
 
+#[doc(hidden)]
+pub use crate::client::group::Contact;
 pub use crate::{group::Stopped, start::StartError};
-pub use builder::{Builder, Contact};
+pub use builder::Builder;
 pub use io::{ConnectionId, Dial, Input, Job, Listener, Order, Output};
+pub use joining::Applicant;
 
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]

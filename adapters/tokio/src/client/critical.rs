@@ -5,15 +5,14 @@ use crate::client::follower::Follower;
 use crate::task::boxed;
 use quorate::client::broadcast::{self, Kind};
 use quorate::codec::Codec;
-use quorate::group::{Answer, Decree};
 use quorate::id::ClientId;
 use quorate::lease::holder;
-use quorate_host::client::NoAnswer;
+use quorate_host::client::group::{SignedRequest, unanswered, unlisted};
 use quorate_host::client::session::Failure;
 use quorate_host::client::signed::Caller;
 use quorate_host::config::hybrid::Config;
-use quorate_host::group::council::{Answered, Asked, Permit};
-use quorate_host::group::hybrid::{Certified, Decided, Epoch};
+use quorate_host::group::council::Permit;
+use quorate_host::group::hybrid::{Certified, Rules};
 use quorate_host::service::Service;
 use quorate_host::signing::Keys;
 use quorate_host::tls::Identity;
@@ -26,10 +25,6 @@ use tokio::sync::{mpsc, oneshot};
 
 /// How many commands may wait for the one that is in progress. Further calls wait until there is room.
 const WAITING: usize = 16;
-
-/// The timeout for commands of a node's own critical handle. It is long enough for several changes of PBFT's primary, each of which
-/// may take twice as long as the one before.
-pub(crate) const CRITICAL_WITHIN: Duration = Duration::from_secs(30);
 
 /// Sends critical commands to a group, signed with the key of a client. The group executes one command of a client after
 /// the other. Clones share the connections, and follow the changes of the members.
@@ -81,6 +76,7 @@ struct Command {
     kind: Kind,
     /// The bytes that the client signs.
     asked: Vec<u8>,
+    within: Duration,
     outcome: oneshot::Sender<Result<Signed, Failure>>,
 }
 
@@ -117,27 +113,21 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
         keys: Keys,
         within: Duration,
     ) -> Result<Self, Failure> {
-        Self::sharing(config, identity, Arc::new(keys), within)
+        let client = config.client_with(&keys.public()).ok_or_else(|| unlisted(&keys.public()))?;
+        Permit::check_commands(identity, config.council.group, client).map_err(Failure::Refused)?;
+        let caller = Caller::start(&config.council, Arc::new(keys), client, within.into());
+        let caller = caller.map_err(|it| Failure::Refused(it.to_string()))?;
+        Self::start(config, identity, caller.of_changing_members(), within)
     }
 
-    pub(super) fn sharing(
+    pub(super) fn start(
         config: &Config,
         identity: Option<&Identity>,
-        keys: Arc<Keys>,
+        caller: Caller,
         within: Duration,
     ) -> Result<Self, Failure> {
-        let refused = |error: &dyn fmt::Display| Failure::Refused(error.to_string());
-        let client = config.client_with(&keys.public()).ok_or_else(|| {
-            Failure::Refused(format!(
-                "no client has the public key {}; add a [[client]] with it to every member's configuration",
-                keys.public()
-            ))
-        })?;
-        Permit::check_commands(identity, config.council.group, client).map_err(Failure::Refused)?;
-        let runtime = runtime::Handle::try_current().map_err(|error| refused(&error))?;
-        let _entered = runtime.enter();
-        let caller = Caller::start(&config.council, keys, client, within.into());
-        let caller = caller.map_err(|error| refused(&error))?.of_changing_members();
+        runtime::Handle::try_current().map_err(|it| Failure::Refused(it.to_string()))?;
+        let client = caller.client();
         let sender = Sender::start(&config.council, identity, caller, &[], within);
         let (commands, waiting) = mpsc::channel(WAITING);
         tokio::spawn(boxed(run::<S>(sender, Follower::new(config, identity), waiting)));
@@ -156,20 +146,7 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
     /// # Errors
     /// [`Failure`].
     pub async fn propose(&self, command: S::Command) -> Result<S::Response, Failure> {
-        let asked = Asked::<_, ()>::Command(Decree::Critical(command)).to_bytes();
-        let answer = self.send(Kind::Command, asked).await?.answer;
-        match Answered::<Decided<S::Response>, Epoch>::from_bytes(&answer) {
-            Some(Answered::Done(Decided::Done(response))) => Ok(response),
-            Some(Answered::Done(Decided::Said(Answer::Full))) => {
-                let why = "too many critical commands wait; try again later";
-                Err(Failure::Refused(why.to_owned()))
-            }
-            Some(Answered::Done(Decided::Said(Answer::TooLarge))) => Err(too_large()),
-            Some(Answered::Done(Decided::Said(answer))) => {
-                Err(Failure::Refused(format!("the group refused the command: {answer:?}")))
-            }
-            Some(Answered::Read(_)) | None => Err(Failure::nonsense()),
-        }
+        self.ask(SignedRequest::critical::<S>(command)?).await
     }
 
     /// Reads the state as it was when the last epoch began, in one round trip. The answer is signed by `f + 1` members. It may be
@@ -178,7 +155,8 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
     /// # Errors
     /// [`Failure`]. Members of version 0.1.0 do not answer.
     pub async fn read_certified(&self, query: S::Query) -> Result<Certified<S::Answer>, Failure> {
-        self.read_from(query, 0).await
+        let request = SignedRequest::certified(&query, 0)?;
+        self.ask(request).await
     }
 
     /// As [`read_certified`](Self::read_certified), but the answer shows every command that has stayed and was answered before
@@ -187,37 +165,30 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
     /// # Errors
     /// As [`read_certified`](Self::read_certified).
     pub async fn read_newest(&self, query: S::Query) -> Result<Certified<S::Answer>, Failure> {
-        let present = self.send(Kind::Read, Asked::<(), ()>::Read(()).to_bytes()).await?.answer;
-        let Some(Answered::<(), Epoch>::Read(present)) = Answered::from_bytes(&present) else {
-            return Err(Failure::nonsense());
-        };
-        self.read_from(query, present.number.saturating_add(1)).await
+        let present = self.ask(SignedRequest::query::<Rules<S>>(())?).await?;
+        let request = SignedRequest::certified(&query, present.number.saturating_add(1))?;
+        self.ask(request).await
     }
 
-    async fn read_from(
+    async fn ask<T>(&self, request: SignedRequest<T>) -> Result<T, Failure> {
+        (request.read)(self.send(request.kind, request.asked, self.within).await?)
+    }
+
+    /// Sends a request, which ends `within` this time after its turn has come.
+    pub(super) async fn send(
         &self,
-        query: S::Query,
-        earliest: u32,
-    ) -> Result<Certified<S::Answer>, Failure> {
-        let asked = Certified::<S::Answer>::request(&query, earliest);
-        let Signed { at, answer } = self.send(Kind::StaleRead, asked).await?;
-        let why = "the answer is too long for a frame, or of another type; ask for less";
-        Certified::of(at, &answer).ok_or_else(|| Failure::Refused(why.to_owned()))
-    }
-
-    async fn send(&self, kind: Kind, asked: Option<Vec<u8>>) -> Result<Signed, Failure> {
-        let (asked, (outcome, ended)) = (asked.ok_or_else(too_large)?, oneshot::channel());
+        kind: Kind,
+        asked: Vec<u8>,
+        within: Duration,
+    ) -> Result<Signed, Failure> {
+        let (outcome, ended) = oneshot::channel();
         // If the runtime shuts down, it drops the task, and the outcome is unknown.
-        let unknown = Failure::Unknown { within: self.within };
-        if self.commands.send(Command { kind, asked, outcome }).await.is_err() {
+        let unknown = Failure::Unknown { within };
+        if self.commands.send(Command { kind, asked, within, outcome }).await.is_err() {
             return Err(unknown);
         }
         ended.await.unwrap_or(Err(unknown))
     }
-}
-
-fn too_large() -> Failure {
-    Failure::Refused("the command is too large".to_owned())
 }
 
 /// Sends one command after the other until all handles are dropped.
@@ -226,14 +197,12 @@ async fn run<S: Service<Command: Codec>>(
     mut follower: Follower,
     mut waiting: mpsc::Receiver<Command>,
 ) {
-    while let Some(Command { kind, asked, outcome }) = waiting.recv().await {
+    while let Some(Command { kind, asked, within, outcome }) = waiting.recv().await {
         // The caller may have dropped the future meanwhile.
         if !outcome.is_closed() {
+            sender.within(0, within);
             let ended = follower.ask::<S>(&mut sender, kind, &asked).await;
-            let _ = outcome.send(ended.map_err(|why| match why {
-                NoAnswer::Unknown { within } => Failure::Unknown { within },
-                _ => too_large(),
-            }));
+            let _ = outcome.send(ended.map_err(unanswered));
         }
     }
 }

@@ -15,8 +15,8 @@ use tokio::time::{Instant, sleep};
 
 /// Follows the changes of the members. Its futures may be dropped at any time.
 pub(super) struct Follower {
-    pub(super) known: KnownMembers,
-    pub(super) identity: Option<Identity>,
+    known: KnownMembers,
+    identity: Option<Identity>,
 }
 
 impl Follower {
@@ -25,7 +25,7 @@ impl Follower {
     }
 
     /// Asks one node under this number.
-    pub(super) async fn answer(&self, address: &str, number: u64) -> Option<String> {
+    async fn answer(&self, address: &str, number: u64) -> Option<String> {
         let group = GroupId::new(self.known.config().node.group.id);
         Asker::new(self.identity.clone())
             .answer(address, group, KnownMembers::ATTEMPT, number)
@@ -44,11 +44,6 @@ impl Follower {
             }
         }
         false
-    }
-
-    /// Asks each of the newest members once.
-    pub(super) async fn round<S: Service<Command: Codec>>(&mut self) {
-        while self.look::<S>().await {}
     }
 
     /// Waits until the members have changed.

@@ -1,36 +1,29 @@
-//! The handle of an [`Application`]: it sends each command the way that the state machine names.
+//! The handle of an [`Application`]: a [`Router`] decides, and this module waits and moves bytes.
 
 use crate::client::council;
-use crate::client::critical::{CRITICAL_WITHIN, CriticalHandle};
-use crate::client::handle::{Handle, WITHIN};
-use quorate::time::Span;
-use quorate_host::client::NoAnswer;
+use crate::client::critical::CriticalHandle;
+use crate::client::handle::Handle;
+use quorate_host::client::group::{
+    CommandWay, ReadWay, Router, SIGNED_WITHIN, SignedRequest, WITHIN, of_call, response,
+    unanswered,
+};
 use quorate_host::client::guarantee::{Guarantee, Read};
-use quorate_host::client::members::MemberChange;
 use quorate_host::client::session::Failure;
-use quorate_host::clock::Clock;
 use quorate_host::config::GroupSetup;
-use quorate_host::server::Contact;
-use quorate_host::service::application::{Application, Class, Command, Hosted};
+use quorate_host::service::application::{Application, Hosted};
 use quorate_host::signing::Keys;
 use quorate_host::tls::Identity;
 use std::fmt;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
-
-const NO_KEYS: &str = "this request must be signed, because members of the group may lie; call `signed_by` with the key of a client";
-const NO_LIARS: &str = "the group tolerates only crashes, so its members sign nothing; found it with `tolerates = \"byzantine\"`";
 
 /// Sends the commands and queries of an [`Application`] to its group. Clones share the connections.
 ///
 /// The caller may drop a future at any time. The request then takes effect at most once.
 pub struct Group<A: Application> {
-    pub(super) contact: Contact,
+    pub(super) router: Router,
     pub(super) normal: Handle<Hosted<A>>,
     signed: Option<Signed<A>>,
-    pub(super) operator: Option<Arc<Keys>>,
-    pub(super) within: Option<Duration>,
 }
 
 #[derive(Clone)]
@@ -41,37 +34,23 @@ enum Signed<A: Application> {
 
 impl<A: Application> Clone for Group<A> {
     fn clone(&self) -> Self {
-        let Self { contact, normal, signed, operator, within } = self;
         Self {
-            contact: contact.clone(),
-            normal: normal.clone(),
-            signed: signed.clone(),
-            operator: operator.clone(),
-            within: *within,
+            router: self.router.clone(),
+            normal: self.normal.clone(),
+            signed: self.signed.clone(),
         }
     }
 }
 
 impl<A: Application> fmt::Debug for Group<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Group").field("nodes", &self.contact.nodes).finish_non_exhaustive()
-    }
-}
-
-fn refused(why: &str) -> Failure {
-    Failure::Refused(why.to_owned())
-}
-
-fn failure(why: NoAnswer) -> Failure {
-    match why {
-        NoAnswer::Unknown { within } => Failure::Unknown { within },
-        other => Failure::Refused(other.to_string()),
+        f.debug_struct("Group").field("nodes", &self.router.contact().nodes).finish_non_exhaustive()
     }
 }
 
 impl<A: Application> Group<A> {
-    pub(crate) const fn new(contact: Contact, normal: Handle<Hosted<A>>) -> Self {
-        Self { contact, normal, signed: None, operator: None, within: None }
+    pub(super) const fn new(router: Router, normal: Handle<Hosted<A>>) -> Self {
+        Self { router, normal, signed: None }
     }
 
     /// A handle for a program that runs no node; a node has [its own](crate::Node::group). With an identity the connections use TLS.
@@ -80,10 +59,11 @@ impl<A: Application> Group<A> {
     /// # Errors
     /// [`Failure::Refused`] if no group can have this setup.
     pub fn connect(group: &GroupSetup, identity: Option<Identity>) -> Result<Self, Failure> {
-        let contact = Contact::of_group(group, identity).map_err(|it| Failure::Refused(it.0))?;
-        let (identity, known) = (contact.identity.clone(), contact.known.clone());
-        let normal = Handle::sharing(&contact.nodes, contact.group, WITHIN, identity, known)?;
-        Ok(Self::new(contact, normal))
+        let router = Router::connect(group, identity)?;
+        let it = router.contact();
+        let normal =
+            Handle::sharing(&it.nodes, it.group, WITHIN, it.identity.clone(), it.known.clone())?;
+        Ok(Self::new(router, normal))
     }
 
     /// A clone that signs with the key of a client. Where members may lie, critical commands and signed reads need one.
@@ -92,32 +72,34 @@ impl<A: Application> Group<A> {
     /// # Errors
     /// [`Failure::Refused`] if no client of the group has this key, or if the group tolerates only crashes.
     pub fn signed_by(&self, keys: Keys) -> Result<Self, Failure> {
-        let identity = self.contact.identity.as_ref();
-        let signed = match (&self.contact.hybrid, &self.contact.council) {
-            (Some(it), _) => {
-                let (key, keys, mut next) = (keys.public(), Arc::new(keys), self.clone());
-                let is_operator = MemberChange::is_operator(it, &key);
-                if is_operator {
-                    next.operator = Some(Arc::clone(&keys));
-                }
-                if !is_operator || it.client_with(&key).is_some() {
-                    let handle = CriticalHandle::sharing(it, identity, keys, CRITICAL_WITHIN)?;
-                    next.signed = Some(Signed::Hybrid(handle));
-                }
-                return Ok(next);
-            }
-            (_, Some(it)) => {
-                Signed::Council(council::Client::multiplexed(it, identity, keys, CRITICAL_WITHIN)?)
-            }
-            _ => return Err(refused(NO_LIARS)),
+        let (router, is_client) = self.router.signed_by(keys.clone())?;
+        let identity = router.contact().identity.as_ref();
+        let signed = match &router.contact().hybrid {
+            _ if !is_client => self.signed.clone(),
+            Some(it) => Some(Signed::Hybrid(CriticalHandle::start(
+                it,
+                identity,
+                router.caller(0)?,
+                SIGNED_WITHIN,
+            )?)),
+            None => Some(Signed::Council(council::Client::multiplexed(
+                router.council()?,
+                identity,
+                keys,
+                SIGNED_WITHIN,
+            )?)),
         };
-        Ok(Self { signed: Some(signed), ..self.clone() })
+        Ok(Self { router, signed, normal: self.normal.clone() })
     }
 
     /// A clone whose calls have this timeout. Without one, a signed request has 30 s, and every other 10 s.
     #[must_use]
     pub fn within(&self, timeout: Duration) -> Self {
-        Self { normal: self.normal.within(timeout), within: Some(timeout), ..self.clone() }
+        Self {
+            normal: self.normal.within(timeout),
+            router: self.router.within(timeout),
+            ..self.clone()
+        }
     }
 
     /// Sends a command, and returns the response. The [class](Application::class) of the command says which way it takes.
@@ -125,20 +107,11 @@ impl<A: Application> Group<A> {
     /// # Errors
     /// [`Failure`].
     pub async fn propose(&self, command: A::Command) -> Result<A::Response, Failure> {
-        let (class, command) = (A::class(&command), Command::Own(command));
-        let is_signed = self.contact.council.is_some()
-            || self.contact.hybrid.is_some() && class == Class::Critical;
-        let response = match class {
-            _ if is_signed => match self.signed()? {
-                Signed::Hybrid(it) => self.in_time(it.propose(command)).await?,
-                Signed::Council(it) => {
-                    self.in_time(async { it.propose(command).await.map_err(failure) }).await?
-                }
-            },
-            Class::Mergeable => self.normal.propose_anyway(command).await?.0,
-            _ => self.normal.propose(command).await?,
-        };
-        response.own().map_err(Failure::Refused)
+        match self.router.command::<A>(command)? {
+            CommandWay::Quorum(it) => response(self.normal.propose(it).await?),
+            CommandWay::Anyway(it) => response(self.normal.propose_anyway(it).await?.0),
+            CommandWay::Signed(it) => self.sign(it).await,
+        }
     }
 
     /// Sends a query, and returns an answer with this guarantee.
@@ -150,46 +123,25 @@ impl<A: Application> Group<A> {
         query: A::Query,
         guarantee: Guarantee,
     ) -> Result<Read<A::Answer>, Failure> {
-        if guarantee == Guarantee::Lease {
-            return match self.contact.council {
-                Some(_) => Err(refused(quorate_host::wire::read_lease::AMONG_LIARS)),
-                None => self.normal.read_by_lease(query).await.map(|it| Read::new(it, None)),
-            };
-        }
-        if self.contact.council.is_none() && guarantee != Guarantee::Signed {
-            return if guarantee == Guarantee::PossiblyStale {
-                self.normal.read_anyway(query).await.map(|(answer, age)| Read::new(answer, age))
-            } else {
-                self.normal.read(query).await.map(|answer| Read::new(answer, None))
-            };
-        }
-        match self.signed()? {
-            Signed::Hybrid(it) => {
-                let read = self.in_time(it.read_certified(query)).await?;
-                let now = Clock::default().now().wall.map_or(u64::MAX, |it| it.as_millis());
-                Ok(Read::new(
-                    read.answer,
-                    Some(Span::millis(now.saturating_sub(read.at.stamp.millis()))),
-                ))
-            }
-            // PBFT orders the query, which gives every guarantee.
-            Signed::Council(it) => {
-                let answer = self.in_time(async { it.query(query).await.map_err(failure) }).await?;
-                Ok(Read::new(answer, None))
-            }
-        }
+        let (answer, age) = match self.router.read::<A>(query, guarantee)? {
+            ReadWay::Quorum(it) => (self.normal.read(it).await?, None),
+            ReadWay::Lease(it) => (self.normal.read_by_lease(it).await?, None),
+            ReadWay::Anyway(it) => self.normal.read_anyway(it).await?,
+            ReadWay::Signed(it) => return self.sign(it).await,
+        };
+        Ok(Read::new(answer, age))
     }
 
-    fn signed(&self) -> Result<&Signed<A>, Failure> {
-        let has_liars = self.contact.hybrid.is_some() || self.contact.council.is_some();
-        self.signed.as_ref().ok_or_else(|| refused(if has_liars { NO_KEYS } else { NO_LIARS }))
-    }
-
-    async fn in_time<T>(
-        &self,
-        request: impl Future<Output = Result<T, Failure>>,
-    ) -> Result<T, Failure> {
-        let Some(within) = self.within else { return request.await };
-        timeout(within, request).await.unwrap_or(Err(Failure::Unknown { within }))
+    async fn sign<T>(&self, request: SignedRequest<T>) -> Result<T, Failure> {
+        let (SignedRequest { kind, asked, read }, within) = (request, self.router.signed_timeout());
+        let sending = async {
+            match self.signed.as_ref().ok_or_else(|| self.router.unsigned())? {
+                Signed::Hybrid(it) => it.send(kind, asked, within).await,
+                Signed::Council(it) => it.send(kind, asked, within).await.map_err(unanswered),
+            }
+        };
+        // A timeout of the caller includes the wait behind other requests.
+        let ended = timeout(self.router.own_timeout().unwrap_or(Duration::MAX), sending).await;
+        read(ended.unwrap_or(Err(Failure::Unknown { within })).map_err(|it| of_call(it, within))?)
     }
 }

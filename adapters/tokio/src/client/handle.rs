@@ -7,6 +7,7 @@ use quorate::lease::holder;
 use quorate::time::Span;
 use quorate_host::client::admin::{self, left_in, members_in};
 use quorate_host::client::degraded::Aged;
+use quorate_host::client::group::{self, crowded};
 use quorate_host::client::join::NotJoined;
 use quorate_host::client::session::{Failure, KnownGroup, SaidOf, Work, WorkOf};
 use quorate_host::config::Config;
@@ -25,10 +26,7 @@ use tokio::time::{Instant, timeout};
 ///
 /// Changes that accept an answer without a quorum have as many places of their own, and so have such reads. So they never wait
 /// behind requests that wait for a quorum.
-pub const SESSIONS: usize = 16;
-
-/// The timeout for requests of a node's own handle. It is long enough for several elections.
-pub(crate) const WITHIN: Duration = Duration::from_secs(10);
+pub const SESSIONS: usize = group::SESSIONS;
 
 /// Sends requests to a group, and finds its leader. Clones share sessions and connections, and stay with
 /// the group that the first of them began with.
@@ -119,7 +117,7 @@ impl<S: Service> Handle<S> {
         Self { within: Some(timeout), ..self.clone() }
     }
 
-    pub(super) fn timeout(&self) -> Duration {
+    fn timeout(&self) -> Duration {
         self.within.unwrap_or(self.pool.within)
     }
 
@@ -135,7 +133,7 @@ impl<S: Service> Handle<S> {
     }
 
     /// The nodes that were given, and then the other members.
-    pub(super) fn addresses(&self) -> Vec<String> {
+    fn addresses(&self) -> Vec<String> {
         self.pool.known.addresses_after(&self.pool.nodes)
     }
 
@@ -263,12 +261,7 @@ impl<S: Service> Handle<S> {
         let waited = Duration::from_millis(Span::from(began.elapsed()).as_millis());
         match place {
             Ok(place) if waited < within => Ok((place.ok(), Some(within - waited))),
-            _ => {
-                let why =
-                    format!("was not asked, because {SESSIONS} other requests were under way");
-                let nodes = self.pool.nodes.iter().map(|it| (it.clone(), why.clone())).collect();
-                Err(Failure::NoAnswer { within, nodes })
-            }
+            _ => Err(crowded(&self.pool.nodes, within, SESSIONS)),
         }
     }
 

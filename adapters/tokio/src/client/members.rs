@@ -1,40 +1,24 @@
 //! Changes the members and the leader of an application's group.
 
+use crate::client::ask::Asker;
 use crate::client::council::sender::Sender;
-use crate::client::critical::CRITICAL_WITHIN;
 use crate::client::follower::Follower;
 use crate::client::group::Group;
-use crate::client::handle::{Handle, WITHIN};
 use crate::node::Node;
 use quorate::client::broadcast::Kind;
-use quorate::group::OPERATOR;
-use quorate::id::{GroupId, NodeId};
-use quorate_host::client::admin::{self, left_in};
-use quorate_host::client::join::NotJoined;
-use quorate_host::client::members::{
-    FIXED_CLUSTER, FIXED_COUNCIL, KnownMembers, MemberChange, NewMember, Step,
-};
+use quorate::id::NodeId;
+use quorate_host::client::group::{Next, Procedure, Router, SIGNED_WITHIN};
+use quorate_host::client::members::NewMember;
 use quorate_host::client::session::Failure;
-use quorate_host::client::signed::Caller;
 use quorate_host::config::ServerConfig;
-use quorate_host::config::hybrid::Config;
-use quorate_host::group::council::Permit;
 use quorate_host::group::hybrid::Rules;
 use quorate_host::server::Builder;
 use quorate_host::service::application::{Application, Hosted};
 use quorate_host::start::StartError;
-use quorate_host::wire::protocol::{Member, ReplyBody};
-use std::sync::Arc;
+use quorate_host::wire::protocol::Member;
 use tokio::select;
-use tokio::task::spawn_blocking;
-use tokio::time::{sleep, timeout};
-
-const NO_OPERATOR: &str = "members of the group may lie, so only its operator changes them; call `signed_by` with the key that the \
-    configuration has as `operator`";
-
-fn refused<T>(why: &str) -> Result<T, Failure> {
-    Err(Failure::Refused(why.to_owned()))
-}
+use tokio::task::{JoinError, spawn_blocking};
+use tokio::time::{Instant, sleep};
 
 impl<A: Application> Group<A> {
     /// The members. In a Raft group that is the word of the first node that answers. Where members may lie, they have signed the
@@ -43,28 +27,7 @@ impl<A: Application> Group<A> {
     /// # Errors
     /// [`Failure`]. A group with PBFT alone refuses: its members are those of its configuration.
     pub async fn members(&self) -> Result<Vec<Member>, Failure> {
-        if self.contact.council.is_some() {
-            return refused(FIXED_COUNCIL);
-        }
-        let Some(config) = &self.contact.hybrid else { return self.normal.members().await };
-        let (mut follower, within) =
-            (Follower::new(config, self.contact.identity.as_ref()), self.normal.timeout());
-        let asking = async {
-            follower.round::<Hosted<A>>().await;
-            while !follower.known.is_confirmed() {
-                sleep(KnownMembers::PAUSE).await;
-                follower.round::<Hosted<A>>().await;
-            }
-            let nodes =
-                Vec::from_iter(follower.known.members(None).into_iter().map(|it| it.address));
-            let said =
-                self.normal.asker().run(admin::members(&nodes, within), self.contact.group).await;
-            admin::members_in(said?)
-        };
-        let said =
-            timeout(within, asking).await.map_err(|_| follower.known.no_answer(within))??;
-        let leader = said.iter().find(|it| it.role == "leader").map(|it| NodeId::new(it.node));
-        Ok(follower.known.members(leader))
+        self.run(self.router.members()?).await
     }
 
     /// Makes a node a member, unless it is one. Start it with [`Node::join`], before or after this call. No member restarts, and no
@@ -85,14 +48,7 @@ impl<A: Application> Group<A> {
     /// # Errors
     /// [`Failure`]. A group with PBFT alone refuses, and so does one of a node's many groups.
     pub async fn add_member(&self, new: NewMember) -> Result<(), Failure> {
-        if let Some(config) = self.changeable()? {
-            return self.change(config, MemberChange::add(new)).await;
-        }
-        let request = new.request(&self.normal.addresses(), self.normal.timeout())?;
-        match self.normal.asker().run(request, self.contact.group).await? {
-            ReplyBody::Seated { .. } => Ok(()),
-            _ => Err(Failure::nonsense()),
-        }
+        self.run(self.router.add_member(new)?).await.map(drop)
     }
 
     /// Removes a member, and waits until the group no longer needs it. A Raft node then [ends](Node::ended) by itself. A hybrid node
@@ -101,10 +57,7 @@ impl<A: Application> Group<A> {
     /// # Errors
     /// As [`add_member`](Self::add_member).
     pub async fn remove_member(&self, node: NodeId) -> Result<(), Failure> {
-        match self.changeable()? {
-            Some(config) => self.change(config, MemberChange::remove(node)).await,
-            None => self.normal.leave(node).await,
-        }
+        self.run(self.router.remove_member(node)?).await.map(drop)
     }
 
     /// Hands Raft's leadership to a member, and waits until it leads. In a hybrid group it leads until the next critical command,
@@ -113,54 +66,38 @@ impl<A: Application> Group<A> {
     /// # Errors
     /// [`Failure`]. A group with PBFT alone refuses.
     pub async fn transfer_leadership(&self, to: NodeId) -> Result<(), Failure> {
-        let (members, within) = (self.members().await?, self.normal.timeout());
-        let request = admin::transfer(&self.normal.addresses(), &members, to, within)?;
-        left_in(&self.normal.asker().run(request, self.contact.group).await?)
+        self.run(self.router.transfer_leadership(to)?).await.map(drop)
     }
 
-    /// Refuses if the members are fixed. Returns the configuration of a hybrid group.
-    fn changeable(&self) -> Result<Option<&Config>, Failure> {
-        match (&self.contact.council, self.contact.is_cluster) {
-            (Some(_), _) => refused(FIXED_COUNCIL),
-            (_, true) => refused(FIXED_CLUSTER),
-            _ => Ok(self.contact.hybrid.as_ref()),
-        }
-    }
-
-    async fn change(&self, config: &Config, mut change: MemberChange) -> Result<(), Failure> {
-        let Some(keys) = &self.operator else { return refused(NO_OPERATOR) };
-        let (identity, within) =
-            (self.contact.identity.as_ref(), self.within.unwrap_or(CRITICAL_WITHIN));
-        Permit::check_commands(identity, config.council.group, OPERATOR)
-            .map_err(Failure::Refused)?;
-        let mut follower = Follower::new(config, identity);
-        let changing = async {
-            loop {
-                follower.round::<Hosted<A>>().await;
-                match change.next(&follower.known)? {
-                    Step::Done => return Ok(()),
-                    Step::Wait => {}
-                    Step::Ask(address, number) => {
-                        change.hear_figures(follower.answer(&address, number).await.as_deref());
-                    }
-                    Step::Send(asked) => {
-                        let (council, generation) =
-                            (&follower.known.config().council, follower.known.generation());
-                        let caller =
-                            Caller::start(council, Arc::clone(keys), OPERATOR, within.into());
-                        let caller = caller.map_err(|it| Failure::Refused(it.to_string()))?;
-                        let mut sender = Sender::start(council, identity, caller, &[], within);
-                        select! {
-                            Ok(it) = sender.ask::<Rules<Hosted<A>>>(Kind::Command, &asked) => change.hear(generation, &it.answer)?,
-                            () = follower.change::<Hosted<A>>() => {}
+    async fn run(&self, mut procedure: Procedure) -> Result<Vec<Member>, Failure> {
+        let (contact, began) = (self.router.contact(), Instant::now());
+        let identity = contact.identity.as_ref();
+        loop {
+            match procedure.next(began.elapsed()) {
+                Next::Ask { address, number, within } => {
+                    let (asker, asked) = (Asker::new(identity.cloned()), Instant::now());
+                    let answer = asker.answer(&address, contact.group, within, number).await;
+                    procedure.hear_answer::<A>(answer, asked.elapsed());
+                }
+                Next::Request(it) => {
+                    procedure.hear_reply(self.normal.asker().run(*it, contact.group).await);
+                }
+                Next::Sign(it) => {
+                    let (config, caller, asked) = *it;
+                    let mut sender =
+                        Sender::start(&config.council, identity, caller, &[], SIGNED_WITHIN);
+                    let mut follower = Follower::new(&config, identity);
+                    select! {
+                        ended = sender.ask::<Rules<Hosted<A>>>(Kind::Command, &asked) => {
+                            ended.iter().for_each(|it| procedure.hear_signed(&it.answer));
                         }
+                        () = follower.change::<Hosted<A>>() => {}
                     }
                 }
-                sleep(KnownMembers::PAUSE).await;
+                Next::Wait(pause) => sleep(pause).await,
+                Next::Done(outcome) => return outcome,
             }
-        };
-        let ended = timeout(within, changing).await;
-        ended.unwrap_or_else(|_| Err(change.too_late(&follower.known, within)))
+        }
     }
 }
 
@@ -168,7 +105,7 @@ impl<A: Application> Node<Hosted<A>> {
     /// The handle for the commands and queries of the application. It sends a request to this node first.
     #[must_use]
     pub fn group(&self) -> Group<A> {
-        Group::new(self.contact.clone(), self.handle())
+        Group::new(Router::new(self.contact.clone()), self.handle())
     }
 
     /// Starts a node that founds no group, but joins that of the member at this address. A node that has joined before just starts.
@@ -179,18 +116,13 @@ impl<A: Application> Node<Hosted<A>> {
     /// # Errors
     /// [`StartError`].
     pub async fn join(config: ServerConfig, member: &str) -> Result<Self, StartError> {
-        let ServerConfig::Raft(node, settings) = &config else {
-            return Self::run(Builder::application(config).joining(member)).await;
-        };
-        let (own, settings) = (node.clone(), settings.clone());
-        let settings = spawn_blocking(move || settings.complete(&own)).await;
-        let settings =
-            settings.map_err(|it| StartError::Threads(it.into()))?.map_err(StartError::Settings)?;
-        let joining = async {
-            let (nodes, group) = ([member.to_owned()], GroupId::new(node.group.id));
-            Handle::<Hosted<A>>::secured(&nodes, group, WITHIN, settings.identity)?.join(node).await
-        };
-        joining.await.map_err(|it: NotJoined| StartError::Join(Box::new(it)))?;
-        Self::run(Builder::application(config)).await
+        let (member, ended) = (member.to_owned(), |it: JoinError| StartError::Threads(it.into()));
+        let preparing = spawn_blocking(move || Builder::join(config, &member));
+        let (builder, applicant) = preparing.await.map_err(ended)??;
+        if let Some(it) = applicant {
+            let outcome = Asker::new(it.identity.clone()).run(it.request(), it.group).await;
+            spawn_blocking(|| it.settle(outcome)).await.map_err(ended)??;
+        }
+        Self::run(builder).await
     }
 }

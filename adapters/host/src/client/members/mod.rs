@@ -15,11 +15,14 @@ pub use known::KnownMembers;
 pub use new::NewMember;
 
 /// Why a group with PBFT alone refuses a change of its members.
-#[doc(hidden)]
-pub const FIXED_COUNCIL: &str = "the members of a group with PBFT alone are those of its configuration, and take turns as the primary; \
-    found the group with `tolerates = \"byzantine\"` to change its members or to choose its leader";
+pub(crate) const FIXED_COUNCIL: &str = "a group with PBFT alone cannot change its members, because all its signatures depend on the keys in \
+    its configuration; to change them, found the group with `tolerates = \"byzantine\"` and call every command critical";
 
-/// Why one of many groups refuses it.
-#[doc(hidden)]
-pub const FIXED_CLUSTER: &str = "the members of a node's many groups are the nodes of its configuration, which do not change; \
-    start a node with an empty data folder to replace one that has lost its data";
+/// Why it refuses requests about its leader and its list of members.
+pub(crate) const NO_LEADER: &str = "the members of a group with PBFT alone are those of its configuration, and take turns as the primary; \
+    `Node::monitor` shows the present one. To choose a leader or follow changes, found the group with `tolerates = \"byzantine\"`";
+
+/// Why one of many groups refuses a change of its members.
+pub(crate) const FIXED_CLUSTER: &str = "nodes with many groups cannot change their members, because all groups take their slots from the one \
+    list of nodes in the configuration; `quorate group replace` replaces a node that has lost its data. To add or remove nodes, run the \
+    application in a single group";

@@ -30,6 +30,7 @@ pub(crate) mod sender;
 use crate::task::boxed;
 use quorate::client::broadcast::Kind;
 use quorate::state_machine::Position;
+use quorate_host::client::group::unlisted;
 use quorate_host::client::identities;
 use quorate_host::client::links::SHARERS;
 use quorate_host::client::session::Failure;
@@ -77,6 +78,7 @@ struct Request {
     kind: Kind,
     /// The bytes that the client signs.
     asked: Vec<u8>,
+    within: Duration,
     outcome: oneshot::Sender<Ended>,
 }
 
@@ -142,12 +144,7 @@ impl<S: Service> Client<S> {
     ) -> Result<Self, Failure> {
         let refused = |error: &dyn fmt::Display| Failure::Refused(error.to_string());
         let clients = identities(config, &keys.public());
-        let Some(first) = clients.first().copied() else {
-            return Err(Failure::Refused(format!(
-                "no client has the public key {}; add a [[client]] with it to every member's configuration",
-                keys.public()
-            )));
-        };
+        let first = clients.first().copied().ok_or_else(|| unlisted(&keys.public()))?;
         let runtime = runtime::Handle::try_current().map_err(|error| refused(&error))?;
         let free = Free::new(Mutex::new((0..clients.len()).collect()));
         let caller = Caller::start(config, Arc::new(keys), first, within.into());
@@ -207,14 +204,18 @@ impl<S: Service> Client<S> {
             return Err(NoAnswer::Forbidden(why.clone()));
         }
         let asked = asked.to_bytes().ok_or(NoAnswer::TooLong)?;
+        let answer = self.send(kind, asked, self.within).await?;
+        let answered = Answered::from_bytes(&answer.answer).ok_or(NoAnswer::Unreadable)?;
+        Ok((answer.at, answered))
+    }
+
+    /// Sends the bytes of a request, which ends `within` this time.
+    pub(super) async fn send(&self, kind: Kind, asked: Vec<u8>, within: Duration) -> Ended {
         let place = lock(&self.free).pop().ok_or(NoAnswer::Busy { limit: self.limit() })?;
         let (outcome, ended) = oneshot::channel();
         // Has room, because the identity is free. Fails only if the runtime has ended, which drops the task.
-        let _ = self.requests[place].try_send(Request { place, kind, asked, outcome });
-        let unknown = NoAnswer::Unknown { within: self.within };
-        let answer = ended.await.unwrap_or(Err(unknown))?;
-        let answered = Answered::from_bytes(&answer.answer).ok_or(NoAnswer::Unreadable)?;
-        Ok((answer.at, answered))
+        let _ = self.requests[place].try_send(Request { place, kind, asked, within, outcome });
+        ended.await.unwrap_or(Err(NoAnswer::Unknown { within }))
     }
 }
 
@@ -234,6 +235,7 @@ async fn run<S: Service>(
         while let Some(request) = next.take().or_else(|| waiting.try_recv().ok()) {
             let nth = request.place - first;
             outcomes.insert(nth, request.outcome);
+            sender.within(nth, request.within);
             if let Err(why) = sender.begin(nth, request.kind, &request.asked) {
                 ended.push((nth, Err(why)));
             }

@@ -83,6 +83,11 @@ impl Sender {
         }
     }
 
+    /// Gives the next requests of the client at this place a timeout.
+    pub(crate) fn within(&mut self, place: usize, within: Duration) {
+        self.callers[place].within(within.into());
+    }
+
     /// Begins a request of the client at this place, which must have none under way.
     pub(crate) fn begin(&mut self, place: usize, kind: Kind, asked: &[u8]) -> Result<(), NoAnswer> {
         let mut calls = Vec::new();

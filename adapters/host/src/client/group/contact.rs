@@ -1,0 +1,58 @@
+//! How a handle reaches its group.
+
+use crate::client::session::KnownGroup;
+use crate::config::council::ConfigError;
+use crate::config::{self, GroupSetup};
+use crate::tls::Identity;
+use crate::wire::address_book::{Book, written};
+use quorate::id::GroupId;
+
+/// What clients in the node's process need to reach its group.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Contact {
+    /// The addresses of all nodes, this node's own first.
+    pub nodes: Vec<String>,
+    /// The group. For a node with many groups it is group 1.
+    pub group: GroupId,
+    /// The node's certificate.
+    pub identity: Option<Identity>,
+    /// What its clients know of the group.
+    pub known: KnownGroup,
+    /// The configuration, if the group has Raft and PBFT.
+    pub hybrid: Option<config::hybrid::Config>,
+    /// The configuration, if the group has PBFT alone.
+    pub council: Option<config::council::Config>,
+    /// Whether the node has many groups.
+    pub is_cluster: bool,
+    /// Whether the first of the nodes runs in this process.
+    pub has_node: bool,
+}
+
+impl Contact {
+    pub(crate) fn new(nodes: Vec<String>, group: GroupId, identity: Option<Identity>) -> Self {
+        let known = KnownGroup::default();
+        let (hybrid, council) = (None, None);
+        Self { nodes, group, identity, known, hybrid, council, is_cluster: false, has_node: true }
+    }
+
+    /// What a client needs that runs in no node.
+    ///
+    /// # Errors
+    /// [`ConfigError`], if no node could start with these settings.
+    pub fn of_group(group: &GroupSetup, identity: Option<Identity>) -> Result<Self, ConfigError> {
+        let (nodes, id, hybrid) = group.for_clients()?;
+        Ok(Self {
+            hybrid,
+            is_cluster: group.has_many(),
+            has_node: false,
+            ..Self::new(nodes, id, identity)
+        })
+    }
+
+    pub(crate) fn of(book: &Book, group: GroupId, identity: Option<Identity>) -> Self {
+        let others = book.others().map(|(_, entry)| entry.address.clone());
+        Self::new(std::iter::once(written(book.address())).chain(others).collect(), group, identity)
+    }
+}

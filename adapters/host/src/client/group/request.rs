@@ -1,0 +1,115 @@
+//! The bytes that a client signs for a council, and what the answer means.
+
+use super::{refused, unanswered};
+use crate::client::NoAnswer;
+use crate::client::session::Failure;
+use crate::group::council::{Answered, Asked};
+use crate::group::hybrid::{Certified, Decided, Epoch};
+use crate::service::Service;
+use crate::signing::MOST_COMMAND;
+use quorate::client::broadcast::{self, Kind};
+use quorate::codec::Codec;
+use quorate::group::{Answer, Decree};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// What `f + 1` members have answered.
+type Signed = broadcast::Answer<Vec<u8>>;
+
+fn too_large<T>() -> Result<T, Failure> {
+    Err(unanswered(NoAnswer::TooLong))
+}
+
+/// A request for a [`Caller`](crate::client::signed::Caller), whose answer is a `T`.
+pub struct SignedRequest<T> {
+    /// Its kind.
+    pub kind: Kind,
+    /// Its bytes.
+    pub asked: Vec<u8>,
+    /// Decodes the answer.
+    pub read: Box<dyn FnOnce(Signed) -> Result<T, Failure> + Send>,
+}
+
+impl<T: 'static> SignedRequest<T> {
+    fn new(
+        kind: Kind,
+        asked: Option<Vec<u8>>,
+        read: impl FnOnce(Signed) -> Result<T, Failure> + Send + 'static,
+    ) -> Result<Self, Failure> {
+        match asked.filter(|it| it.len() <= MOST_COMMAND) {
+            Some(asked) => Ok(Self { kind, asked, read: Box::new(read) }),
+            None => too_large(),
+        }
+    }
+
+    pub(super) fn and_then<U>(
+        self,
+        then: impl FnOnce(T) -> Result<U, Failure> + Send + 'static,
+    ) -> SignedRequest<U> {
+        let Self { kind, asked, read } = self;
+        SignedRequest { kind, asked, read: Box::new(move |it| read(it).and_then(then)) }
+    }
+}
+
+impl<T: DeserializeOwned + 'static> SignedRequest<T> {
+    /// A critical command for a group with Raft and PBFT.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if it is too large.
+    pub fn critical<S: Service<Command: Codec, Response = T>>(
+        command: S::Command,
+    ) -> Result<Self, Failure> {
+        let asked = Asked::<_, ()>::Command(Decree::Critical(command)).to_bytes();
+        Self::new(Kind::Command, asked, |it| {
+            match Answered::<Decided<T>, Epoch>::from_bytes(&it.answer) {
+                Some(Answered::Done(Decided::Done(response))) => Ok(response),
+                Some(Answered::Done(Decided::Said(Answer::Full))) => {
+                    refused("too many critical commands wait; try again later")
+                }
+                Some(Answered::Done(Decided::Said(Answer::TooLarge))) => too_large(),
+                Some(Answered::Done(Decided::Said(answer))) => {
+                    refused(&format!("the group refused the command: {answer:?}"))
+                }
+                Some(Answered::Read(_)) | None => Err(Failure::nonsense()),
+            }
+        })
+    }
+
+    /// A command for a group with PBFT alone.
+    pub(super) fn ordered<S: Service<Response = T>>(command: S::Command) -> Result<Self, Failure> {
+        Self::new(
+            Kind::Command,
+            Asked::<_, ()>::Command(command).to_bytes(),
+            |it| match Answered::<T, ()>::from_bytes(&it.answer) {
+                Some(Answered::Done(response)) => Ok(response),
+                _ => Err(Failure::nonsense()),
+            },
+        )
+    }
+
+    /// A query that PBFT orders.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if it is too large.
+    pub fn query<S: Service<Answer = T>>(query: S::Query) -> Result<Self, Failure> {
+        Self::new(Kind::Read, Asked::<(), _>::Read(query).to_bytes(), |it| {
+            match Answered::<(), T>::from_bytes(&it.answer) {
+                Some(Answered::Read(answer)) => Ok(answer),
+                _ => Err(Failure::nonsense()),
+            }
+        })
+    }
+}
+
+impl<T: DeserializeOwned + 'static> SignedRequest<Certified<T>> {
+    /// A read of the state at the beginning of this epoch or a later one, in a group with Raft and PBFT.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if it is too large.
+    pub fn certified(query: &impl Serialize, earliest: u32) -> Result<Self, Failure> {
+        Self::new(Kind::StaleRead, Certified::<T>::request(query, earliest), |it| {
+            let why = "the answer is longer than 16 MiB, or of another type; ask for less";
+            Certified::of(it.at, &it.answer).map_or_else(|| refused(why), Ok)
+        })
+    }
+}
