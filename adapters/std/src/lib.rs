@@ -16,6 +16,7 @@ pub mod node;
 mod sockets;
 mod workers;
 
+pub use client::group::{Group, changes::Changes};
 #[doc(hidden)]
 pub use client::mismatch::tls_mismatch;
 pub use client::{Client, ask, council};
@@ -28,10 +29,20 @@ pub use quorate;
 pub use quorate::Position;
 pub use quorate::id::{GroupId, NodeId};
 pub use quorate_host;
+pub use quorate_host::client::changes::{Change, Mode};
+pub use quorate_host::client::guarantee::{Guarantee, Read};
+pub use quorate_host::client::join::NotJoined;
+pub use quorate_host::client::members::NewMember;
 pub use quorate_host::client::session::Failure;
+pub use quorate_host::config::{GroupSetup, NodeSetup, ServerConfig};
 pub use quorate_host::group::Stopped;
 pub use quorate_host::server::Builder;
+pub use quorate_host::service::application::{self, Application, Class};
+pub use quorate_host::signing::{Keys, PublicKey};
 pub use quorate_host::start::StartError;
+#[cfg(feature = "authority")]
+pub use quorate_host::tls::Authority;
+pub use quorate_host::tls::{Identity, Role};
 
 // An `Application` needs none of these. They are documented where they are defined.
 #[doc(hidden)]

@@ -3,8 +3,9 @@
 use crate::event_loop::{EventLoop, panicked};
 use quorate_host::clock::Clock;
 use quorate_host::group::council::Monitor;
-use quorate_host::server::{Builder, Input, Listener, Server};
+use quorate_host::server::{Builder, Contact, Input, Listener, Server};
 use quorate_host::service::Service;
+use std::any::TypeId;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -19,6 +20,9 @@ pub struct Node {
     address: SocketAddr,
     stop: Stop,
     stepping: JoinHandle<Result<(), Stopped>>,
+    pub(crate) contact: Contact,
+    /// The type of its state.
+    pub(crate) service: TypeId,
 }
 
 /// Asks a node to stop.
@@ -45,18 +49,26 @@ impl Node {
     /// [`StartError`]. Then no thread is running.
     pub fn run<S: Service>(builder: Builder<S>) -> Result<Self, StartError> {
         let clock = Clock::default();
-        Self::serve(builder.open(clock.now())?, clock)
+        Self::serve(builder.open(clock.now())?, clock, TypeId::of::<S>())
     }
 
     fn serve(
         (server, listeners): (Server, Vec<Listener>),
         clock: Clock,
+        service: TypeId,
     ) -> Result<Self, StartError> {
+        let contact = server.contact().clone();
         let (event_loop, poll, address) = EventLoop::new(server, listeners, clock)?;
         let stop = Stop(Arc::clone(&event_loop));
         let stepping =
             thread::Builder::new().name("step".to_owned()).spawn(move || event_loop.run(poll));
-        Ok(Self { address, stop, stepping: stepping.map_err(StartError::Threads)? })
+        Ok(Self {
+            address,
+            stop,
+            stepping: stepping.map_err(StartError::Threads)?,
+            contact,
+            service,
+        })
     }
 
     /// The address on which the node listens. For a hybrid node it is the one for clients of normal commands.

@@ -1,10 +1,10 @@
 //! Administrative requests to a group: the status of a node, the list of members, joining and leaving.
 
-use crate::client::{Failure, accepts, ask_node, download, exchange, inquire};
+use crate::client::{Failure, accepts, ask_node, download, exchange, exchange_in, inquire};
 use quorate::id::{GroupId, NodeId, Slot};
 use quorate_host::client::admin::{self, AdminRequest, Next, left_in, members_in};
 use quorate_host::client::join::{Joining, NotJoined};
-use quorate_host::client::session::status_in;
+use quorate_host::client::session::{KnownGroup, status_in};
 use quorate_host::storage::backup::Backup;
 use quorate_host::tls::Identity;
 use quorate_host::wire::diagnostics;
@@ -202,7 +202,21 @@ impl Asker {
         joining.settle(answer)
     }
 
-    fn run(&self, mut request: AdminRequest, group: GroupId) -> Result<ReplyBody<(), ()>, Failure> {
+    pub(super) fn run(
+        &self,
+        request: AdminRequest,
+        group: GroupId,
+    ) -> Result<ReplyBody<(), ()>, Failure> {
+        self.run_in(request, group, None)
+    }
+
+    /// If the group is known, this asks only its nodes.
+    pub(super) fn run_in(
+        &self,
+        mut request: AdminRequest,
+        group: GroupId,
+        known: Option<&KnownGroup>,
+    ) -> Result<ReplyBody<(), ()>, Failure> {
         let began = Instant::now();
         loop {
             match request.next(began.elapsed()) {
@@ -213,7 +227,8 @@ impl Asker {
                         .flatten();
                     let checked = node.map_or(Ok(()), |node| request.check(&node));
                     let frame = request.frame(group, ask);
-                    let ask = |()| exchange(&address, group, within, frame, self.identity());
+                    let ask =
+                        |()| exchange_in(known, &address, group, within, frame, self.identity());
                     request.hear(checked.and_then(ask));
                 }
                 Next::Wait(pause) => thread::sleep(pause),

@@ -6,6 +6,7 @@
 
 pub mod ask;
 pub mod council;
+pub(crate) mod group;
 pub(crate) mod mismatch;
 mod outlet;
 mod stream;
@@ -235,11 +236,27 @@ pub(crate) fn exchange(
     request: Result<Vec<u8>, frame::Error>,
     identity: Option<&Identity>,
 ) -> Result<ReplyBody<(), ()>, Failure> {
+    exchange_in(None, address, group, timeout, request, identity)
+}
+
+/// The same. If the group is known, the node must belong to it.
+pub(crate) fn exchange_in(
+    known: Option<&KnownGroup>,
+    address: &str,
+    group: GroupId,
+    timeout: Duration,
+    request: Result<Vec<u8>, frame::Error>,
+    identity: Option<&Identity>,
+) -> Result<ReplyBody<(), ()>, Failure> {
     let until = Instant::now().checked_add(timeout);
     let until = until.ok_or_else(|| Failure::Refused("the timeout is too long".to_owned()))?;
     let heard = || {
         let (mut connection, _) =
             Connection::open(address, group, until, identity).map_err(Heard::NotReached)?;
+        if let Some(known) = known {
+            let answer = connection.identify::<(), ()>(group, until);
+            answer.and_then(|it| known.admit(address, &it)).map_err(Heard::NotReached)?;
+        }
         let lost = |error| Heard::Lost(Trouble::lost(&error));
         connection.write(&request.map_err(lost)?, until).map_err(lost)?;
         let reply = connection.read(frame::Kind::Reply, group, until).map_err(lost)?;

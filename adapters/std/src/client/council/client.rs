@@ -2,32 +2,22 @@
 //! reply the same.
 
 use super::StartError;
-use super::links::{Greet, Links, Opened};
-use crate::client::boxed;
-use crate::client::stream::Stream;
-use quorate::client::broadcast::{Answer, Kind, Outcome};
+use super::sender::Sender;
+use quorate::client::broadcast::{Answer, Kind};
 use quorate::codec::Codec;
 use quorate::id::{ClientId, GroupId};
 use quorate::state_machine::{Position, StateMachine};
-use quorate_host::client::signed::{Call, Caller};
-use quorate_host::clock::Clock;
+use quorate_host::client::signed::Caller;
 use quorate_host::config::council::Config;
 use quorate_host::group::council::{Answered, Asked, Permit};
 use quorate_host::group::hybrid::{Certified, Rules};
 use quorate_host::service::Service;
-use quorate_host::signing::{Keys, Reply, nonce};
+use quorate_host::signing::{Keys, nonce};
 use quorate_host::storage::council::OpenError;
 use quorate_host::tls::Identity;
-use quorate_host::wire::frame::{self, Kind as Frame};
 use std::fmt;
-use std::net::Shutdown;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::thread;
 use std::time::Duration;
-
-/// How many replies may wait.
-const REPLIES: usize = 16;
 
 /// Why a request has no answer.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -62,12 +52,8 @@ pub type Said<S> = PositionedAnswer<S>;
 
 /// A client, connected to all members that can be reached.
 pub struct Client {
-    caller: Caller,
+    sender: Sender,
     client: ClientId,
-    replies: Receiver<Reply>,
-    /// Declared after `replies`, which is dropped first: then the threads of the links end.
-    links: Links,
-    clock: Clock,
     may_command: Result<(), String>,
     /// The addresses of the members, and how the client connects.
     peers: (Vec<String>, GroupId, Option<Identity>),
@@ -112,20 +98,13 @@ impl Client {
         timeout: Duration,
     ) -> Result<Self, StartError> {
         let wrong = |error| StartError::Open(OpenError::Roll(error));
-        let (members, group) = (config.machine(0).members, config.group);
-        let (sender, replies) = sync_channel(REPLIES);
-        let opened: Opened = Arc::new(move |stream| read(stream, group, &sender));
+        let group = config.group;
         // Without randomness, two programs that use one key could send requests with one name.
         let seed = nonce().unwrap_or(first);
         let caller = Caller::new(config, Arc::new(keys), client, first, timeout.into(), seed);
-        let caller = caller.map_err(wrong)?;
-        let greet: Greet = Arc::new(caller.greeter());
         Ok(Self {
-            caller,
+            sender: Sender::start(config, identity, caller.map_err(wrong)?)?,
             client,
-            replies,
-            links: Links::start(config, identity, members, &greet, &opened)?,
-            clock: Clock::default(),
             may_command: Permit::check_commands(identity, group, client),
             peers: (
                 config.members.iter().map(|it| it.address.clone()).collect(),
@@ -209,43 +188,9 @@ impl Client {
         kind: Kind,
         asked: Option<Vec<u8>>,
     ) -> Result<Answer<Vec<u8>>, Failure> {
-        let (asked, mut out) = (asked.ok_or(Failure::Meaningless)?, Vec::new());
-        if !self.caller.ask(self.clock.now(), kind, &asked, &mut out) {
+        if !asked.is_some_and(|it| self.sender.begin(kind, &it)) {
             return Err(Failure::Meaningless);
         }
-        loop {
-            for call in out.drain(..) {
-                match call {
-                    Call::Send(to, request) => self.links.send(to, &*request, false),
-                    Call::Done(Outcome::Done(answer)) => return Ok(answer),
-                    // The request has ended without an answer.
-                    _ => return Err(Failure::Unknown),
-                }
-            }
-            let now = self.clock.now().mono;
-            let wait = self.caller.deadline().map_or(Duration::ZERO, |at| at.since(now).into());
-            match self.replies.recv_timeout(wait) {
-                Ok(reply) => self.caller.hear::<S>(self.clock.now(), reply, &mut out),
-                Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {}
-            }
-            self.caller.tick(self.clock.now(), &mut out);
-        }
+        self.sender.finish::<S>().ok_or(Failure::Unknown)
     }
-}
-
-/// Starts a thread that reads a member's replies until the connection ends, and then closes it for writing
-/// too.
-fn read(stream: &Arc<Stream>, group: GroupId, replies: &SyncSender<Reply>) {
-    let (stream, replies) = (Arc::clone(stream), replies.clone());
-    let reading = thread::Builder::new().name("replies".to_owned()).spawn(boxed(move || {
-        let mut bytes = Vec::new();
-        while let Ok(reply) = frame::read(&mut &*stream, &mut bytes, Frame::Reply, group) {
-            if replies.send(reply).is_err() {
-                break;
-            }
-        }
-        let _ = stream.tcp().shutdown(Shutdown::Both);
-    }));
-    // If the thread cannot be started, the client works as if the member did not answer.
-    drop(reading);
 }

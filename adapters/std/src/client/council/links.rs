@@ -70,6 +70,13 @@ impl Links {
     }
 }
 
+impl Threads {
+    /// A drop then tells the threads to end, and does not wait for them.
+    pub(super) fn detach(&mut self) {
+        self.links.clear();
+    }
+}
+
 impl Drop for Threads {
     fn drop(&mut self) {
         self.is_over.store(true, Ordering::Relaxed);

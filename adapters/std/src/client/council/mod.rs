@@ -3,6 +3,7 @@
 pub mod client;
 mod handshake;
 mod links;
+pub(super) mod sender;
 pub mod status;
 
 #[cfg(not(quorate_without_legacy))]

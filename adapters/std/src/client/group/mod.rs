@@ -1,0 +1,202 @@
+//! The handle of an [`Application`] on threads. A [`Router`] decides; this module waits and moves bytes.
+
+pub(crate) mod changes;
+mod members;
+mod pool;
+mod signer;
+
+use super::Client;
+use crate::node::Node;
+use pool::Pool;
+use quorate_host::client::group::{
+    CommandWay, ReadWay, Router, SESSIONS, SignedRequest, WITHIN, crowded, of_call, response,
+};
+use quorate_host::client::guarantee::{Guarantee, Read};
+use quorate_host::client::session::Failure;
+use quorate_host::config::GroupSetup;
+use quorate_host::service::application::{Application, Hosted};
+use quorate_host::signing::Keys;
+use quorate_host::tls::Identity;
+use signer::Signer;
+use std::any::{TypeId, type_name};
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Sends the commands and queries of an [`Application`] to its group. Each call blocks until it has an outcome.
+///
+/// Threads may share a handle, and clones share the connections. They have at most 16 requests under way that need a quorum, and as
+/// many changes and as many reads that do not. In a group with Raft and PBFT they send one signed request at a time. Further calls
+/// wait, and that time counts towards their timeout.
+///
+/// ```
+/// use quorate_std::{Application, Builder, GroupSetup, Guarantee, Node, Position, application::Hosted};
+///
+/// #[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
+/// struct Sum(u64);
+///
+/// impl Application for Sum {
+///     type Command = u64;
+///     type Response = ();
+///     type Query = ();
+///     type Answer = u64;
+///
+///     fn apply(&mut self, _: Position, more: &u64) {
+///         self.0 = self.0.saturating_add(*more);
+///     }
+///     fn answer(&self, (): &()) -> u64 {
+///         self.0
+///     }
+/// }
+///
+/// # let folder = tempfile::tempdir()?;
+/// # let address = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
+/// let config = GroupSetup::new().member(1, address).node(1, folder.path()).build()?;
+/// let node = Node::run(Builder::<Hosted<Sum>>::application(config))?;
+/// let group = node.group::<Sum>()?;
+/// group.propose(3)?;
+/// assert_eq!(group.read((), Guarantee::Linearizable)?.answer, 3);
+/// node.stop();
+/// node.wait()?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub struct Group<A: Application> {
+    router: Router,
+    sessions: Arc<Pool<Client<Hosted<A>>>>,
+    /// One for each ID of the client.
+    signers: Arc<Pool<Signer>>,
+}
+
+/// The lanes of the sessions. So a request that needs no quorum never waits behind those that wait for one.
+const QUORUM: usize = 0;
+const CHANGES: usize = 1;
+const READS: usize = 2;
+
+impl<A: Application> Clone for Group<A> {
+    fn clone(&self) -> Self {
+        let (sessions, signers) = (Arc::clone(&self.sessions), Arc::clone(&self.signers));
+        Self { router: self.router.clone(), sessions, signers }
+    }
+}
+
+impl<A: Application> fmt::Debug for Group<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Group").field("nodes", &self.router.contact().nodes).finish_non_exhaustive()
+    }
+}
+
+impl Node {
+    /// The handle for the commands and queries of the application. It sends a request to this node first.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if the node does not run this application.
+    pub fn group<A: Application>(&self) -> Result<Group<A>, Failure> {
+        if self.service != TypeId::of::<Hosted<A>>() {
+            return Err(Failure::Refused(format!(
+                "the node does not run `{}`; name the type that `Builder::application` has got",
+                type_name::<A>()
+            )));
+        }
+        Ok(Group::new(Router::new(self.contact.clone())))
+    }
+}
+
+impl<A: Application> Group<A> {
+    fn new(router: Router) -> Self {
+        Self { router, sessions: Pool::new(READS + 1, SESSIONS), signers: Pool::new(1, 0) }
+    }
+
+    /// A handle for a program that runs no node; a node has [its own](Node::group). With an identity the connections use TLS.
+    /// This function sends nothing.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if no group can have this setup.
+    pub fn connect(group: &GroupSetup, identity: Option<Identity>) -> Result<Self, Failure> {
+        Router::connect(group, identity).map(Self::new)
+    }
+
+    /// A clone that signs with the key of a client. Where members may lie, critical commands and signed reads need one.
+    /// With the key of a hybrid group's operator, the clone can change the members. Call this twice for both keys.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if no client of the group has this key, or if the group tolerates only crashes.
+    pub fn signed_by(&self, keys: Keys) -> Result<Self, Failure> {
+        let ((router, is_client), mut next) = (self.router.signed_by(keys)?, self.clone());
+        if is_client {
+            next.signers = Pool::new(1, router.callers().min(SESSIONS));
+        }
+        Ok(Self { router, ..next })
+    }
+
+    /// A clone whose calls have this timeout. Without one, a signed request has 30 s, and every other 10 s.
+    #[must_use]
+    pub fn within(&self, timeout: Duration) -> Self {
+        Self { router: self.router.within(timeout), ..self.clone() }
+    }
+
+    /// Sends a command, and returns the response. The [class](Application::class) of the command says which way it takes.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub fn propose(&self, command: A::Command) -> Result<A::Response, Failure> {
+        match self.router.command::<A>(command)? {
+            CommandWay::Quorum(it) => response(self.ask(QUORUM, |to| to.command(it))?),
+            CommandWay::Anyway(it) => response(self.ask(CHANGES, |to| to.command_anyway(it))?.0),
+            CommandWay::Signed(it) => self.sign(it),
+        }
+    }
+
+    /// Sends a query, and returns an answer with this guarantee.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub fn read(&self, query: A::Query, guarantee: Guarantee) -> Result<Read<A::Answer>, Failure> {
+        let (answer, age) = match self.router.read::<A>(query, guarantee)? {
+            ReadWay::Quorum(it) => (self.ask(QUORUM, |to| to.query(it))?, None),
+            ReadWay::Anyway(it) => self.ask(READS, |to| to.query_anyway(it))?,
+            ReadWay::Signed(it) => return self.sign(it),
+        };
+        Ok(Read::new(answer, age))
+    }
+
+    fn ask<T>(
+        &self,
+        lane: usize,
+        request: impl FnOnce(&mut Client<Hosted<A>>) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let (contact, within) = (self.router.contact(), self.router.timeout());
+        let ended = self.sessions.lend(lane, within, |_, place, left| {
+            let client = match place {
+                Some(client) => client,
+                None => {
+                    let mut new = Client::new(&contact.nodes, contact.group, WITHIN)?;
+                    new.asking = new.asking.sharing(contact.known.clone());
+                    place.insert(new.with_identity(contact.identity.clone()))
+                }
+            };
+            request(client.within(left))
+        });
+        self.outcome(ended, within)
+    }
+
+    fn sign<T>(&self, request: SignedRequest<T>) -> Result<T, Failure> {
+        let within = self.router.signed_timeout();
+        let ended = self.signers.lend(0, within, |nth, place, left| {
+            let signer = place.take().map_or_else(|| Signer::start(&self.router, nth), Ok)?;
+            let (signer, answer) = signer.ask::<A>(request.kind, &request.asked, left);
+            *place = signer;
+            answer
+        });
+        (request.read)(self.outcome(ended, within)?)
+    }
+
+    fn outcome<T>(
+        &self,
+        ended: Result<Result<T, Failure>, usize>,
+        within: Duration,
+    ) -> Result<T, Failure> {
+        let ended =
+            ended.map_err(|others| crowded(&self.router.contact().nodes, within, others))?;
+        ended.map_err(|it| of_call(it, within))
+    }
+}
