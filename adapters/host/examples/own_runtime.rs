@@ -12,6 +12,7 @@ use quorate_host::service::{data::Beside, lease};
 use quorate_host::stream::Stream;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use std::{env, mem, thread};
@@ -32,7 +33,7 @@ fn main() -> Result<()> {
         ServerConfig::Cluster(it) => Builder::cluster(it, state).open(now),
         _ => return Err("this example does not know that kind of node".into()),
     };
-    run(opened?, clock)
+    run(opened?, clock, &AtomicBool::new(false))
 }
 
 /// The connections, and what the server must know. The token of a connection is its number.
@@ -56,8 +57,9 @@ impl Sockets {
     }
 }
 
-/// Runs a server until it stops.
-fn run((mut server, wanted): (Server, Vec<Listener>), clock: Clock) -> Result<()> {
+/// Runs a server of any state machine until it stops. Another thread asks for that by `stop`, which the next step notices.
+pub(crate) fn run(opened: (Server, Vec<Listener>), clock: Clock, stop: &AtomicBool) -> Result<()> {
+    let (mut server, wanted) = opened;
     let mut net = Sockets { poll: Poll::new()?, open: BTreeMap::new(), inputs: Vec::new() };
     let waker = Arc::new(Waker::new(net.poll.registry(), Token(0))?);
     let mut listeners = Vec::new();
@@ -72,6 +74,7 @@ fn run((mut server, wanted): (Server, Vec<Listener>), clock: Clock) -> Result<()
     let (mut outputs, mut ready, mut may_accept) = (Vec::new(), BTreeSet::new(), true);
     loop {
         // 1. Step the server, and do what it says.
+        net.inputs.extend(stop.swap(false, Ordering::Relaxed).then(Input::stop));
         server.step(clock.now(), net.inputs.drain(..).chain(results.try_iter()), &mut outputs);
         for output in outputs.drain(..) {
             match output {

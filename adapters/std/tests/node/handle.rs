@@ -1,0 +1,294 @@
+//! The shop of the examples behind a `Group`, on threads and on the runtime of the example `own_runtime`.
+
+#[allow(dead_code, reason = "its `main` starts a node with leases")]
+#[path = "../../../host/examples/own_runtime.rs"]
+mod own_runtime;
+#[path = "../../../sim/examples/shop/shop.rs"]
+mod shop;
+
+use crate::ports::free_addresses;
+use quorate_host::clock::Clock;
+use quorate_host::config::settings::Settings;
+use quorate_host::tls::Authority;
+use quorate_std::application::Hosted;
+use quorate_std::{
+    Builder, Change, Failure, Group, GroupSetup, Guarantee, Keys, Mode, NewMember, Node, NodeId,
+    Role, ServerConfig,
+};
+use shop::Command::{Deliver, Sell, Visit};
+use shop::Shop;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+use tempfile::TempDir;
+
+const LONG: Duration = Duration::from_secs(60);
+const SHORT: Duration = Duration::from_millis(300);
+const CLERK: u64 = 7;
+const OPERATOR: u64 = 8;
+
+fn keys(who: u64) -> Keys {
+    Keys::from_seed(&[who as u8; 32])
+}
+
+fn tea() -> String {
+    "tea".to_owned()
+}
+
+fn address() -> String {
+    free_addresses(1)[0].to_string()
+}
+
+/// Stops a node, and waits for its end.
+type Running = Box<dyn FnOnce()>;
+type Runtime = fn(Builder<Hosted<Shop>>) -> Running;
+
+fn stopping(node: Node) -> Running {
+    Box::new(move || {
+        node.stop();
+        node.wait().unwrap();
+    })
+}
+
+fn on_threads(builder: Builder<Hosted<Shop>>) -> Running {
+    stopping(Node::run(builder).unwrap())
+}
+
+fn on_mio(builder: Builder<Hosted<Shop>>) -> Running {
+    let (clock, stop) = (Clock::default(), Arc::new(AtomicBool::new(false)));
+    let (opened, flag) = (builder.open(clock.now()).unwrap(), Arc::clone(&stop));
+    let running = thread::spawn(move || own_runtime::run(opened, clock, &flag).unwrap());
+    Box::new(move || {
+        stop.store(true, Ordering::Relaxed);
+        running.join().unwrap();
+    })
+}
+
+/// A hybrid group with TLS.
+struct Site {
+    setup: GroupSetup,
+    authority: Authority,
+    folder: TempDir,
+}
+
+impl Site {
+    fn of_four() -> Self {
+        let setup = GroupSetup::new().client(CLERK, keys(CLERK).public());
+        let setup = setup.operator(keys(OPERATOR).public());
+        // A sync may take a second while other tests write.
+        let setup = setup.election_timeout(SHORT).request_timeout(Duration::from_secs(4));
+        let (authority, folder) = (Authority::generate(1).unwrap(), tempfile::tempdir().unwrap());
+        (1..=4).fold(Self { setup, authority, folder }, Self::with)
+    }
+
+    fn with(self, id: u64) -> Self {
+        Self {
+            setup: self.setup.signing_member(id, address(), address(), keys(id).public()),
+            ..self
+        }
+    }
+
+    fn config(&self, id: u64) -> ServerConfig {
+        let node = self.setup.node(id, self.folder.path().join(id.to_string())).keys(keys(id));
+        node.identity(self.authority.node(id).unwrap()).build().unwrap()
+    }
+
+    fn connect(&self, role: Role) -> Group<Shop> {
+        Group::connect(&self.setup, self.authority.client(role).ok()).unwrap().within(LONG)
+    }
+}
+
+fn refusal<T: std::fmt::Debug>(outcome: Result<T, Failure>) -> String {
+    match outcome {
+        Err(Failure::Refused(why)) => why,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn state(shop: &Group<Shop>) -> (i64, i64) {
+    shop.read(tea(), Guarantee::Linearizable).unwrap().answer
+}
+
+fn until(mut holds: impl FnMut() -> bool) {
+    let began = Instant::now();
+    while !holds() {
+        assert!(began.elapsed() < LONG);
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// The first three changes say how things stand.
+fn stands(shop: &Group<Shop>, wanted: &Change) -> bool {
+    shop.changes().take(3).any(|it| it.unwrap() == *wanted)
+}
+
+fn has_members(shop: &Group<Shop>, ids: &[u64]) {
+    until(|| stands(shop, &Change::Members(ids.iter().copied().map(NodeId::new).collect())));
+    let members = shop.members().unwrap().into_iter().filter(|it| it.role != "none");
+    assert_eq!(Vec::from_iter(members.map(|it| it.node)), ids);
+}
+
+/// A new member may first have to catch up, and on a busy machine another one may be elected at any time.
+fn hands_over(shop: &Group<Shop>, to: u64) {
+    let to = NodeId::new(to);
+    until(|| shop.transfer_leadership(to).is_ok() && stands(shop, &Change::Leader(Some(to))));
+}
+
+fn takes_commands_of_every_class(runtime: Runtime) {
+    let site = Site::of_four();
+    let start = |id| runtime(Builder::application(site.config(id)));
+    let mut nodes = Vec::from_iter((1..=4).map(start));
+    let unsigned = site.connect(Role::Lease);
+    assert!(refusal(unsigned.propose(Deliver(tea(), 1))).contains("call `signed_by`"));
+    assert!(refusal(unsigned.signed_by(keys(9))).contains("no client has the public key"));
+    let shop = unsigned.signed_by(keys(CLERK)).unwrap();
+    assert!(refusal(shop.propose(Deliver("t".repeat(1 << 20), 1))).contains("too long"));
+    assert_eq!(shop.propose(Deliver(tea(), 10)), Ok(true));
+
+    let reader = site.connect(Role::Read).signed_by(keys(CLERK)).unwrap();
+    assert!(refusal(reader.propose(Deliver(tea(), 1))).contains("needs the role `lease`"));
+    until(|| reader.read(tea(), Guarantee::Signed).unwrap().answer == (10, 0));
+
+    // The handle goes on without the first node of its list.
+    nodes.remove(0)();
+    assert_eq!(shop.propose(Sell(tea())), Ok(true));
+    assert_eq!(shop.propose(Sell("milk".to_owned())), Ok(false));
+    assert_eq!(shop.propose(Visit), Ok(true));
+    until(|| state(&shop) == (9, 1));
+
+    nodes.drain(..2).for_each(|stop| stop());
+    until(|| stands(&shop, &Change::Mode(Mode::WithoutQuorum)));
+    assert!(shop.within(SHORT).propose(Sell(tea())).is_err());
+    let unanswered = shop.within(SHORT).read(tea(), Guarantee::Signed);
+    assert_eq!(unanswered, Err(Failure::Unknown { within: SHORT }));
+    assert_eq!(shop.propose(Visit), Ok(true));
+    let read = shop.read(tea(), Guarantee::PossiblyStale).unwrap();
+    assert!(read.answer == (9, 2) && read.age.is_some(), "{read:?}");
+
+    nodes.extend((1..=3).map(start));
+    until(|| state(&shop) == (9, 2));
+    assert_eq!(shop.propose(Deliver(tea(), 1)), Ok(true));
+    assert_eq!(state(&shop), (10, 2));
+    nodes.into_iter().for_each(|stop| stop());
+}
+
+#[test]
+fn the_shop_takes_commands_of_every_class_on_threads() {
+    takes_commands_of_every_class(on_threads);
+}
+
+#[test]
+fn the_shop_takes_commands_of_every_class_on_the_example_with_mio() {
+    takes_commands_of_every_class(on_mio);
+}
+
+#[test]
+fn a_fifth_node_joins_a_hybrid_group_and_a_founder_leaves_under_load() {
+    let site = Site::of_four();
+    let start = |id| (id, on_threads(Builder::application(site.config(id))));
+    let mut nodes = BTreeMap::from_iter((1..=4).map(start));
+    let shop = site.connect(Role::Administer).signed_by(keys(CLERK)).unwrap();
+    let (member, site) = (shop.members().unwrap().remove(0).address, site.with(5));
+    let new = NewMember::of(&site.config(5)).unwrap();
+    assert!(refusal(shop.add_member(new.clone())).contains("only its operator"));
+    let shop = shop.signed_by(keys(OPERATOR)).unwrap();
+    nodes.insert(5, stopping(Node::join::<Shop>(site.config(5), &member).unwrap()));
+
+    let is_over = Arc::new(AtomicBool::new(false));
+    let load = [(); 2].map(|()| {
+        let (shop, is_over) = (shop.clone(), Arc::clone(&is_over));
+        let runs = move |_: &_| !is_over.load(Ordering::Relaxed);
+        let deliver = move |_| i64::from(shop.propose(Deliver(tea(), 1)).unwrap());
+        thread::spawn(move || (0_u64..).take_while(runs).map(deliver).sum::<i64>())
+    });
+    shop.add_member(new).unwrap();
+    has_members(&shop, &[1, 2, 3, 4, 5]);
+    shop.remove_member(NodeId::new(2)).unwrap();
+    nodes.remove(&2).unwrap()();
+    has_members(&shop, &[1, 3, 4, 5]);
+    is_over.store(true, Ordering::Relaxed);
+    let delivered: i64 = load.map(|it| it.join().unwrap()).iter().sum();
+
+    // Every quorum needs the fifth node now.
+    nodes.remove(&3).unwrap()();
+    shop.propose(Deliver(tea(), 1)).unwrap();
+    hands_over(&shop, 5);
+    assert_eq!(state(&shop), (delivered + 1, 0));
+    nodes.into_values().for_each(|stop| stop());
+}
+
+#[test]
+fn the_same_calls_change_a_raft_group() {
+    let folder = tempfile::tempdir().unwrap();
+    let setup = (1..=3).fold(GroupSetup::new(), |it, id| it.member(id, address()));
+    let node = |setup: &GroupSetup, id: u64| setup.node(id, folder.path().join(id.to_string()));
+    let start = |id| Builder::<Hosted<Shop>>::application(node(&setup, id).build().unwrap());
+    let mut nodes = Vec::from_iter((1..=3).map(|id| Node::run(start(id)).unwrap()));
+    let shop = nodes[0].group::<Shop>().unwrap().within(LONG);
+    assert!(refusal(shop.signed_by(keys(CLERK))).contains("only crashes"));
+    assert!(refusal(shop.read(tea(), Guarantee::Signed)).contains("only crashes"));
+
+    // More threads than sessions.
+    shop.propose(Deliver(tea(), 30)).unwrap();
+    let sales =
+        [(); 40].map(|()| shop.clone()).map(|it| thread::spawn(move || it.propose(Sell(tea()))));
+    assert_eq!(sales.map(|it| i64::from(it.join().unwrap().unwrap())).iter().sum::<i64>(), 30);
+
+    let fourth = node(&GroupSetup::new(), 4).listen(address()).build().unwrap();
+    nodes.push(Node::join::<Shop>(fourth, &nodes[1].address().to_string()).unwrap());
+    has_members(&shop, &[1, 2, 3, 4]);
+    shop.remove_member(NodeId::new(2)).unwrap();
+    nodes.remove(1).wait().unwrap();
+    has_members(&shop, &[1, 3, 4]);
+    hands_over(&shop, 4);
+    assert_eq!(state(&nodes[2].group().unwrap().within(LONG)), (0, 0));
+
+    nodes.into_iter().for_each(|it| stopping(it)());
+    assert!(matches!(shop.within(SHORT).changes().next(), Some(Err(Failure::NoAnswer { .. }))));
+}
+
+#[test]
+fn a_council_orders_commands_of_every_class_and_says_why_its_members_are_fixed() {
+    let site = Site::of_four();
+    let start = |id| {
+        let ServerConfig::Hybrid(config, _) = site.config(id) else { panic!() };
+        let mut settings = Settings::default();
+        settings.keys = Some(keys(id));
+        Node::run(Builder::<Hosted<Shop>>::application(ServerConfig::Council(
+            config.council,
+            settings,
+        )))
+    };
+    let nodes = [1, 2, 3, 4].map(|id| start(id).unwrap());
+    let shop = nodes[0].group::<Shop>().unwrap().within(LONG);
+    assert!(refusal(shop.propose(Visit)).contains("call `signed_by`"));
+    let shop = shop.signed_by(keys(CLERK)).unwrap();
+    for command in [Deliver(tea(), 5), Sell(tea()), Visit] {
+        assert_eq!(shop.propose(command), Ok(true));
+    }
+    assert_eq!(state(&shop), (4, 1));
+    assert!(refusal(shop.remove_member(NodeId::new(1))).contains("call every command critical"));
+    assert!(refusal(shop.transfer_leadership(NodeId::new(1))).contains("take turns"));
+    assert!(matches!(Vec::from_iter(shop.changes())[..], [Err(Failure::Refused(_))]));
+    nodes.into_iter().for_each(|it| stopping(it)());
+}
+
+#[test]
+fn nodes_with_many_groups_say_why_their_members_are_fixed() {
+    let many = GroupSetup::new().member(1, address()).many_groups();
+    let shop = Group::<Shop>::connect(&many, None).unwrap();
+    assert!(refusal(shop.remove_member(NodeId::new(1))).contains("in a single group"));
+}
+
+#[test]
+fn a_node_has_no_handle_for_another_application() {
+    let folder = tempfile::tempdir().unwrap();
+    let config = GroupSetup::new().member(1, address()).node(1, folder.path()).build();
+    let ServerConfig::Raft(config, settings) = config.unwrap() else { panic!() };
+    let leases = quorate_host::service::lease::table();
+    let node = Node::run(Builder::raft(config, settings, leases)).unwrap();
+    assert!(refusal(node.group::<Shop>()).contains("Shop`"));
+    stopping(node)();
+}
