@@ -223,6 +223,7 @@ fn a_fifth_node_joins_a_hybrid_group_and_a_founder_leaves_under_load() {
 fn the_same_calls_change_a_raft_group() {
     let folder = tempfile::tempdir().unwrap();
     let setup = (1..=3).fold(GroupSetup::new(), |it, id| it.member(id, address()));
+    let setup = setup.read_lease_drift_ppm(1_000);
     let node = |setup: &GroupSetup, id: u64| setup.node(id, folder.path().join(id.to_string()));
     let start = |id| Builder::<Hosted<Shop>>::application(node(&setup, id).build().unwrap());
     let mut nodes = Vec::from_iter((1..=3).map(|id| Node::run(start(id)).unwrap()));
@@ -235,6 +236,7 @@ fn the_same_calls_change_a_raft_group() {
     let sales =
         [(); 40].map(|()| shop.clone()).map(|it| thread::spawn(move || it.propose(Sell(tea()))));
     assert_eq!(sales.map(|it| i64::from(it.join().unwrap().unwrap())).iter().sum::<i64>(), 30);
+    assert_eq!(shop.read(tea(), Guarantee::Lease).unwrap().answer, (0, 0));
 
     let fourth = node(&GroupSetup::new(), 4).listen(address()).build().unwrap();
     nodes.push(Node::join::<Shop>(fourth, &nodes[1].address().to_string()).unwrap());
@@ -269,6 +271,7 @@ fn a_council_orders_commands_of_every_class_and_says_why_its_members_are_fixed()
         assert_eq!(shop.propose(command), Ok(true));
     }
     assert_eq!(state(&shop), (4, 1));
+    assert!(refusal(shop.read(tea(), Guarantee::Lease)).contains("no reads by lease"));
     assert!(refusal(shop.remove_member(NodeId::new(1))).contains("call every command critical"));
     assert!(refusal(shop.transfer_leadership(NodeId::new(1))).contains("take turns"));
     assert!(matches!(Vec::from_iter(shop.changes())[..], [Err(Failure::Refused(_))]));

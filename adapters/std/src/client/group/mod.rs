@@ -153,6 +153,7 @@ impl<A: Application> Group<A> {
     pub fn read(&self, query: A::Query, guarantee: Guarantee) -> Result<Read<A::Answer>, Failure> {
         let (answer, age) = match self.router.read::<A>(query, guarantee)? {
             ReadWay::Quorum(it) => (self.ask(QUORUM, |to| to.query(it))?, None),
+            ReadWay::Lease(it) => (self.ask(QUORUM, |to| to.query_by_lease(it))?, None),
             ReadWay::Anyway(it) => self.ask(READS, |to| to.query_anyway(it))?,
             ReadWay::Signed(it) => return self.sign(it),
         };
