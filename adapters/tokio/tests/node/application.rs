@@ -6,7 +6,8 @@ use quorate_host::config::settings::Settings;
 use quorate_host::signing::Keys;
 use quorate_tokio::application::{self, Counter, Hosted, MERGEABLE_BYTES, Set};
 use quorate_tokio::{
-    Application, Builder, Class, Failure, Group, Guarantee, Node, Position, ServerConfig,
+    Application, Builder, Change, Class, Failure, Group, Guarantee, Mode, Node, Position,
+    ServerConfig,
 };
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
@@ -92,6 +93,9 @@ async fn changes_that_a_node_takes_alone_survive_its_restart_and_are_merged_once
     second.shutdown().await.unwrap();
     third.shutdown().await.unwrap();
 
+    // A node that still leads puts the command into its log, and then its outcome is unknown.
+    let mut changes = group.changes();
+    while changes.next().await.unwrap() != Change::Mode(Mode::WithoutQuorum) {}
     group.propose(Command::Visit(10)).await.unwrap();
     assert!(group.within(Duration::from_millis(200)).propose(Command::Sell).await.is_err());
     first.shutdown().await.unwrap();
