@@ -52,6 +52,8 @@
 //! | send requests from a program without a node | [`Group::connect`] |
 //! | test the state machine under faults | `Simulation` of the crate `quorate-sim` |
 //!
+//! `cargo run -p quorate-tokio --example shop` runs an inventory on four nodes with TLS, kills some, and adds a fifth.
+//!
 //! A node has one task that steps its server, and one for each connection. Its jobs, such as writing to the disk, run on tokio's threads
 //! for blocking work. Nodes on threads (`quorate-std`) and nodes on tokio can form one group.
 //!

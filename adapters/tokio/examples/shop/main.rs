@@ -134,10 +134,10 @@ async fn story() -> Result<()> {
     assert_eq!(shop.members().await?.len(), 5);
     println!("shop: node 5 has joined");
 
-    // A critical command needs four of five nodes. So without node 1 it needs the new one.
-    nodes.remove(&1).ok_or("node 1 does not run")?.shutdown().await?;
+    // A critical command needs four of five nodes. So without node 4 it needs the new one.
+    nodes.remove(&4).ok_or("node 4 does not run")?.shutdown().await?;
     shop.propose(Deliver(tea(), 7)).await?;
-    check(&shop, (20, 3), "nodes 2 to 5 have taken a delivery").await?;
+    check(&shop, (20, 3), "node 4 has stopped, and the others have taken a delivery").await?;
     assert_eq!(shop.read(tea(), Guarantee::Signed).await?.answer, (20, 3));
     println!("shop: two members have signed that answer, so no liar has made it up");
 
