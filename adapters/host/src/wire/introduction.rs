@@ -111,7 +111,7 @@ pub enum Refusal {
     /// It remembers a later run of this incarnation, or entries that this run no longer has: the data folder
     /// is a copy, or older data was put back.
     Outdated,
-    /// The other node has introduced itself as no member, to learn how the group stands, and whom its roster lists. No other
+    /// The other node has introduced itself as no member, to learn how the group stands, and which members this node knows. No other
     /// node gets this answer.
     #[doc(hidden)]
     OnlyAsked(Standing, Vec<MemberId>),
@@ -119,7 +119,7 @@ pub enum Refusal {
 
 /// How a node's group stands, for the decisions which of two groups goes on, and when a copy may vote.
 #[doc(hidden)]
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Standing {
     /// Whether the group can grant leases: the node knows a leader, or is the only member.
     pub(crate) works: bool,
@@ -135,6 +135,10 @@ pub struct Standing {
     pub(crate) others: Members,
     /// The slot that was assigned last among these, and the entry that assigned it.
     pub(crate) newest: Option<(Slot, Index)>,
+    /// Whether the node has applied an entry.
+    pub(crate) has_applied: bool,
+    /// The term of the first entry in the node's log, or zero if that is unknown.
+    pub(crate) first_term: Term,
 }
 
 #[cfg(test)]

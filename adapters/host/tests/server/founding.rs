@@ -132,3 +132,67 @@ fn a_first_leader_stays_out_of_a_group_that_a_founder_has_founded_after_it_lost_
     assert!(world[restarted].server.raft().unwrap().commit().number() > 0);
     assert_eq!(world[first].server.raft().unwrap().commit().number(), 0);
 }
+
+/// Lets the founders beside the first leader start again, and separates their own first leader from all others.
+fn overtake_in_vain(world: &mut World, kind: Of, rest: &[u8]) -> u8 {
+    for (id, computer) in Vec::from_iter(rest.iter().map(|id| (*id, world.crash(*id)))) {
+        world.start(kind, id, computer);
+    }
+    cut_off_first_leader(world, rest)
+}
+
+/// Heals the network. Then these nodes must grant a lease, and only once.
+#[track_caller]
+fn grant_once(world: &mut World, ids: &[u8]) {
+    world.cuts.clear();
+    world.pass(8_000);
+    let logs = |world: &World| Vec::from_iter(ids.iter().map(|id| world[*id].log.clone()));
+    assert!(ids.iter().any(|id| world[*id].server.raft().unwrap().leads()), "{:#?}", logs(world));
+    let leader = world.leader();
+    assert!(world.grants(leader, 7, 1) && !world.grants(leader, 7, 2));
+}
+
+#[test]
+fn two_first_leaders_that_have_applied_nothing_form_one_group() {
+    let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+    let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
+    let rest = Vec::from_iter((1..=3).filter(|it| *it != first));
+    let second = overtake_in_vain(&mut world, KIND, &rest);
+    world.crash(6 - first - second);
+    grant_once(&mut world, &[first, second]);
+}
+
+#[test]
+fn a_first_leader_forms_a_group_with_a_founder_whose_own_leader_is_lost_at_any_early_moment() {
+    for millis in [0, 1, 2, 5, 20, 60, 120] {
+        for seed in [10, 20, 30] {
+            let mut world = World::new(Elsewhere::Refuses);
+            (1..=2).for_each(|id| world.start(KIND, id, Computer::new(seed + id)));
+            let first = cut_off_first_leader(&mut world, &[1, 2]);
+            world.start(KIND, 3, Computer::new(seed));
+            let other = 3 - first;
+            let second = overtake_in_vain(&mut world, KIND, &[other, 3]);
+            world.cuts.clear();
+            world.cut(first, 1..=3);
+            world.pass(millis);
+            world.crash(second);
+            grant_once(&mut world, &[first, other + 3 - second]);
+        }
+    }
+}
+
+#[test]
+fn a_first_leader_takes_part_although_a_founder_that_it_has_met_stays_away() {
+    let kind = Of::Raft(5);
+    let mut world = World::of(kind, 1..=5, Elsewhere::Refuses);
+    let first = cut_off_first_leader(&mut world, &[1, 2, 3, 4, 5]);
+    let mut rest = Vec::from_iter((1..=5).filter(|it| *it != first));
+    world.crash(rest.pop().unwrap());
+    let second = overtake_in_vain(&mut world, kind, &rest);
+    world.cuts.clear();
+    world.cut(first, 1..=5);
+    world.pass(3_000);
+    world.crash(second);
+    rest.retain(|it| *it != second);
+    grant_once(&mut world, &[first, rest[0], rest[1]]);
+}

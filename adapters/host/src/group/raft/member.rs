@@ -14,7 +14,7 @@ use crate::wire::frame::{self, Kind};
 use crate::wire::protocol::{Ask, Reply, Request};
 use crate::wire::report::{KeyHashes, Report};
 use quorate::codec::digest;
-use quorate::id::{EntryId, GroupId, NodeId};
+use quorate::id::{EntryId, GroupId, Index, NodeId};
 use quorate::membership::roster::MemberId;
 use quorate::raft::Message;
 use quorate::replica::Output;
@@ -276,6 +276,7 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
             record.lead();
         }
         record.follow(raft.log().last(), raft.leader().is_some());
+        record.begins_in(raft.log().term_at(Index::new(1)));
         let (has_changed, newer) = (record.take_change(), record.take_newer());
         let asks_others = record.take_change_of_inquiries();
         drop(record);

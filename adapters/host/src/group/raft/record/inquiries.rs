@@ -1,12 +1,11 @@
 //! Whom a node asks how they stand, beside its connections to the members: [suspects](super::rivals), founders that may have
 //! [gone on without it](super::overtaken), and all members while its data folder is a [copy](super::copy).
 
-use super::overtaken::roster_of;
 use super::{Ends, GroupRecord, NoLink, RUNS_WITH_OLDER, is_older, names};
 use crate::wire::address_book::Book;
 use crate::wire::introduction::{Answer, Description, Refusal, Standing};
 use crate::wire::protocol::Welcome;
-use quorate::id::{EntryId, Index, NodeId};
+use quorate::id::{EntryId, Index, NodeId, Term};
 use std::collections::BTreeMap;
 
 impl GroupRecord {
@@ -14,6 +13,11 @@ impl GroupRecord {
     pub(crate) fn follow(&mut self, last: EntryId, has_leader: bool) {
         self.reached = self.reached.max(last.index);
         (self.last, self.has_leader) = (last, has_leader);
+    }
+
+    /// Records the term of the log's first entry, if the log still knows it.
+    pub(crate) fn begins_in(&mut self, term: Option<Term>) {
+        self.first_term = term.unwrap_or(self.first_term);
     }
 
     /// The nodes to ask, with their addresses.
@@ -36,16 +40,16 @@ impl GroupRecord {
             self.log(node, format!("node {node} is refused: it {RUNS_WITH_OLDER}"));
             return Refusal::Outdated;
         }
-        Refusal::OnlyAsked(self.standing(book), roster_of(book))
+        Refusal::OnlyAsked(self.standing(book), self.known_members(book))
     }
 
     /// What the answer to an inquiry means. The connection is of no further use.
     pub(super) fn hear_inquired(&mut self, book: &Book, ends: &Ends, answer: &Answer) -> NoLink {
         let peer = &answer.by;
         let standing = match &answer.refusal {
-            Some(Refusal::OnlyAsked(standing, roster)) => {
+            Some(Refusal::OnlyAsked(standing, known)) => {
                 if peer.node.node == ends.to {
-                    self.follow_founders(book, peer, roster);
+                    self.follow_founders(book, (peer, standing), known);
                 }
                 Some(*standing)
             }

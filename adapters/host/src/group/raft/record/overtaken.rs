@@ -1,29 +1,33 @@
 //! A first leader whose entries have reached no majority.
 //!
-//! Such a leader has its identity for good, and so have the founders that got an entry from it. The other founders may go on with
-//! another identity, for example after a restart. A founder that has applied no entry asks such a node for its roster. It takes
-//! that node's identity if all of this holds:
+//! Such a leader has its identity for good, and so have the founders that it has accepted. The other founders may go on with
+//! another identity, for example after a restart. A founder that has applied no entry asks such a node which members it knows. It
+//! takes that node's identity if all of this holds:
 //!
-//! 1. The node has the same founders, and has applied a roster. So a majority of the founders has gone on with that identity.
-//! 2. The roster lists a founder that this one has met. Otherwise it may be of a foreign group.
-//! 3. Each founder that this one has met still has the same incarnation, by the roster or by its own word. So all that voted for
-//!    its leader remember their votes, and no other leader has written entries of that term.
+//! 1. The node has the same founders and is ahead: it has applied an entry, or its log ends in a later term. So two nodes never
+//!    exchange their identities.
+//! 2. The node knows this founder, or one that this founder has met. Otherwise it may be of a foreign group.
+//! 3. No founder that this one has met has another incarnation now. Such a founder has forgotten its votes, so two leaders may have
+//!    written entries of one term. If nobody can tell about a founder, the two logs must have no term in common.
 
 use super::{GroupRecord, written};
 use crate::wire::address_book::Book;
-use crate::wire::introduction::Description;
+use crate::wire::introduction::{Description, Standing};
 use quorate::id::{Index, NodeId};
 use quorate::membership::roster::MemberId;
 
-/// The members in the roster that a node has applied.
-pub(super) fn roster_of(book: &Book) -> Vec<MemberId> {
-    let entries = book.page().members.values().filter(|_| book.page().as_of > Index::ZERO);
-    entries
-        .filter_map(|it| Some(MemberId { node: it.node, incarnation: it.incarnation? }))
-        .collect()
-}
-
 impl GroupRecord {
+    /// The members in this node's roster, and the other founders that it has met.
+    pub(super) fn known_members(&self, book: &Book) -> Vec<MemberId> {
+        let known = book.page().members.values().filter_map(|entry| {
+            let met = self.kept.peers.get(&entry.node).map(|it| it.incarnation);
+            let own = Some(self.me.node).filter(|it| it.node == entry.node);
+            let incarnation = entry.incarnation.or(met).or(own.map(|it| it.incarnation))?;
+            Some(MemberId { node: entry.node, incarnation })
+        });
+        known.collect()
+    }
+
     fn may_be_overtaken(&self, book: &Book) -> bool {
         self.me.is_founded && self.me.identity.is_some() && book.page().as_of == Index::ZERO
     }
@@ -54,21 +58,29 @@ impl GroupRecord {
         others.map(|(_, it)| (it.node, it.address.clone()))
     }
 
-    /// Takes the identity of a node with this roster, if the rules of this module hold.
-    pub(super) fn follow_founders(&mut self, book: &Book, by: &Description, roster: &[MemberId]) {
+    /// Takes the identity of a node that knows these members, if the rules of this module hold.
+    pub(super) fn follow_founders(
+        &mut self,
+        book: &Book,
+        (by, standing): (&Description, &Standing),
+        known: &[MemberId],
+    ) {
         let Some(theirs) = by.identity else { return };
         let met = || {
             let peers = self.kept.peers.iter();
             peers.map(|(node, it)| MemberId { node: *node, incarnation: it.incarnation })
         };
+        let is_ahead = standing.has_applied || standing.last.term > self.last.term;
+        let is_related = known.contains(&self.me.node) || met().any(|it| known.contains(&it));
+        let shares_no_term = standing.first_term > self.last.term;
         let is_the_same = |id: MemberId| {
-            let says = self.founders_said.get(&id.node).is_some_and(|it| it.node == id);
-            let is_listed = roster.iter().any(|it| it.node == id.node);
-            if is_listed { roster.contains(&id) } else { says }
+            let says = self.founders_said.get(&id.node).map(|it| &it.node);
+            let now = known.iter().find(|it| it.node == id.node).or(says);
+            now.map_or(shares_no_term, |it| *it == id)
         };
-        let is_related = met().any(|it| roster.contains(&it));
         if self.may_be_overtaken(book)
             && self.has_other_identity(by)
+            && is_ahead
             && is_related
             && met().all(is_the_same)
         {

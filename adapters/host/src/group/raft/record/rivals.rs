@@ -136,8 +136,7 @@ impl Rivals {
             members,
             reached: last.index,
             last,
-            others: Members::default(),
-            newest: None,
+            ..Standing::default()
         });
         if self.is_new {
             let is_lost = Index::ZERO < theirs.reached && theirs.reached < self.lost_at;
@@ -198,6 +197,8 @@ impl GroupRecord {
             last: self.last,
             others: book.others().fold(Members::default(), |all, (slot, _)| all.with(slot)),
             newest: book.others().map(|(slot, it)| (slot, it.since)).max_by_key(|it| it.1),
+            has_applied: book.page().as_of > Index::ZERO,
+            first_term: self.first_term,
         }
     }
 
@@ -309,9 +310,7 @@ mod tests {
             last: EntryId::new(Term::new(1), reached),
         };
         let last = description.last;
-        let (others, newest) = (Members::default(), None);
-        let standing =
-            Standing { works: true, stays: false, members, reached, last, others, newest };
+        let standing = Standing { works: true, members, reached, last, ..Standing::default() };
         (description, Some(standing))
     }
 
