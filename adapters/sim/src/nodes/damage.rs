@@ -11,6 +11,8 @@ use quorate::raft::Raft;
 
 /// How long the others need to refuse a node that has started, in microseconds.
 const REFUSAL: u64 = 500_000;
+/// How long they may need to refuse one of two machines that run as one node, in microseconds.
+const MEETING: u64 = 20_000_000;
 /// How long a leader needs to note what its followers have, and how long the nodes of a cluster need, even after a partition.
 const NOTED: (u64, u64) = (300_000, 3_000_000);
 /// A copy that lacks so many writes and syncs lacks more records than a start adds.
@@ -97,7 +99,7 @@ impl Site {
                 })?;
                 self.marks.note_times(ServerMark::CopyKeptOut, is_known.into());
             }
-            Damage::Copied => return self.run_copy(at),
+            Damage::Copied => return self.run_copy(at, has_room && is_whole),
             _ => {}
         }
         Ok(())
@@ -122,16 +124,29 @@ impl Site {
     }
 
     /// Starts a second machine with a copy of a node's data folder.
-    fn run_copy(&mut self, at: usize) -> Verdict {
-        let (address, is_noticed) = (self.new_address(), self.rng.below(3) == 0);
+    ///
+    /// If the platform does not notice the copy, only a member that meets both machines can refuse one. A member that meets only one
+    /// sees a node that has restarted, and must let it vote, or the group would not survive the loss of another member. So the platform
+    /// misses a copy only if both `can_meet` the others, and then one of the two must end.
+    fn run_copy(&mut self, at: usize, can_meet: bool) -> Verdict {
+        let (address, is_noticed) = (self.new_address(), self.rng.below(3) == 0 || !can_meet);
         let node = &self.nodes[at];
         let mut copy = Node::new(node.group, node.id, address, node.file.clone());
         copy.file.of_raft().into_iter().for_each(|it| it.node.listen = address.to_string());
         (copy.data, copy.clocks) = (node.data.copy(is_noticed), node.clocks.clone());
         (copy.damage, copy.is_copy) = (Some(Damage::Copied), true);
         self.nodes.push(copy);
-        self.correct(self.nodes.len() - 1);
-        self.start(self.nodes.len() - 1)
+        let copy = self.nodes.len() - 1;
+        self.correct(copy);
+        self.start(copy)?;
+        let (is_noticed, until) = (self.nodes[copy].data.is_copy(), self.now + MEETING);
+        while !is_noticed && [at, copy].iter().all(|it| self.nodes[*it].process.is_some()) {
+            ensure(self.now < until, "N4", || {
+                format!("{} and its copy both go on, although they meet the others", self_name(at))
+            })?;
+            self.run(REFUSAL)?;
+        }
+        Ok(())
     }
 
     /// Starts a member of a council with an older copy, which it must refuse. Then its newest data folder is put back.
