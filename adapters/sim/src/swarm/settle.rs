@@ -85,7 +85,8 @@ impl<H: Hosted> Schedule<H> {
             self.wait_until(aftermath);
         }
         self.become_equal(rest)?;
-        self.stay_quiet(rest, outsider)
+        self.stay_quiet(rest, outsider)?;
+        if self.options.transfer > 0 { self.campaign_unheard(rest) } else { Ok(()) }
     }
 
     /// Ends every fault, and starts all members whose disks work.
@@ -264,6 +265,22 @@ impl<H: Hosted> Schedule<H> {
             format!("n{lagging} came back at {applied} and did not reach {goal} under load")
         })?;
         self.act(Act::Step(lane, self.world.forward()), None, lane)
+    }
+
+    /// Lets a follower campaign while no member hears it. It then has a later term than the leader, whose followers grant it no
+    /// pre-vote. The group must still take it back.
+    fn campaign_unheard(&mut self, rest: Members) -> Verdict {
+        let Some(leader) = led_by(&self.world, rest) else { return Ok(()) };
+        let voters = self.world.books.in_force(leader).voters().shared(rest);
+        let Some(slot) = voters.iter().find(|it| it.position() != leader) else { return Ok(()) };
+        let (lane, lanes) = (slot.position(), self.lanes());
+        self.world.tell(lane as u8, Shape::Fault, || "is not heard".to_owned());
+        let links = (0..lanes).filter(|other| *other != lane).map(|other| lane * lanes + other);
+        links.clone().for_each(|link| self.cuts[link] += 1);
+        self.act(Act::Transfer(leader as u8, lane as u8), None, leader as u8)?;
+        self.until(1, |_| false)?;
+        links.for_each(|link| self.cuts[link] -= 1);
+        self.find_leader(rest).map(drop)
     }
 
     /// Checks that new entries are committed, and that every request is answered.
