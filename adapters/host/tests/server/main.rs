@@ -11,6 +11,7 @@ mod founding;
 mod groups;
 mod harness;
 mod hybrid;
+mod joins;
 mod lanes;
 mod links;
 mod members;

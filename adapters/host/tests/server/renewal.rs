@@ -289,6 +289,25 @@ fn a_node_that_no_file_lists_joins_and_a_founder_leaves_while_all_run() {
 }
 
 #[test]
+fn a_newcomer_that_reaches_one_follower_learns_that_it_was_added() {
+    let mut world = founded();
+    let follower = world.leader() % 4 + 1;
+    world.cut(5, (1..=4).filter(|it| *it != follower));
+    let builder =
+        Builder::<State, _>::application(of(5)).joining(&format!("127.0.0.1:700{follower}"));
+    let computer = Computer::new(5);
+    world.add(5, builder.open_on(&computer, world.now()).unwrap(), computer);
+    world.pass(1_000);
+    assert!(world[5].server.raft().is_none());
+    change(&mut world, adding(5)).unwrap();
+    assert!(world[5].server.raft().is_some());
+    // To take part, it must reach a quorum.
+    world.cuts.clear();
+    world.pass(3_000);
+    assert_eq!(generation(&mut world, 5), Some(1));
+}
+
+#[test]
 fn nodes_that_trust_only_the_founders_follow_until_all_other_founders_are_replaced() {
     let mut world = founded();
     assert_eq!(add(&mut world, 1), 1);

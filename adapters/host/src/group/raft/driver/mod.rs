@@ -15,6 +15,7 @@
 
 mod age;
 mod alone;
+mod forward;
 mod health;
 mod read_lease;
 mod rules_number;
@@ -44,6 +45,7 @@ use crate::wire::read_lease::is_marked;
 use crate::wire::short::{self, Readers};
 use crate::wire::transfer::Transfer;
 use alone::Alone;
+use forward::Forwarded;
 use health::Health;
 use quorate::id::{ClientId, EntryId, GroupId, Incarnation, Index, NodeId, Slot, Term};
 use quorate::limits::Limit;
@@ -366,6 +368,7 @@ pub struct Driver<S: Service, M = Replica<S>> {
     alone: Alone,
     health: Health,
     read_lease: ReadLease,
+    forwarded: Forwarded,
     observer: Observer,
 }
 
@@ -385,6 +388,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             alone: Alone::new(book.applied),
             health: Health::new(config.node.data.clone()),
             read_lease: ReadLease::OFF,
+            forwarded: Forwarded::default(),
             observer: Observer::new(&book),
             book,
             outbox: Vec::new(),
@@ -459,7 +463,10 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     /// [`has_handed_over`](Self::has_handed_over).
     pub fn deadline(&self) -> Option<Instant> {
         let round = self.agreement.as_ref().and_then(Agreement::deadline);
-        earlier(earlier(self.core.deadline(), self.leaving), round)
+        earlier(
+            earlier(self.core.deadline(), self.leaving),
+            earlier(round, self.forwarded.deadline()),
+        )
     }
 
     /// Whether the node was asked to stop and may: it knows another leader, or no member has taken over within an
@@ -544,6 +551,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         if !errands.is_empty() {
             self.run_errands(now, errands, io);
         }
+        if !self.forwarded.is_empty() {
+            self.end_forwarded(now.mono, io);
+        }
         self.follow_quorum(now.mono, io);
         if now.mono >= self.health.look_at {
             self.follow_health(now.mono, io);
@@ -616,6 +626,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             self.hear_rules(now, from, chunk, io);
         } else if let Some(bytes) = chunk.strip_prefix(read_lease::MARK) {
             self.hear_of_promise(from, bytes, io);
+        } else if let Some(bytes) = chunk.strip_prefix(forward::MARK) {
+            self.hear_of_join(now, from, bytes, io);
         } else {
             self.core.hear(now, from, chunk);
         }
@@ -822,6 +834,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 self.reply(connection, number, body, io);
             }
             Ask::Join { life: id, address, replaces } => {
+                if self.forward(now.mono, (connection, number), (id, address, replaces), io) {
+                    return;
+                }
                 let input = Input::Admit { life: id, address, founder: None, replaces };
                 self.change(now, input, (connection, number, WaitsFor::Join(id)), io);
             }
@@ -1196,6 +1211,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         io: &mut impl Io,
     ) {
         crate::wire::report::readdress(&mut body, |node| io.moved_to(node));
+        if let Some(member) = forward::forwarder(connection) {
+            return self.reply_through(member, number, body, io);
+        }
         let reply = Reply { number, body };
         let frame = frame::encode(Kind::Reply, self.group, &reply).or_else(|_| {
             // The reply is too large to be sent.
