@@ -139,6 +139,10 @@ pub const MOST: Limits = SERVER;
 #[cfg(not(feature = "alloc"))]
 pub const MOST: Limits = BOARD;
 
+/// A leader refuses commands while the entries of its log [weigh](crate::StateMachine::weight) so many bytes. Snapshots shorten the log
+/// long before, unless the state is too large for one.
+pub const LOG_BYTES: u64 = 1 << 30;
+
 /// The most leases that any table can be configured for.
 #[cfg(feature = "alloc")]
 pub const LEASES: usize = 1 << 20;
@@ -282,7 +286,7 @@ impl Default for Limits {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 pub enum Limit {
-    /// [`Limits::entries`]: the log is full of entries that are not applied or not compacted yet.
+    /// [`Limits::entries`] or [`LOG_BYTES`]: the log is full of entries that are not applied or not compacted yet.
     Entries,
     /// [`Limits::configurations`]: a snapshot must first remove older changes from the log.
     Configurations,

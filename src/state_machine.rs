@@ -89,7 +89,7 @@ pub trait StateMachine {
     }
 
     /// Roughly how many bytes a command takes in a message. The limits in bytes use this. Override it for
-    /// commands that own heap memory.
+    /// commands that own heap memory: a node takes a command above 16,000 bytes only if this returns at least half of its size.
     #[must_use]
     fn weight(_: &Self::Command) -> u64 {
         size_of::<Self::Command>() as u64

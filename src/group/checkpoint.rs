@@ -35,7 +35,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let applied = self.replica.applied().entry.index;
         if !self.lacks_checkpoint() {
             // Normal commands may have made the state smaller before the log was full.
-            if self.too_large_at.is_some_and(|at| at != applied) && self.uses_log(1) {
+            if self.too_large_at.is_some_and(|at| at != applied)
+                && (self.uses_log(1) || self.replica.has_no_bytes_left())
+            {
                 self.too_large_at = (!self.replica.fits_snapshot()).then_some(applied);
             }
             return;

@@ -121,7 +121,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if is_too_large && self.uses_log(1) {
             return false;
         }
-        (self.uses_log(2) && !is_too_large)
+        ((self.uses_log(2) || self.replica.is_heavy(1)) && !is_too_large)
             || self.is_contradicted
             || self.is_asked_to_close
             || self.has_many_failed_leaders()

@@ -174,6 +174,13 @@ impl<C> Window<C> {
         Some(&self.entries.get(self.position(index)?)?.entry)
     }
 
+    /// The size of all entries but the first.
+    #[inline]
+    pub(super) fn bytes(&self) -> u64 {
+        let ends = self.entries.last().zip(self.entries.get(0));
+        ends.map_or(0, |(last, first)| last.weight.saturating_sub(first.weight))
+    }
+
     /// The size of the entries from `first` to `last`, as far as they are in the window.
     pub(super) fn weight(&self, first: Index, last: Index) -> u64 {
         let up_to = |index: Index| {

@@ -30,6 +30,7 @@ mod duplicate;
 mod entry;
 mod evicted;
 mod liars;
+mod log_bytes;
 mod members;
 mod oldest;
 mod pace;
@@ -896,6 +897,9 @@ impl<S: StateMachine> Replica<S> {
             }
             all = all.saturating_add(weight);
         }
+        if all > 0 && self.has_no_bytes_left() {
+            return Err(Refused::Full(Limit::Entries));
+        }
         let (committed, last) = (self.raft.commit(), self.raft.log().last().index);
         let waiting = if committed < last { self.window.weight(committed.next(), last) } else { 0 };
         if waiting > 0 && waiting.saturating_add(all) > u64::from(limits.uncommitted_bytes) {
@@ -908,12 +912,16 @@ impl<S: StateMachine> Replica<S> {
     /// last told.
     #[cfg_attr(feature = "alloc", inline(always))]
     fn settle<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
+        let before = self.applied.entry.index;
         self.apply(out);
         if self.raft.stopped().is_some() {
             return;
         }
         self.step_down_if_clock_is_wrong(now, out);
         self.take_snapshot(out);
+        if before < self.applied.entry.index {
+            self.shorten_heavy_log(before, out);
+        }
         self.report_reads(out);
         if S::MEASURES_TIME {
             self.follow_civil_time(now);

@@ -121,13 +121,7 @@ impl<S: StateMachine> Replica<S> {
         let applied = self.applied.entry.index;
         self.pending_snapshot
             .take_if(|next| !next.is_complete() && next.snapshot.boundary.index <= applied);
-        // Where members may lie, only certified states count, and the group says when to take a snapshot.
-        if self.pending_snapshot.is_some() || self.raft.has_liars() || !self.should_compact() {
-            return;
-        }
-        // A member that joins may not know the configuration at its last applied entry yet, and a snapshot
-        // must contain it.
-        if self.raft.log().configuration_at(applied).voters().is_empty() {
+        if !(self.should_compact() && self.may_take_snapshot()) {
             return;
         }
         let limits = self.raft.config().limits;
@@ -136,6 +130,14 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
         self.write_snapshot(out);
+    }
+
+    /// Where members may lie, only certified states count, and the group says when to take a snapshot. A member that joins may not
+    /// know the configuration at its last applied entry yet, and a snapshot must contain it.
+    pub(super) fn may_take_snapshot(&self) -> bool {
+        self.pending_snapshot.is_none()
+            && !self.raft.has_liars()
+            && !self.raft.log().configuration_at(self.applied.entry.index).voters().is_empty()
     }
 
     /// Writes a snapshot of the present state, and outputs that it must be stored.

@@ -1,0 +1,57 @@
+//! Bounds the bytes of the log. A replica holds its log in memory, and a limit of entries alone would allow 64 GiB of long commands.
+
+use super::{Output, Replica};
+use crate::id::Index;
+use crate::limits::LOG_BYTES;
+use crate::machine::Outbox;
+use crate::state_machine::StateMachine;
+
+/// No lighter log is shortened because of its bytes.
+const LIGHT: u64 = 16 << 20;
+/// Nor is one that has fewer bytes than this for each entry that it may hold.
+const EACH_ENTRY: u64 = 1 << 10;
+
+impl<S: StateMachine> Replica<S> {
+    /// How many bytes of entries are worth a snapshot. They are at least those of the last one, so that snapshots at most double what
+    /// the disk writes.
+    fn worth_a_snapshot(&self) -> u64 {
+        let of_entries = EACH_ENTRY.saturating_mul(self.raft.config().limits.entries as u64);
+        let of_state = self.stored_snapshot.as_ref().map_or(0, |it| it.snapshot().size);
+        LIGHT.max(of_entries).max(of_state.into())
+    }
+
+    /// Whether the log has one part in `parts` of those bytes.
+    pub(crate) fn is_heavy(&self, parts: u64) -> bool {
+        self.window.bytes().saturating_mul(parts) >= self.worth_a_snapshot()
+    }
+
+    /// Whether a leader refuses commands.
+    #[inline]
+    pub(crate) fn has_no_bytes_left(&self) -> bool {
+        self.window.bytes() >= LOG_BYTES
+    }
+
+    /// Takes a snapshot if the entries that were applied after `before` have made the log heavy.
+    #[inline]
+    pub(super) fn shorten_heavy_log<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        before: Index,
+        out: &mut X,
+    ) {
+        if self.window.bytes() >= LIGHT && self.is_due_by_bytes(before) && self.may_take_snapshot()
+        {
+            self.write_snapshot(out);
+        }
+    }
+
+    /// A snapshot is due each time that the applied entries pass a multiple of what is worth one. So a state that is too large is not
+    /// encoded in every step. The first multiple does not count while a follower receives the former snapshot.
+    #[cold]
+    fn is_due_by_bytes(&self, before: Index) -> bool {
+        let (first, unit) = (self.raft.log().start().index.next(), self.worth_a_snapshot());
+        let multiples = |last| self.window.weight(first, last).checked_div(unit).unwrap_or(0);
+        let (applied, passed) = (self.applied.entry.index, multiples(before));
+        multiples(applied) > passed.max(self.raft.is_sending().into())
+            || self.has_no_bytes_left() && applied == self.raft.log().last().index
+    }
+}
