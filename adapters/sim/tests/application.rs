@@ -356,6 +356,15 @@ fn a_command_that_nodes_refuse_is_reported() {
 }
 
 #[test]
+fn a_command_above_the_limit_of_signed_ones_is_ordered_by_raft_only() {
+    let simulation = Simulation::<Board>::new([Edit::Text("x".repeat(40_000))], [()]);
+    let steps = vec![Step { at: 0, node: 0, action: Action::Command(0) }];
+    let script = |kind| Script { seed: 0, kind, nodes: 4, liar: None, steps: steps.clone() };
+    assert_eq!(simulation.play(script(Kind::Raft)).unwrap().by_raft, 1);
+    assert!(simulation.play(script(Kind::Council)).unwrap_err().what.contains("is refused"));
+}
+
+#[test]
 fn changes_without_a_quorum_survive_the_rewriting_of_their_log() {
     const LENGTH: u64 = 240_000;
     const CHANGES: u64 = 360;

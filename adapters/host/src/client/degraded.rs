@@ -7,8 +7,8 @@
 use super::session::{Failure, ReplyOf, Said, SaidOf, Trouble, Work, WorkOf};
 use crate::clock::random;
 use crate::service::Service;
+use crate::service::size::{CommandLimit, unsendable};
 use crate::wire::degraded::{accepting, age_in};
-use crate::wire::frame::{self, Kind};
 use crate::wire::protocol::{Ask, Reply, ReplyBody, Request};
 use quorate::id::{ClientId, GroupId};
 use quorate::replica;
@@ -38,6 +38,11 @@ impl Anyway {
         work: WorkOf<S>,
     ) -> Result<Self, Failure> {
         let Failure::NoAnswer { within, .. } = failure else { return Err(failure) };
+        if let Work::Command(command) = &work
+            && let Some(why) = CommandLimit::HIGHEST.refuse_command::<S>(command)
+        {
+            return Err(Failure::Refused(why));
+        }
         let is_change = matches!(work, Work::Command(_));
         let ask = match work {
             Work::Command(command) => {
@@ -47,8 +52,7 @@ impl Anyway {
             Work::Query(query) => Ask::Query(query),
         };
         let request = Request { number: accepting(1), ask };
-        let frame = frame::encode(Kind::Request, group, &request);
-        let frame = frame.map_err(|error| Failure::Refused(error.to_string()))?;
+        let frame = request.encode(group).map_err(|error| Failure::Refused(unsendable(&error)))?;
         Ok(Self { frame, is_change, within, refusals: Vec::new() })
     }
 

@@ -5,7 +5,7 @@
 //! files of all members: each ID is an identity with numbers of its own.
 
 use crate::config::council::Config;
-use crate::signing::PublicKey;
+use crate::signing::{MOST_COMMAND, PublicKey};
 use quorate::id::ClientId;
 use std::fmt;
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub enum NoAnswer {
         /// The most requests under way.
         limit: usize,
     },
-    /// The request is too long for the group. It had no effect.
+    /// The request is longer than [`MOST_COMMAND`], or cannot be encoded. It had no effect.
     TooLong,
     /// Not enough members gave the same answer in time. The request took effect once or not at all.
     Unknown {
@@ -48,7 +48,11 @@ impl fmt::Display for NoAnswer {
                  more client ids"
             ),
             Self::Forbidden(why) => f.write_str(why),
-            Self::TooLong => f.write_str("the request is too long"),
+            Self::TooLong => write!(
+                f,
+                "the request is too long: a signed one may have {MOST_COMMAND} bytes, whatever `max_command_bytes` is; send a smaller \
+                 one, such as a hash of the data"
+            ),
             Self::Unknown { within } => write!(
                 f,
                 "not enough members gave the same answer within {within:?}; the request may have taken effect"

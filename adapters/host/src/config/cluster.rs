@@ -8,6 +8,7 @@
 //!
 //! [groups]                     # instead of [consensus_group]; may be empty
 //! election_timeout_ms = 200    # of every group, and of the failure detector; default 200
+//! max_command_bytes = 1048576  # the longest command that this node takes from a client; the default, and the most
 //!
 //! [[member]]                   # all nodes; the files of all nodes list the same
 //! id = 1
@@ -47,6 +48,8 @@ pub struct Config {
     pub unused: Vec<String>,
     /// As [`Settings::accept_copy`](crate::config::settings::Settings::accept_copy).
     pub accept_copy: bool,
+    /// As [`Settings::max_command_bytes`](crate::config::settings::Settings::max_command_bytes).
+    pub max_command_bytes: Option<usize>,
 }
 
 impl Config {
@@ -107,6 +110,7 @@ pub(super) fn read(config: config::Config, tables: &File) -> Result<Option<Confi
         rules,
         unused,
         accept_copy: false,
+        max_command_bytes: super::command_bytes::read(tables)?,
     }))
 }
 

@@ -16,6 +16,7 @@
 //! election_timeout_ms = 150    # or: preset = "lan" (150, the default) or "wan" (1000)
 //! evict_after_ms = 600000      # remove a voter that was silent for this long; default: never
 //! read_lease_drift_ppm = 200000 # turns reads by lease on: see `GroupSetup::read_lease_drift_ppm`; default: off
+//! max_command_bytes = 1048576  # the longest command that this node takes from a client; the default, and the most
 //! sessions = 8                 # for a group with microcontrollers: see `quorate_host::disk::folder::StateLimits`
 //! leases = 16
 //!
@@ -52,6 +53,7 @@
 mod address;
 #[doc(hidden)]
 pub mod cluster;
+mod command_bytes;
 pub mod council;
 #[doc(hidden)]
 pub mod hybrid;
@@ -301,6 +303,8 @@ impl File {
 pub(crate) struct GroupsTable {
     #[serde(default, deserialize_with = "values::optional")]
     pub(crate) election_timeout_ms: Option<Spanned<u64>>,
+    #[serde(default, deserialize_with = "values::optional")]
+    max_command_bytes: Option<Spanned<usize>>,
 }
 
 #[derive(Deserialize)]
@@ -364,6 +368,8 @@ pub(crate) struct GroupTable {
     max_divergence_duration_ms: Option<Spanned<u64>>,
     #[serde(default, deserialize_with = "values::optional")]
     read_lease_drift_ppm: Option<Spanned<u32>>,
+    #[serde(default, deserialize_with = "values::optional")]
+    max_command_bytes: Option<Spanned<usize>>,
     /// How much the state may hold.
     #[serde(default, deserialize_with = "values::optional")]
     sessions: Option<Spanned<u32>>,
@@ -397,6 +403,7 @@ pub(crate) fn parse_file(text: &str) -> Result<File, Wrong> {
 fn read(file: &File, folder: &Path) -> Result<Config, Wrong> {
     read_drift(file.lease.as_ref())?;
     read_lease::read(file)?;
+    command_bytes::read(file)?;
     let members = read_members(file)?;
     let node = read_node(&file.node, &members, folder)?;
     let group = read_group(file.consensus_group.as_ref(), members.len())?;
@@ -420,6 +427,11 @@ pub(crate) fn divergence_in(text: &str) -> Result<Option<u64>, Wrong> {
 /// The value of `read_lease_drift_ppm`.
 fn read_lease_in(text: &str) -> Result<Option<u32>, Wrong> {
     read_lease::read(&parse_file(text)?)
+}
+
+/// The value of `max_command_bytes`.
+pub(crate) fn command_bytes_in(text: &str) -> Result<Option<usize>, Wrong> {
+    command_bytes::read(&parse_file(text)?)
 }
 
 /// The values of `sessions` and `leases`.

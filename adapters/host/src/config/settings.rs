@@ -22,6 +22,10 @@ pub struct Settings {
     pub identity: Option<Identity>,
     /// The key of a member that signs. None: the node reads the file `key` in the folder of its council.
     pub keys: Option<Keys>,
+    /// The longest encoded command that a [`Server`](crate::server::Server) takes from its clients, from 1,024 bytes on. None:
+    /// [`MAX_COMMAND_BYTES`](crate::service::MAX_COMMAND_BYTES), which is also the most. Signed requests have a
+    /// [fixed limit](crate::signing::MOST_COMMAND), so a council refuses to start with this setting.
+    pub max_command_bytes: Option<usize>,
     /// How much the group's state may hold: `sessions` and `leases`.
     pub state: StateLimits,
     /// Turns reads by the leader's lease on: [`read_lease_drift_ppm`](super::GroupSetup::read_lease_drift_ppm), which says what that
@@ -64,6 +68,7 @@ impl Settings {
         let mut settings = Self {
             identity: config::identity_in(&text, folder).map_err(located)?,
             state: config::state_limits_in(&text).map_err(located)?,
+            max_command_bytes: config::command_bytes_in(&text).map_err(located)?,
             unused: config::unused_in(&text, folder).map_err(located)?,
             read_lease_drift_ppm: config::read_lease_in(&text).map_err(located)?,
             ..Self::default()
@@ -74,8 +79,8 @@ impl Settings {
         Ok(settings)
     }
 
-    /// The settings with which a node runs that tolerates only crashes: these, and the `[tls]`, `max_divergence_duration_ms` and
-    /// `read_lease_drift_ppm` of its file where these have the default.
+    /// The settings with which a node runs that tolerates only crashes: these, and the `[tls]`, `max_divergence_duration_ms`,
+    /// `read_lease_drift_ppm` and `max_command_bytes` of its file where these have the default.
     /// Its file is the last one that this process has read for its data folder, or else for its id
     /// and address. A host calls this when it starts a node.
     ///

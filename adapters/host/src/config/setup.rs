@@ -169,13 +169,21 @@ impl GroupSetup {
         self
     }
 
+    /// The longest encoded command that a node takes from a client, from 1,024 bytes to the default of 1 MiB. Commands that are signed
+    /// have a [fixed limit](crate::signing::MOST_COMMAND).
+    pub fn max_command_bytes(mut self, bytes: usize) -> Self {
+        self.group.max_command_bytes = Some(given(bytes));
+        self
+    }
+
     /// The most sessions and leases of a group that has microcontrollers among its members.
     pub fn state_limits(mut self, sessions: u32, leases: u32) -> Self {
         (self.group.sessions, self.group.leases) = (Some(given(sessions)), Some(given(leases)));
         self
     }
 
-    /// Makes the members nodes with [many groups](cluster). Of the other settings they have only the election timeout.
+    /// Makes the members nodes with [many groups](cluster). Of the other settings they have only the election timeout and
+    /// `max_command_bytes`.
     pub const fn many_groups(mut self) -> Self {
         self.has_many = true;
         self
@@ -271,6 +279,7 @@ impl NodeSetup {
         }
         settings.state = read_state_limits(&file)?;
         settings.read_lease_drift_ppm = super::read_lease::read(&file)?;
+        settings.max_command_bytes = super::command_bytes::read(&file)?;
         if let Some(longest) = &self.group.group.max_divergence_duration_ms {
             settings.degraded.longest = Span::millis(*longest.get_ref());
         }
@@ -297,7 +306,10 @@ impl NodeSetup {
             advertise: self.advertise.clone().map(given),
             data: given(self.data.clone()),
         };
-        let timeout = || GroupsTable { election_timeout_ms: group.election_timeout_ms.take() };
+        let timeout = || GroupsTable {
+            election_timeout_ms: group.election_timeout_ms.take(),
+            max_command_bytes: group.max_command_bytes.take(),
+        };
         let groups = has_many.then(timeout).map(given);
         Ok(File {
             node: given(node),

@@ -49,7 +49,8 @@ impl Source {
         parse_file(&self.text).ok()
     }
 
-    /// These settings, and the file's `[tls]`, `max_divergence_duration_ms` and `read_lease_drift_ppm` where they have the default.
+    /// These settings, and the file's `[tls]`, `max_command_bytes`, `max_divergence_duration_ms` and `read_lease_drift_ppm`
+    /// where they have the default.
     pub(crate) fn complete(&self, mut settings: Settings) -> Result<Settings, Error> {
         let Self { name, text, folder } = self;
         if text.is_empty() {
@@ -61,6 +62,9 @@ impl Source {
         }
         if settings.read_lease_drift_ppm.is_none() {
             settings.read_lease_drift_ppm = super::read_lease_in(text).map_err(located)?;
+        }
+        if settings.max_command_bytes.is_none() {
+            settings.max_command_bytes = super::command_bytes_in(text).map_err(located)?;
         }
         if let Some(millis) = divergence_in(text).map_err(located)?
             && settings.degraded.longest == degraded::Config::default().longest

@@ -58,10 +58,16 @@ pub(crate) fn without_limits(file: &File) -> Option<String> {
 
 /// For such a node if its host opens it without [`Settings`](crate::config::settings::Settings).
 pub(crate) fn without_settings(file: &File) -> Option<String> {
+    let has_size = group_of(file).is_some_and(|it| it.max_command_bytes.is_some());
     let by_lease = group_of(file).is_some_and(|it| it.read_lease_drift_ppm.is_some());
-    let keys = [("[tls]", file.has_tls()), divergence(file), ("read_lease_drift_ppm", by_lease)]
-        .into_iter()
-        .chain(limits(file));
+    let keys = [
+        ("[tls]", file.has_tls()),
+        ("max_command_bytes", has_size),
+        divergence(file),
+        ("read_lease_drift_ppm", by_lease),
+    ]
+    .into_iter()
+    .chain(limits(file));
     let why = "this host opens the node without settings; unless it reads such keys itself, it must use `settings::load` and \
                `store::open_with`";
     line(keys, why)

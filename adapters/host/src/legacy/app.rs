@@ -17,8 +17,8 @@ use std::hash::Hash;
 /// [`Serde`] hold for all types here.
 #[doc(hidden)]
 pub trait App: Serialize + DeserializeOwned + Send + 'static {
-    /// A change that clients ask for. Nodes refuse one whose encoding is longer than about
-    /// [`MOST_REQUEST`](crate::wire::frame::MOST_REQUEST) bytes.
+    /// A change that clients ask for. Nodes refuse one whose encoding is longer than their `max_command_bytes`, by default
+    /// [`MAX_COMMAND_BYTES`](super::MAX_COMMAND_BYTES).
     type Command: Serialize + DeserializeOwned + Clone + Eq + Hash + Debug + Send + 'static;
     /// The response to a command. Wrap a type that does not implement [`Codec`] in [`Serde`].
     type Response: Codec + Serialize + DeserializeOwned + Clone + Eq + Hash + Debug + Send + 'static;

@@ -33,6 +33,7 @@ use crate::logging::Logger;
 use crate::observer::recording::Recorder;
 use crate::service::Service;
 use crate::service::application::{Application, Hosted};
+use crate::service::size::CommandLimit;
 use crate::signing::words::Names;
 use crate::start::{self, StartError};
 use crate::storage::platform::{Os, Platform};
@@ -327,7 +328,13 @@ fn io<P: Platform>(
         connections: Connections::new(ports),
         links,
         disks,
+        commands: CommandLimit::HIGHEST,
     }
+}
+
+fn command_limit(setting: Option<usize>) -> Result<CommandLimit, StartError> {
+    let what = "`max_command_bytes` is outside of its range; give one from 1024 to 1048576";
+    CommandLimit::of(setting).ok_or(StartError::Unsupported(what))
 }
 
 fn server(
@@ -369,6 +376,7 @@ fn raft<S: Service, P: Platform>(
     choices.check(true, true)?;
     let settings = settings.complete(config).map_err(StartError::Settings)?;
     start::raft::check_read_lease(platform, &settings)?;
+    let commands = command_limit(settings.max_command_bytes)?;
     let settings =
         if choices.merge.is_some() { settings } else { settings.without_merging(config) };
     let (data, group, identity) =
@@ -401,7 +409,7 @@ fn raft<S: Service, P: Platform>(
     let ports = vec![Port::unsigned(Some(group), identity, platform.connections())];
     server(
         Box::new(node),
-        io(platform, now, identity, ports, disks),
+        Io { commands, ..io(platform, now, identity, ports, disks) },
         &[&config.node.listen],
         contact,
         settings.pulse.clone(),
@@ -418,6 +426,7 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
     choices.check(true, false)?;
     refuse_read_lease(&settings)?;
     let settings = config.complete(settings).map_err(StartError::Hybrid)?;
+    let commands = command_limit(settings.max_command_bytes)?;
     let mut config = if choices.merge.is_some() { config } else { config.without_merging() };
     config.keys.clone_from(&settings.keys);
     let opened = start::hybrid::open_on(
@@ -473,7 +482,7 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
         Port::unsigned(Some(group), identity, files / 2),
         Port::signed(config.council.group, identity, files),
     ];
-    let mut io = io(platform, now, identity, ports, disks);
+    let mut io = Io { commands, ..io(platform, now, identity, ports, disks) };
     let port = Signed::new(
         &config.council,
         identity.cloned(),
@@ -548,6 +557,10 @@ fn council<S: Service, P: Platform>(
 ) -> Opened {
     choices.check(false, false)?;
     refuse_read_lease(&settings)?;
+    if settings.max_command_bytes.is_some() {
+        let what = "all requests to a council are signed, and have a fixed limit of 15900 bytes; leave out `max_command_bytes`";
+        return Err(StartError::Unsupported(what));
+    }
     let (data, identity) = (&config.data, settings.identity.as_ref());
     let records = (settings.accept_copy, Outbox::Queue(Vec::new()));
     let opened = start::council::open_after(
@@ -599,6 +612,7 @@ fn cluster<S: Service, P: Platform>(
     state: impl Fn() -> S + Send + 'static,
 ) -> Opened {
     choices.check(false, false)?;
+    let commands = command_limit(config.max_command_bytes)?;
     let (data, me, mut lines) = (&config.node.data, NodeId::new(config.node.id), Vec::new());
     let opened =
         start::cluster::open_in(platform, config, now, state, |line| lines.push(Output::Log(line)));
@@ -610,7 +624,7 @@ fn cluster<S: Service, P: Platform>(
     disks.prepare(platform, data, shared_log::options());
     let mut io =
         io(platform, now, None, vec![Port::unsigned(None, None, platform.connections())], disks);
-    io.outputs = lines;
+    (io.outputs, io.commands) = (lines, commands);
     let admission =
         Admission::new(&known, config.nodes.iter().map(|it| it.node).filter(|it| *it != me));
     let node =

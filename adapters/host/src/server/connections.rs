@@ -2,6 +2,7 @@
 
 use super::io::{ConnectionId, Report, Told};
 use super::kind::Event;
+use super::long::LongRequests;
 use super::{Io, Output};
 use crate::group::cluster::known::Life;
 use crate::group::council::Permit;
@@ -29,7 +30,7 @@ const SIGNED_CLIENTS: usize = 256;
 /// How many connections one client with a key may have. Several programs can use the key.
 pub(super) const OF_ONE_CLIENT: usize = 8;
 
-/// How long a peer has to say who it is, and to take some of the bytes that wait for it.
+/// How long a peer has to say who it is, to send a long request once it is admitted, and to take some of the bytes that wait for it.
 const PATIENCE: Span = Span::secs(5);
 /// The same on a port with signatures.
 const SIGNED_PATIENCE: Span = Span::secs(2);
@@ -152,6 +153,7 @@ pub(super) struct Connections {
     open: BTreeMap<ConnectionId, Connection>,
     /// The connections of clients with keys that have ended, until the node takes them.
     pub(super) departed: Vec<ConnectionId>,
+    long: LongRequests,
     is_closed: bool,
     /// When the listeners go on after a failure, and from when on the log speaks again of a failure, and of a mismatch.
     accept_at: Instant,
@@ -160,11 +162,12 @@ pub(super) struct Connections {
 }
 
 impl Connections {
-    pub(super) const fn new(ports: Vec<Port>) -> Self {
+    pub(super) fn new(ports: Vec<Port>) -> Self {
         Self {
             ports,
             open: BTreeMap::new(),
             departed: Vec::new(),
+            long: LongRequests::default(),
             is_closed: false,
             accept_at: NEVER,
             failure_at: Instant::ORIGIN,
@@ -241,9 +244,14 @@ impl Io {
             (Report::Frames(frames), peer) => {
                 if let Peer::Client(_) = peer {
                     it.silent_at = self.now.mono.after(IDLE);
+                    self.connections.long.arrived(id);
                 }
                 return Some(Event::Frames(id, peer, frames));
             }
+            (Report::Long(length), Peer::Client(_)) if length <= frame::MOST_LONG_REQUEST => {
+                self.connections.long.announce(id, length);
+            }
+            (Report::Long(length), _) => self.fail(id, &frame::Error::Oversize { length }),
             (Report::Secured(guest), _) => {
                 (it.guest, it.plain_at, it.silent_at) =
                     (guest, NEVER, self.now.mono.after(patience));
@@ -262,6 +270,17 @@ impl Io {
             (Report::Ended(error), _) => self.fail(id, &error),
         }
         None
+    }
+
+    /// Lets the streams read the long requests that have room.
+    #[inline]
+    pub(super) fn admit_long_requests(&mut self) {
+        while let Some((id, length)) = self.connections.long.admit() {
+            let (group, until) =
+                (self.connections.port(id).and_then(|it| it.group), self.after(PATIENCE));
+            self.connections.open.entry(id).and_modify(|it| it.silent_at = until);
+            self.tell(id, Told::Admit(length, group));
+        }
     }
 
     /// Adds a connection, if there is room. If not, the one that has waited longest for its hello is closed. So strangers keep no
@@ -404,6 +423,7 @@ impl Io {
     }
 
     fn note_departure(&mut self, id: ConnectionId, peer: Peer) {
+        self.connections.long.forget(id);
         if let Peer::Signed(Speaker::Client(_), _) = peer {
             self.connections.departed.push(id);
         }

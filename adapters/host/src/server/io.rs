@@ -117,6 +117,8 @@ pub(crate) enum Report {
     /// The handshake of TLS is over, or there is none.
     Secured(Guest),
     Frames(Frames),
+    /// The next request has a body of this length, which its kind does not allow. The stream reads no more until it is admitted.
+    Long(usize),
     /// The socket takes no more bytes for now.
     Stuck {
         has_advanced: bool,
@@ -188,6 +190,8 @@ pub struct Order(pub(crate) Told);
 pub(crate) enum Told {
     /// Read frames of this kind, and of this group if there is one. After a hello the stream waits for the next such order.
     Expect(Kind, Option<GroupId>),
+    /// Read the long request, and then requests as before. The next report of frames has that one alone.
+    Admit(usize, Option<GroupId>),
     /// Read nothing for now.
     Pause,
     /// If no byte has arrived yet, the other end has no TLS.

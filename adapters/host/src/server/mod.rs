@@ -17,6 +17,7 @@ mod handshake;
 pub(crate) mod io;
 mod joining;
 mod kind;
+mod long;
 mod renewal;
 mod verification;
 
@@ -37,6 +38,7 @@ pub use crate::legacy::exports::server::{
 
 use crate::clock::Pulse;
 use crate::logging::{Level, Line};
+use crate::service::size::CommandLimit;
 use connections::{Connections, FAREWELL};
 use dialer::Links;
 use disks::Disks;
@@ -126,6 +128,8 @@ struct Io {
     connections: Connections,
     links: Links,
     disks: Disks,
+    /// The longest command that clients may send.
+    commands: CommandLimit,
 }
 
 impl Io {
@@ -316,6 +320,7 @@ impl Server {
                 self.look();
             }
             if matches!(self.phase, Phase::Runs) {
+                self.io.admit_long_requests();
                 match self.node.settle(&mut self.io) {
                     Ok(true) => {}
                     how => self.end(how.map(drop)),

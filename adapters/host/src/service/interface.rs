@@ -22,6 +22,10 @@ pub trait Service:
     /// commands come to mean something else.
     const KIND: &'static str = "unnamed";
 
+    /// How many bytes of a command's encoding the library has added to the user's. They do not count against `max_command_bytes`.
+    #[doc(hidden)]
+    const WRAPPING: usize = 0;
+
     /// Answers a query from the present state.
     fn answer(&self, query: &Self::Query) -> Self::Answer;
 

@@ -10,7 +10,9 @@ pub mod lease;
 pub mod names;
 pub(crate) mod queries;
 pub mod rules;
+pub(crate) mod size;
 
 mod interface;
 
 pub use interface::Service;
+pub use size::MAX_COMMAND_BYTES;

@@ -7,6 +7,10 @@ use crate::wire::protocol::ReplyBody;
 pub(crate) const TOO_MUCH: &str =
     "the answer is longer than 16 MiB; ask for less, for example only for names with a prefix";
 
+/// What a node logs if it cannot send a response. No reply says that a command took effect and leaves the response out.
+pub(crate) const RESPONSE_TOO_LONG: &str = "a command was applied, and its response is longer than 16 MiB or cannot be encoded, so \
+    its client learns no outcome; let the state machine return less";
+
 /// The answer, unless it is known to fit no frame. A leader that made a list of a million leases would be silent for so long that
 /// the others elect a new one.
 pub(crate) fn reply_to<S: Service, R>(state: &S, query: &S::Query) -> ReplyBody<R, S::Answer> {

@@ -19,12 +19,34 @@ pub(crate) fn warn_if_slow() {
             began.elapsed()
         };
         // Other programs can slow some of the attempts.
-        if let Some(took) = (0..5).map(measure).min().filter(|it| *it > SLOW) {
-            tell(format_args!(
-                "warning: a signature takes {} µs in this build, so requests may time out; build with --release, or add these two \
-                 lines to the Cargo.toml of your workspace: `[profile.dev.package.\"*\"]` and `opt-level = 3`",
-                took.as_micros()
-            ));
+        if let Some(line) = (0..5).map(measure).min().and_then(warning) {
+            tell(format_args!("{line}"));
         }
     });
+}
+
+/// What the log says if a signature takes so long.
+fn warning(took: Duration) -> Option<String> {
+    (took > SLOW).then(|| {
+        format!(
+            "warning: a signature takes {} µs in this build, so requests may time out; build with --release, or add these two \
+             lines to the Cargo.toml of your workspace: `[profile.dev.package.\"*\"]` and `opt-level = 3`",
+            took.as_micros()
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_build_is_told_the_lines_that_optimise_all_dependencies() {
+        assert_eq!(warning(SLOW), None);
+        let line = warning(Duration::from_millis(3)).unwrap();
+        let quoted = Vec::from_iter(line.split('`').skip(1).step_by(2)).join("\n");
+        let manifest: toml::Table = toml::from_str(&quoted).unwrap();
+        assert_eq!(manifest["profile"]["dev"]["package"]["*"]["opt-level"].as_integer(), Some(3));
+        assert!(line.contains("3000 µs"), "{line}");
+    }
 }

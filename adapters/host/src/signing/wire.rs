@@ -148,7 +148,11 @@ impl SignedNewView {
     }
 }
 
-/// The most bytes in a client's command. With client, sequence number and signature it fits a frame.
+/// The most bytes in a client's signed command or query, of which up to three say what kind it is. With client, sequence number and
+/// signature it fits a frame.
+///
+/// This is no setting. All members must agree on which requests are valid, and each holds a window of batches for every member that may
+/// lie.
 pub const MOST_COMMAND: usize = MOST_REQUEST - 100;
 
 /// A client's request.

@@ -19,18 +19,20 @@ pub(super) struct Inbox {
     /// Where the bytes that are not passed on begin, and where they end.
     from: usize,
     to: usize,
+    /// The length of the first frame's body, if that is a long request which the server has admitted. Otherwise zero.
+    pub(super) admitted: usize,
 }
 
 /// The length and the group of the first frame in these bytes, if it is whole. Its header is checked as soon as it is there.
 #[inline]
 fn first(
     bytes: &[u8],
-    kind: Kind,
+    kind: (Kind, usize),
     group: Option<GroupId>,
 ) -> Result<Option<(usize, GroupId)>, Error> {
     let Some(head) = bytes.first_chunk() else { return Ok(None) };
     let group = group.unwrap_or(frame::group_in(head));
-    let length = frame::read_head(head, kind, group)?;
+    let length = frame::head_within(head, kind, group)?;
     Ok((length <= bytes.len()).then_some((length, group)))
 }
 
@@ -45,17 +47,19 @@ impl Inbox {
 
     #[inline]
     pub(super) fn has_frame(&self, kind: Kind, group: Option<GroupId>) -> Result<bool, Error> {
-        first(self.unread(), kind, group).map(|it| it.is_some())
+        first(self.unread(), (kind, kind.most().max(self.admitted)), group).map(|it| it.is_some())
     }
 
-    /// Removes one hello, or a share of other frames. An invalid frame is reported once those before it are taken.
+    /// Removes one hello, one long request, or a share of other frames. An invalid frame is reported once those before it are taken.
     pub(super) fn take(&mut self, kind: Kind, group: Option<GroupId>) -> Result<Frames, Error> {
         let (unread, mut taken) = (self.unread(), 0);
-        for _ in 0..if kind == Kind::Hello { 1 } else { SHARE } {
+        let count = if kind == Kind::Hello || self.admitted > 0 { 1 } else { SHARE };
+        let kind = (kind, kind.most().max(self.admitted));
+        for _ in 0..count {
             let rest = unread.get(taken..).unwrap_or_default();
             let checked = first(rest, kind, group).and_then(|whole| {
                 let Some((length, group)) = whole else { return Ok(None) };
-                frame::body_of(rest.get(..length).unwrap_or_default(), kind, group)
+                frame::body_within(rest.get(..length).unwrap_or_default(), kind, group)
                     .map(|_| Some(length))
             });
             match checked {
@@ -66,7 +70,11 @@ impl Inbox {
         }
         let frames = Frames(unread.get(..taken).unwrap_or_default().to_vec());
         self.from += taken;
-        if self.from == self.to && self.buffer.len() > KEPT {
+        if self.admitted > 0 {
+            // Its room goes to another connection.
+            let buffer = self.unread().to_vec();
+            *self = Self { from: 0, to: buffer.len(), buffer, admitted: 0 };
+        } else if self.from == self.to && self.buffer.len() > KEPT {
             *self = Self::default();
         }
         Ok(frames)
@@ -86,7 +94,11 @@ impl Inbox {
             (self.from, self.to) = (0, self.to - self.from);
         }
         if self.to == self.buffer.len() || was_full && self.buffer.len() < USUAL {
-            self.buffer.resize((2 * self.buffer.len()).max(FIRST), 0);
+            let most =
+                if self.admitted > 0 { USUAL.max(self.admitted + FIRST) } else { usize::MAX };
+            let length = (2 * self.buffer.len()).min(most).max(FIRST);
+            self.buffer.reserve_exact(length.saturating_sub(self.buffer.len()));
+            self.buffer.resize(length, 0);
         }
         match read(self.buffer.get_mut(self.to..).unwrap_or_default())? {
             0 => return Err(io::ErrorKind::UnexpectedEof.into()),

@@ -139,6 +139,9 @@ impl Stream {
                 self.expected = Some((kind, group));
                 self.is_of_member |= kind == Kind::Member;
             }
+            (Told::Admit(length, group), _) => {
+                (self.expected, self.inbox.admitted) = (Some((Kind::Request, group)), length);
+            }
             (Told::Pause, _) => self.expected = None,
             (Told::Plain, _) if self.inbox.unread().is_empty() => self.security.forgo_tls(),
             (Told::Plain, _) => {}
@@ -189,7 +192,17 @@ impl Stream {
         }
         let mut has_taken = false;
         loop {
-            if !self.inbox.has_frame(kind, group)? {
+            let has_frame = match self.inbox.has_frame(kind, group) {
+                Err(frame::Error::Oversize { length })
+                    if kind == Kind::Request && self.inbox.admitted == 0 =>
+                {
+                    self.expected = None;
+                    self.report(Report::Long(length), inputs);
+                    return Ok(false);
+                }
+                other => other?,
+            };
+            if !has_frame {
                 match self.inbox.fill(|room| self.security.read(socket, room)) {
                     Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(false),
                     filled => filled?,

@@ -36,10 +36,13 @@ pub const VERSION: u8 = 1;
 /// The most bytes in a body of any kind.
 pub const MOST: usize = 16 << 20;
 
-/// The most bytes in a client's request. A batch of the longest requests, with up to a hundred bytes of
-/// overhead each, fits into one message to a member. Otherwise a leader could accept requests that it cannot
-/// replicate.
+/// The most bytes in a client's request, unless it has a [long command](MOST_LONG_REQUEST). A batch of such requests, with up to a
+/// hundred bytes of overhead each, fits into one message to a member, whatever the state machine says that they weigh.
 pub const MOST_REQUEST: usize = 16_000;
+
+/// The most bytes in a request with an unsigned command. Only a `Server` reads such a frame, and only a few at a time. The functions of
+/// this module keep to [`Kind::most`]; `Request::encode` makes the frame.
+pub const MOST_LONG_REQUEST: usize = limits::SERVER.batch_bytes as usize + 100;
 
 /// The most bytes in a hello.
 const MOST_HELLO: usize = 1_024;
@@ -201,8 +204,18 @@ pub(crate) fn append<T: Serialize>(value: &T, frame: &mut Vec<u8>) -> Result<(),
 /// Ends a frame: writes its header and its checksum.
 #[inline(always)]
 pub(crate) fn finish(kind: Kind, group: GroupId, frame: &mut Vec<u8>) -> Result<(), Error> {
+    finish_within((kind, kind.most()), group, frame)
+}
+
+/// As [`finish`], with another limit for the body.
+#[inline(always)]
+pub(crate) fn finish_within(
+    (kind, most): (Kind, usize),
+    group: GroupId,
+    frame: &mut Vec<u8>,
+) -> Result<(), Error> {
     let length = frame.len().saturating_sub(HEAD);
-    let Some(short) = u32::try_from(length).ok().filter(|_| length <= kind.most()) else {
+    let Some(short) = u32::try_from(length).ok().filter(|_| length <= most) else {
         return Err(Error::TooLarge { length });
     };
     let mut head = [0; HEAD];
@@ -250,8 +263,18 @@ impl Flavor for Tail<'_> {
 /// [`Error`]; read no more from its source.
 #[inline(always)]
 pub fn body_of(frame: &[u8], expected: Kind, group: GroupId) -> Result<&[u8], Error> {
+    body_within(frame, (expected, expected.most()), group)
+}
+
+/// As [`body_of`], with another limit for the body.
+#[inline(always)]
+pub(crate) fn body_within(
+    frame: &[u8],
+    expected: (Kind, usize),
+    group: GroupId,
+) -> Result<&[u8], Error> {
     let Some(head) = frame.first_chunk() else { return Err(Error::Closed) };
-    let whole = read_head(head, expected, group)?;
+    let whole = head_within(head, expected, group)?;
     if frame.len() != whole {
         return Err(Error::Closed);
     }
@@ -268,10 +291,20 @@ pub fn body_of(frame: &[u8], expected: Kind, group: GroupId) -> Result<&[u8], Er
 /// [`Error`]; read no more from its source.
 #[inline]
 pub fn read_head(head: &[u8; HEAD], expected: Kind, group: GroupId) -> Result<usize, Error> {
+    head_within(head, (expected, expected.most()), group)
+}
+
+/// As [`read_head`], with another limit for the body.
+#[inline]
+pub(crate) fn head_within(
+    head: &[u8; HEAD],
+    (expected, most): (Kind, usize),
+    group: GroupId,
+) -> Result<usize, Error> {
     let head = u128::from_le_bytes(*head);
     let (length, form) = (head as u32 as usize, ((head >> 32) as u32).to_le_bytes());
     let theirs = GroupId::new((head >> 64) as u64);
-    if length <= expected.most() && form == [VERSION, expected as u8, 0, 0] && theirs == group {
+    if length <= most && form == [VERSION, expected as u8, 0, 0] && theirs == group {
         return Ok(length.saturating_add(HEAD + SUM));
     }
     Err(fault_of(length, form, (theirs != group).then_some(theirs)))

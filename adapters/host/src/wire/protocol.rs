@@ -15,6 +15,7 @@ use quorate::replica::{Entry, Header, Replica};
 use serde::de::DeserializeOwned;
 use serde::ser::{SerializeSeq, SerializeStruct, Serializer};
 use serde::{Deserialize, Serialize};
+use std::fmt;
 
 /// The first frame on a connection.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -66,6 +67,32 @@ pub enum Welcome {
     /// The node has no room for another connection.
     Full,
 }
+
+impl fmt::Display for Welcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Here { node } => write!(f, "node {node} accepts the peer"),
+            Self::NotThatNode { life } => {
+                write!(f, "the peer has reached {life}, and wanted another node")
+            }
+            Self::NotAMember => f.write_str("the peer is no member of the group"),
+            Self::Departed => f.write_str("the peer has left the group"),
+            Self::Outlived { by } => {
+                write!(f, "a later incarnation of the peer ({by}) is a member")
+            }
+            Self::OtherLife { known } => {
+                write!(
+                    f,
+                    "an earlier incarnation of the peer ({known}) is a member; replace it first"
+                )
+            }
+            Self::Full => f.write_str("the node has no room for another connection"),
+        }
+    }
+}
+
+/// The functions that check a hello return a refusal as their error.
+impl std::error::Error for Welcome {}
 
 /// A message between members, with its payload.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -177,6 +204,23 @@ pub struct Request<C, Q> {
     pub number: u64,
     /// The content of the request.
     pub ask: Ask<C, Q>,
+}
+
+impl<C: Serialize, Q: Serialize> Request<C, Q> {
+    /// The frame of this request. It may have [`MOST_LONG_REQUEST`](frame::MOST_LONG_REQUEST) bytes with a command, and
+    /// [`MOST_REQUEST`](frame::MOST_REQUEST) without one.
+    ///
+    /// # Errors
+    /// As [`frame::encode`].
+    pub fn encode(&self, group: GroupId) -> Result<Vec<u8>, frame::Error> {
+        let is_command = matches!(self.ask, Ask::Submit(_));
+        let most = if is_command { frame::MOST_LONG_REQUEST } else { frame::MOST_REQUEST };
+        let mut bytes = Vec::with_capacity(frame::USUAL);
+        frame::begin(&mut bytes);
+        frame::append(self, &mut bytes)?;
+        frame::finish_within((frame::Kind::Request, most), group, &mut bytes)?;
+        Ok(bytes)
+    }
 }
 
 /// The content of a client's request.

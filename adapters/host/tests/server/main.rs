@@ -22,6 +22,7 @@ mod read_lease;
 mod renewal;
 mod restores;
 mod signed;
+mod sizes;
 mod starting;
 mod stopping;
 mod streams;

@@ -100,3 +100,12 @@ fn a_node_whose_certificate_is_missing_does_not_start_without_tls() {
     let hybrid = Builder::hybrid(config, Settings::default(), both()).open_on(&computer, now);
     assert!(matches!(hybrid, Err(StartError::Hybrid(hybrid::StartError::Settings(_)))));
 }
+
+#[test]
+fn each_node_with_signatures_checks_the_speed_of_its_build_when_it_starts() {
+    for kind in [Of::Raft(1), Of::Cluster(1), Of::Council, Of::Hybrid] {
+        let world = World::of(kind, [1], Elsewhere::Refuses);
+        let signs = matches!(kind, Of::Council | Of::Hybrid);
+        assert_eq!(world[1].computer.state().checks_signatures, signs, "{kind:?}");
+    }
+}

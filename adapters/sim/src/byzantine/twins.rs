@@ -20,6 +20,7 @@ use quorate::id::{Members, Slot};
 use quorate::pbft::Output;
 use quorate::time::{Instant, Now, Wall};
 use std::collections::VecDeque;
+use std::fmt;
 
 /// The number of members of the group.
 const MEMBERS: u8 = 4;
@@ -82,6 +83,18 @@ pub struct Fault {
     /// The guarantee.
     pub broken: Broken,
 }
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{}, with the twins {:?} in the rounds {:?}",
+            self.broken, self.twins, self.rounds
+        )
+    }
+}
+
+impl std::error::Error for Fault {}
 
 /// The state of all processes after some rounds.
 #[derive(Clone)]

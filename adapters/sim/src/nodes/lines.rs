@@ -123,10 +123,13 @@ impl Site {
 
     /// Sends a request to a node.
     pub(super) fn ask(&mut self, who: Who, at: usize, group: GroupId, request: &impl Serialize) {
+        self.ask_with(who, at, group, encoded(Kind::Request, group, request));
+    }
+
+    /// Sends the frame of a request to a node.
+    pub(super) fn ask_with(&mut self, who: Who, at: usize, group: GroupId, frame: Vec<u8>) {
         let number = self.line(who, at, group);
-        self.lines
-            .entry(number)
-            .and_modify(|it| it.unsent.extend(encoded(Kind::Request, group, request)));
+        self.lines.entry(number).and_modify(|it| it.unsent.extend(frame));
         // The next packet tells of a failure.
         let _ = self.write_line(number);
     }

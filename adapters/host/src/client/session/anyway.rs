@@ -14,7 +14,6 @@
 use super::{ATTEMPT, Asking, Failure, Heard, Next, ReplyOf, Said, SaidOf, Work, WorkOf};
 use crate::service::Service;
 use crate::wire::degraded::{accepting, accepts, age_in};
-use crate::wire::frame::{self, Kind};
 use crate::wire::protocol::{Ask, Reply, ReplyBody, Request};
 use quorate::id::{Members, Slot};
 use quorate::replica;
@@ -57,7 +56,7 @@ impl<S: Service> Asking<S> {
     /// whether one did.
     pub fn begin_anyway(&mut self, now: Now, work: &WorkOf<S>) -> Next<SaidOf<S>> {
         let (was_alone, is_strict) = (self.age.is_some(), self.next_timeout.is_some());
-        if let Err(failure) = self.forget_last() {
+        if let Err(failure) = self.forget_last(work) {
             return Next::Done(Err(failure));
         }
         self.alone.1 = self.alone.1.saturating_add(1);
@@ -175,7 +174,7 @@ impl<S: Service> Asking<S> {
         };
         let is_change = matches!(ask, Ask::Submit(_));
         let request = Request { number: accepting(sequence as u32), ask };
-        match frame::encode(Kind::Request, self.group, &request) {
+        match request.encode(self.group) {
             Ok(frame) if now.mono < end => {
                 it.detour = Some(Detour { node, until, held });
                 self.send(now, node, frame, is_change)

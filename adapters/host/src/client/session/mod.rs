@@ -14,6 +14,7 @@ pub use known_group::{Admitted, KnownGroup};
 use crate::clock::random;
 use crate::disk::transient::is_passing;
 use crate::service::Service;
+use crate::service::size::{CommandLimit, unsendable};
 use crate::wire::diagnostics::IDENTITY;
 use crate::wire::frame;
 use crate::wire::protocol::{self, Ask, ReplyBody, Status, Welcome};
@@ -94,6 +95,14 @@ pub struct Trouble {
     /// Whether it is useless to try again, because the node does not belong to this group.
     pub is_lasting: bool,
 }
+
+impl fmt::Display for Trouble {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the node {}", self.text)
+    }
+}
+
+impl std::error::Error for Trouble {}
 
 impl Trouble {
     /// The node did not answer in time.
@@ -362,7 +371,7 @@ impl<S: Service> Asking<S> {
 
     /// Begins a request. Only one may be under way: begin the next after [`Next::Done`].
     pub fn begin(&mut self, now: Now, work: &WorkOf<S>) -> Next<SaidOf<S>> {
-        match self.forget_last() {
+        match self.forget_last(work) {
             Ok(()) => self.ask_group(now, None, Span::from(self.timeout), work),
             Err(failure) => Next::Done(Err(failure)),
         }
@@ -370,22 +379,23 @@ impl<S: Service> Asking<S> {
 
     /// Begins a request like [`begin`](Self::begin). The leader may answer a query [by its lease](super::guarantee::Guarantee::Lease).
     pub fn begin_by_lease(&mut self, now: Now, work: &WorkOf<S>) -> Next<SaidOf<S>> {
-        if let Err(failure) = self.forget_last() {
+        if let Err(failure) = self.forget_last(work) {
             return Next::Done(Err(failure));
         }
         self.is_by_lease = matches!(work, Work::Query(_));
         self.ask_group(now, None, Span::from(self.timeout), work)
     }
 
-    /// Forgets the last request, and takes the timeout of the next.
-    fn forget_last(&mut self) -> Result<(), Failure> {
+    /// Forgets the last request, and takes the timeout of the next. Refuses a command that no node takes, before a session is opened.
+    fn forget_last(&mut self, next: &WorkOf<S>) -> Result<(), Failure> {
         self.timeout = self.next_timeout.take().unwrap_or(self.usual);
         (self.accepting, self.age, self.is_by_lease) = (None, None, false);
         self.nodes.iter_mut().for_each(|node| crate::tls::forget_cause(&mut node.why));
         if Span::from(self.timeout) == Span::ZERO {
             return Err(Failure::Refused("the timeout is zero; give a longer one".to_owned()));
         }
-        Ok(())
+        let Work::Command(command) = next else { return Ok(()) };
+        CommandLimit::HIGHEST.refuse_command::<S>(command).map(Failure::Refused).map_or(Ok(()), Err)
     }
 
     /// Gives a request to the machine, which begins with the node `first`, or else with the one that it asked last.
@@ -476,8 +486,7 @@ impl<S: Service> Asking<S> {
                 match self.frame(self.numbers.of(attempt), what) {
                     Ok(frame) => self.send(now, node, frame, matches!(what, What::Command { .. })),
                     Err(error) => {
-                        self.rejection =
-                            format!("the request cannot be sent: {error}; send a smaller one");
+                        self.rejection = unsendable(&error);
                         let reply = client::Reply::Rejected;
                         self.step(now, Input::Reply { node, attempt, reply })
                     }
@@ -509,7 +518,7 @@ impl<S: Service> Asking<S> {
             (What::Command { .. } | What::Query, _) => return Err(frame::Error::Malformed),
         };
         let number = if self.is_by_lease { read_lease::marked(number) } else { number };
-        frame::encode(frame::Kind::Request, self.group, &protocol::Request { number, ask })
+        protocol::Request { number, ask }.encode(self.group)
     }
 
     /// The reply to record for a node that could not be reached. It has certainly not accepted the request,

@@ -3,7 +3,9 @@
 use super::Io;
 use super::settings::Settings;
 use super::state::{AnswerOf, Inner, QueryOf, RequestOf, ResponseOf, State};
+use crate::logging::{Level, Line};
 use crate::service::Service;
+use crate::service::queries::{RESPONSE_TOO_LONG, TOO_MUCH};
 use crate::wire::frame::{self, Kind};
 use crate::wire::protocol::{Reply, ReplyBody, session_of};
 use quorate::Refused;
@@ -122,9 +124,15 @@ pub(super) fn reply<S: Service>(
     body: Body<S>,
     io: &mut impl Io,
 ) {
-    // If the reply is too large to be sent, the client learns only that the outcome is unknown.
+    let is_answer = matches!(body, ReplyBody::Answer(_));
     let frame = frame::encode(Kind::Reply, group, &Reply { number, body }).or_else(|_| {
-        let body: Body<S> = ReplyBody::Unknown;
+        // The reply is too large to be sent.
+        let body: Body<S> = if is_answer {
+            ReplyBody::Rejected(TOO_MUCH.to_owned())
+        } else {
+            io.log(&Line::new(Level::Warn, format!("group {group}: {RESPONSE_TOO_LONG}")));
+            ReplyBody::Unknown
+        };
         frame::encode(Kind::Reply, group, &Reply { number, body })
     });
     if let Ok(frame) = frame {

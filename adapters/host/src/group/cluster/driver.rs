@@ -23,10 +23,12 @@ use super::state::{CommandOf, RequestOf, State};
 use super::successor::holds_back;
 use super::wire::{Batch, Frames, Item, NODES, encode_item, encode_message};
 use crate::logging::{Level, Line};
+use crate::service::size::{WAITING_BYTES, weight_of};
 use crate::service::{Service, rules};
 use crate::storage::files::record_of;
 use crate::storage::shared_log::Task;
 use crate::storage::store::{self, Done};
+use crate::wire::frame::MOST_REQUEST;
 use crate::wire::protocol::{Ask, MemberMessage, Outgoing, ReplyBody};
 use quorate::Machine as _;
 use quorate::id::{GroupId, Incarnation, NodeId, Slot};
@@ -41,6 +43,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 pub const WAITING: usize = 4_096;
 /// The most that wait in all groups together.
 pub const WAITING_IN_ALL: usize = 32_768;
+/// While so many reads wait in the directory, the node holds no long command for a group that it does not know.
+const UNKNOWN_GROUPS: usize = 16;
 /// What a group may spend in a turn: a message or a request costs one, and each entry that a message has costs another.
 const QUANTUM: u64 = 64;
 /// What all groups together may spend before the clock is read again.
@@ -72,6 +76,8 @@ pub(super) enum Piece<S: Service> {
 /// What the host keeps of a group.
 pub(super) struct Group<S: Service> {
     pub(super) pieces: VecDeque<Piece<S>>,
+    /// The weight of the commands among them.
+    bytes: u64,
     pub(super) clients: Clients<S>,
     /// How many snapshots are being written.
     pub(super) storing: u32,
@@ -84,7 +90,7 @@ pub(super) struct Group<S: Service> {
 impl<S: Service> Default for Group<S> {
     fn default() -> Self {
         let (pieces, clients) = (VecDeque::new(), Clients::default());
-        Self { pieces, clients, storing: 0, is_stale: false, holds_back: None }
+        Self { pieces, bytes: 0, clients, storing: 0, is_stale: false, holds_back: None }
     }
 }
 
@@ -280,23 +286,36 @@ impl<S: Service> Driver<S> {
 
     /// Puts a message or a request into the queue of its group.
     pub(super) fn wait(&mut self, group: GroupId, piece: Piece<S>, io: &mut impl Io) {
+        let bytes = match &piece {
+            Piece::Request(_, RequestOf::<S> { ask: Ask::Submit(it), .. }) => {
+                weight_of::<State<S>>(it)
+            }
+            _ => 0,
+        };
+        let may_ask = bytes <= MOST_REQUEST as u64
+            || self.groups.get(&DIRECTORY).is_some_and(|it| it.clients.reads() < UNKNOWN_GROUPS);
         match (self.groups.get_mut(&group), piece) {
-            (Some(it), piece) if it.pieces.len() < WAITING && self.waiting < WAITING_IN_ALL => {
+            (Some(it), piece)
+                if it.pieces.len() < WAITING
+                    && self.waiting < WAITING_IN_ALL
+                    && it.bytes.saturating_add(bytes) <= WAITING_BYTES =>
+            {
+                it.bytes = it.bytes.saturating_add(bytes);
                 self.waiting = self.waiting.saturating_add(1);
                 it.pieces.push_back(piece);
                 let _ = self.turns.wait(group); // There is room for all groups.
             }
             (Some(_), Piece::Message(..)) => {}
-            (Some(_), Piece::Request(connection, request)) => {
+            (None, Piece::Request(connection, request)) if may_ask => {
+                self.read(DIRECTORY, Reading::Group(group, connection, request), io);
+            }
+            (_, Piece::Request(connection, request)) => {
                 let why = "the group has too many requests; try again later".to_owned();
                 reply::<S>(group, (connection, request.number), ReplyBody::Busy(why), io);
             }
             // Counts as a sign of life of the other node.
             (None, Piece::Message(from, incarnation, message)) => {
                 self.receive(group, from, incarnation, &message, io);
-            }
-            (None, Piece::Request(connection, request)) => {
-                self.read(DIRECTORY, Reading::Group(group, connection, request), io);
             }
         }
     }
@@ -330,6 +349,7 @@ impl<S: Service> Driver<S> {
             if let Some(Piece::Request(from, request)) = it.pieces.pop_front()
                 && let Ask::Submit(submitted) = request.ask
             {
+                it.bytes = it.bytes.saturating_sub(weight_of::<State<S>>(&submitted));
                 it.clients.submits((from, request.number), &submitted);
                 batch.push(submitted);
             }

@@ -19,6 +19,7 @@ use crate::wire::introduction::Run;
 use quorate::id::{Incarnation, NodeId, Slot};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::fmt;
 use std::path::PathBuf;
 
 /// The version of the messages between nodes with many groups.
@@ -126,6 +127,41 @@ pub enum Refusal {
     /// The node has another slot than it says, because these nodes were replaced.
     OtherSlot(Vec<NodeId>),
 }
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let list = |all: &[NodeId]| Vec::from_iter(all.iter().map(ToString::to_string)).join(", ");
+        match self {
+            Self::Format(format) => write!(f, "the refusing node speaks version {format}"),
+            Self::OtherNode(node) => {
+                write!(f, "the refusing node is node {node}; correct the address")
+            }
+            Self::OtherNodes(nodes) => {
+                write!(
+                    f,
+                    "the refusing node has the nodes {} in its file; list the same in all files",
+                    list(nodes)
+                )
+            }
+            Self::Lost(known) => {
+                write!(
+                    f,
+                    "the refused node had another data folder ({known}); run `quorate replace` there"
+                )
+            }
+            Self::Outdated => f.write_str("the refused node has an older copy of its data folder"),
+            Self::OtherSlot(nodes) => {
+                write!(
+                    f,
+                    "the refused node has another slot, because the nodes {} were replaced",
+                    list(nodes)
+                )
+            }
+        }
+    }
+}
+
+impl std::error::Error for Refusal {}
 
 /// What a refusal means to the node that was refused.
 #[derive(Clone, PartialEq, Eq, Debug)]

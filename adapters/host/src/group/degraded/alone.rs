@@ -3,6 +3,7 @@
 use super::Merging;
 use crate::group::raft::driver::Errand;
 use crate::service::Service;
+use crate::service::application::MERGEABLE_BYTES;
 use crate::storage::divergence::Divergence;
 use crate::storage::unmerged::Changes;
 use crate::wire::degraded::{accepts, answered};
@@ -253,6 +254,16 @@ impl<S: Service + Mergeable> Alone<S> {
                 }
                 if is_new && self.disk.durable().is_none() {
                     return Some(ReplyBody::Busy(NO_DISK.to_owned()));
+                }
+                // The command that merges a change has more bytes than the change, and must fit into the log.
+                if is_new
+                    && S::may_diverge(&command)
+                    && S::weight(&command) > MERGEABLE_BYTES as u64
+                {
+                    return Some(ReplyBody::Busy(format!(
+                        "without a quorum a command may have {MERGEABLE_BYTES} bytes, whatever `max_command_bytes` is; try again \
+                         when more members run"
+                    )));
                 }
                 if is_new && self.waiting.len() >= WAITING {
                     return Some(ReplyBody::Busy(

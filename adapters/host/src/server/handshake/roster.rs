@@ -8,6 +8,7 @@ use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Failure, Greeting, LinkId, Miss, Target, Verdict};
 use crate::server::io::ConnectionId;
 use crate::service::Service;
+use crate::service::size::command_in;
 use crate::tls::{Role, one_node};
 use crate::wire::address_book::{Book, Entry};
 use crate::wire::frame::{self, Frames, Kind};
@@ -56,7 +57,11 @@ impl Door<'_> {
                 }
                 Peer::Client(role) => {
                     let request = frame::decode(body)?;
-                    match Role::refuse::<S>(role, self.group, &request) {
+                    let refusal = Role::refuse::<S>(role, self.group, &request).or_else(|| {
+                        let command = command_in(&request.ask);
+                        io.refuse_long::<S>((self.group, request.number), body.len(), command)
+                    });
+                    match refusal {
                         Some(refusal) => io.reply(id, refusal),
                         None => events.push(Event::Request(id.number(), request)),
                     }

@@ -7,6 +7,7 @@ use crate::group::cluster;
 use crate::group::cluster::admission::Admission;
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::driver::{self, Driver};
+use crate::group::cluster::state::{OneOf, RequestOf};
 use crate::group::cluster::wire::{Item, NODES, batch_of, first_in, request_in};
 use crate::logging::{Level, Line};
 use crate::server::connections::Peer;
@@ -16,6 +17,7 @@ use crate::server::handshake::cluster::Nodes;
 use crate::server::io::{Bytes, ConnectionId, Lane};
 use crate::server::{Io, Output};
 use crate::service::Service;
+use crate::service::size::command_in;
 use crate::storage::shared_log::Task;
 use crate::wire::frame;
 use quorate::id::{GroupId, NodeId};
@@ -107,29 +109,37 @@ impl<S: Service> ClusterNode<S> {
                 }
                 self.events.extend(takes_part.then_some(driver::Event::Node(from, life, batch)));
             }
-            Peer::Client(_) => match request_in::<S>(group, body)? {
-                it if Driver::<S>::asks_for_identity(&it) => {
-                    let known = self.nodes.known.clone();
-                    self.driver.identify(
-                        &known,
-                        group,
-                        id.number(),
-                        &mut Effects(io, &mut self.nodes),
-                    );
+            Peer::Client(_) => {
+                let request = request_in::<S>(group, body)?;
+                let command = match command_in(&request.ask) {
+                    Some(OneOf::Service(command)) => Some(command),
+                    _ => None,
+                };
+                match io.refuse_long::<S>((group, request.number), body.len(), command) {
+                    Some(refusal) => io.reply(id, refusal),
+                    None => self.request(io, id, group, request),
                 }
-                it if takes_part => {
-                    self.events.push(driver::Event::Request(id.number(), group, it))
-                }
-                it => Driver::<S>::refuse(
-                    group,
-                    id.number(),
-                    it.number,
-                    &mut Effects(io, &mut self.nodes),
-                ),
-            },
+            }
             _ => self.nodes.admit(io, id, first_in(group, body)?),
         }
         Ok(())
+    }
+
+    fn request(&mut self, io: &mut Io, id: ConnectionId, group: GroupId, request: RequestOf<S>) {
+        let takes_part = self.admission.is_none();
+        match request {
+            it if Driver::<S>::asks_for_identity(&it) => {
+                let known = self.nodes.known.clone();
+                self.driver.identify(&known, group, id.number(), &mut Effects(io, &mut self.nodes));
+            }
+            it if takes_part => self.events.push(driver::Event::Request(id.number(), group, it)),
+            it => Driver::<S>::refuse(
+                group,
+                id.number(),
+                it.number,
+                &mut Effects(io, &mut self.nodes),
+            ),
+        }
     }
 
     /// Lets the node take part once the others have accepted it.

@@ -140,7 +140,7 @@ impl<A: Application> StateMachine for Hosted<A> {
     }
 
     fn weight(command: &Command<A>) -> u64 {
-        size_of(command) as u64
+        size_of(command).saturating_sub(Self::WRAPPING) as u64
     }
 
     fn group_begins(&mut self, _: Index) {
@@ -209,6 +209,7 @@ impl<A: Application> Service for Hosted<A> {
     type Answer = A::Answer;
 
     const KIND: &'static str = A::KIND;
+    const WRAPPING: usize = 1;
 
     fn answer(&self, query: &A::Query) -> A::Answer {
         self.state.answer(query)

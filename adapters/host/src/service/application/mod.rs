@@ -83,7 +83,8 @@ pub enum Class {
 /// A group begins with the [`Default`]. serde encodes the state and all four types, within the limits of
 /// [`Serde`](super::codec::Serde). A node takes no snapshot of a state that it cannot decode, so its log then fills up.
 pub trait Application: Clone + Default + Serialize + DeserializeOwned + Send + 'static {
-    /// A change that clients ask for.
+    /// A change that clients ask for. Its encoding may have [`MAX_COMMAND_BYTES`](super::MAX_COMMAND_BYTES), or 15,897 bytes if PBFT
+    /// orders it.
     type Command: Clone + Debug + Serialize + DeserializeOwned + Send + 'static;
     /// The response to a command.
     type Response: Clone + Debug + Serialize + DeserializeOwned + Send + 'static;

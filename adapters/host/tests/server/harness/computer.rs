@@ -34,6 +34,8 @@ pub(crate) struct State {
     pub(crate) touched: String,
     /// How many bytes were written in all.
     pub(crate) written: usize,
+    /// Whether the node has asked how fast this build signs.
+    pub(crate) checks_signatures: bool,
 }
 
 /// The keys of a node or of a client.
@@ -57,6 +59,7 @@ impl Computer {
             opens: None,
             touched: String::new(),
             written: 0,
+            checks_signatures: false,
         })))
     }
 
@@ -140,6 +143,10 @@ impl Platform for Computer {
 
     fn random(&self) -> u64 {
         self.state().rng.draw()
+    }
+
+    fn check_signatures(&self) {
+        self.state().checks_signatures = true;
     }
 
     fn check_copy(&self, _: &Path, _: bool) -> bool {

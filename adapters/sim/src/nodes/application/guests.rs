@@ -15,9 +15,11 @@ use quorate::replica;
 use quorate_host::client::guarantee::Guarantee;
 use quorate_host::group::council::{Answered, Asked};
 use quorate_host::group::hybrid::{Certified, Decided};
+use quorate_host::service::MAX_COMMAND_BYTES;
 use quorate_host::service::application::{Application as _, Class, Command, Response};
+use quorate_host::signing::MOST_COMMAND;
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
-use quorate_host::wire::{degraded, frame, read_lease};
+use quorate_host::wire::{degraded, read_lease};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// For how long a client repeats a request that is refused, and its pause, in microseconds.
@@ -83,14 +85,6 @@ fn refusal(wish: &Wish, why: &str) -> Violation {
 impl Site {
     /// A client begins a request. One without a signature goes to this node first.
     pub(super) fn wish(&mut self, step: u32, node: usize, wish: Wish) -> Verdict {
-        if let Wish::Command(What::Own(it))
-        | Wish::Unsigned(What::Own(it))
-        | Wish::Query(Some(it), _) = &wish
-        {
-            // The rest of a request is shorter than this.
-            let framed = frame::encode(frame::Kind::Request, GROUP, &(it, [u64::MAX; 8]));
-            framed.map_err(|error| refusal(&wish, &error.to_string()))?;
-        }
         let is_signed = match (&wish, self.settings.kind) {
             (_, Kind::Council) | (Wish::Query(_, Guarantee::Signed), Kind::Hybrid) => true,
             (Wish::Command(what), Kind::Hybrid) => {
@@ -98,6 +92,18 @@ impl Site {
             }
             _ => false,
         };
+        if let Wish::Command(What::Own(it))
+        | Wish::Unsigned(What::Own(it))
+        | Wish::Query(Some(it), _) = &wish
+        {
+            let is_short = is_signed || matches!(wish, Wish::Query(..));
+            // The simulator adds a few bytes to each request.
+            let most = if is_short { MOST_COMMAND } else { MAX_COMMAND_BYTES } - 32;
+            if it.len() > most {
+                let why = format!("it has {} bytes, and the simulated nodes take {most}", it.len());
+                return Err(refusal(&wish, &why));
+            }
+        }
         if is_signed {
             self.guests.queue.push_back((step, wish));
         } else {
@@ -129,7 +135,9 @@ impl Site {
     fn send_plain(&mut self, step: u32, node: usize, wish: Wish) {
         let mut send = |number: u32, accepts: bool, ask: Ask<Command<Watched>, Option<Vec<u8>>>| {
             let number = if accepts { degraded::accepting(number) } else { number.into() };
-            self.ask(Who::Guest, node, GROUP, &Request { number, ask });
+            let frame =
+                Request { number, ask }.encode(GROUP).expect("`wish` has checked its length");
+            self.ask_with(Who::Guest, node, GROUP, frame);
         };
         match wish {
             Wish::Query(query, Guarantee::Lease) => {

@@ -31,12 +31,17 @@ pub enum Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Unknown => {
-                "not enough members gave the same answer in time; the request may have taken effect"
-            }
-            Self::Meaningless => "the request is too large, or the answer cannot be decoded",
-        })
+        match self {
+            Self::Unknown => f.write_str(
+                "not enough members gave the same answer in time; the request may have taken effect",
+            ),
+            Self::Meaningless => write!(
+                f,
+                "the request is too large, or the answer cannot be decoded; a signed request may have {} bytes, whatever \
+                 `max_command_bytes` is, and an answer 16 MiB",
+                quorate_host::signing::MOST_COMMAND
+            ),
+        }
     }
 }
 

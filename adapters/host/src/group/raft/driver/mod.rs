@@ -29,7 +29,8 @@ use crate::group::earlier;
 use crate::logging::Line;
 use crate::observer::recording::Recorder;
 use crate::observer::{Durations, Observed, Observer};
-use crate::service::queries::{TOO_MUCH, reply_to};
+use crate::service::queries::{RESPONSE_TOO_LONG, TOO_MUCH, reply_to};
+use crate::service::size::{WAITING_BYTES, weight_of};
 use crate::service::{Service, rules};
 use crate::storage::backup::is_from_clock;
 use crate::storage::backup::transfer::{Kept, Part};
@@ -345,6 +346,7 @@ pub struct Driver<S: Service, M = Replica<S>> {
     batch_from: Vec<(u64, u64)>,
     /// The requests that wait until the machine has room.
     held: VecDeque<Asked<S>>,
+    held_bytes: u64,
     /// Clients that wait for an entry to be applied, in log order.
     waiting: VecDeque<Waiter>,
     /// Reads that will begin together, with the connection and number of each.
@@ -395,6 +397,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             batch: Vec::new(),
             batch_from: Vec::new(),
             held: VecDeque::new(),
+            held_bytes: 0,
             waiting: VecDeque::new(),
             queries: Vec::new(),
             reading: VecDeque::new(),
@@ -957,13 +960,19 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         }
     }
 
-    /// Lets the requests for which the machine has no room wait for its next commit, up to one batch of them.
+    /// Lets the requests for which the machine has no room wait for its next commit, up to one batch of them and
+    /// [`WAITING_BYTES`].
     fn hold_back(&mut self, room: usize, io: &mut impl Io) {
+        let weight = |all: &[_]| all.iter().map(weight_of::<S>).sum::<u64>();
+        self.held_bytes += weight(&self.batch);
         self.held.extend(self.batch.drain(..).zip(self.batch_from.drain(..)));
         (self.batch, self.batch_from) = self.held.drain(..room.min(self.held.len())).unzip();
-        while self.held.len() > self.core.replica().raft().config().limits.batch
-            && let Some((_, (connection, number))) = self.held.pop_back()
+        self.held_bytes = self.held_bytes.saturating_sub(weight(&self.batch));
+        while (self.held.len() > self.core.replica().raft().config().limits.batch
+            || self.held_bytes > WAITING_BYTES)
+            && let Some((request, (connection, number))) = self.held.pop_back()
         {
+            self.held_bytes = self.held_bytes.saturating_sub(weight_of::<S>(&request));
             self.reply(connection, number, self.refusal(Refused::Full(Limit::Entries)), io);
         }
     }
@@ -1219,7 +1228,10 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             // The reply is too large to be sent.
             let body = match reply.body {
                 ReplyBody::Answer(_) => ReplyBody::Rejected(TOO_MUCH.to_owned()),
-                _ => ReplyBody::<S::Response, S::Answer>::Unknown,
+                _ => {
+                    io.warn(RESPONSE_TOO_LONG);
+                    ReplyBody::<S::Response, S::Answer>::Unknown
+                }
             };
             frame::encode(Kind::Reply, self.group, &Reply { number, body })
         });

@@ -3,6 +3,7 @@
 use crate::wire::protocol::{Hello, Welcome};
 use quorate::id::Incarnation;
 use quorate::id::{GroupId, NodeId};
+use std::fmt;
 use std::net::SocketAddr;
 
 /// The two ends of a connection that this node opens to another member.
@@ -50,6 +51,21 @@ pub enum NoLink {
     /// This node is no longer a member. Do not try again.
     Over(Gone),
 }
+
+impl fmt::Display for NoLink {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Silent => f.write_str("the member does not answer; try again"),
+            Self::Misfit(why) => write!(f, "the member refuses this node: {why}"),
+            Self::Over(Gone::Left) => f.write_str("this node has left the group; stop it"),
+            Self::Over(Gone::Outlived(by)) => {
+                write!(f, "a later incarnation of this node ({by}) is a member; stop this one")
+            }
+        }
+    }
+}
+
+impl std::error::Error for NoLink {}
 
 /// What a member's answer to the hello means to the node that connects.
 ///

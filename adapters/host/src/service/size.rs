@@ -1,0 +1,108 @@
+//! How long the requests of clients may be, and the words of each refusal.
+
+use super::Service;
+use crate::wire::frame::{self, MOST_REQUEST};
+use crate::wire::protocol::Ask;
+use postcard::ser_flavors::Size;
+use quorate::StateMachine;
+use quorate::limits::SERVER;
+use quorate::replica::Request;
+use std::ops::RangeInclusive;
+
+/// The default of the setting `max_command_bytes`, and its highest value: what one message between members carries.
+///
+/// ```
+/// assert_eq!(quorate_host::service::MAX_COMMAND_BYTES, 1 << 20);
+/// ```
+pub const MAX_COMMAND_BYTES: usize = SERVER.batch_bytes as usize;
+
+/// The values of the setting. Every command of the lease service is shorter than the lowest.
+pub(crate) const ALLOWED: RangeInclusive<usize> = 1_024..=MAX_COMMAND_BYTES;
+
+/// How many bytes of commands may wait in front of one group's log. Further clients are asked to try again.
+pub(crate) const WAITING_BYTES: u64 = 16 << 20;
+
+/// What a request counts for that limit.
+pub(crate) fn weight_of<S: StateMachine>(request: &Request<S::Command>) -> u64 {
+    match request {
+        Request::Command { command, .. } => S::weight(command).min(MAX_COMMAND_BYTES as u64),
+        Request::Open { .. } => 0,
+    }
+}
+
+/// The setting of one node. It counts for the clients of that node only: a member takes every entry that its leader has accepted.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CommandLimit(usize);
+
+impl CommandLimit {
+    pub(crate) const HIGHEST: Self = Self(MAX_COMMAND_BYTES);
+
+    /// `None` if the setting is outside of its range.
+    pub(crate) fn of(setting: Option<usize>) -> Option<Self> {
+        Some(setting.unwrap_or(MAX_COMMAND_BYTES)).filter(|it| ALLOWED.contains(it)).map(Self)
+    }
+
+    /// Why a command is too long.
+    pub(crate) fn refuse_command<S: Service>(self, command: &S::Command) -> Option<String> {
+        // A command that cannot be encoded is refused when its frame is made.
+        let size = postcard::serialize_with_flavor(command, Size::default()).ok()?;
+        let (size, limit) = (size.saturating_sub(S::WRAPPING), self.0);
+        if size > limit {
+            let raise = if limit < MAX_COMMAND_BYTES {
+                ", or raise that setting on every node"
+            } else {
+                ""
+            };
+            return Some(format!(
+                "the command has {size} bytes, and `max_command_bytes` allows {limit}; send a smaller one{raise}"
+            ));
+        }
+        if size <= MOST_REQUEST {
+            return None;
+        }
+        // Raft fills its messages by the weights. With wrong ones the leader could accept entries that it cannot replicate.
+        let (weight, least) = (S::weight(command), size as u64 / 2);
+        (!(least..=MAX_COMMAND_BYTES as u64).contains(&weight)).then(|| {
+            format!(
+                "the command has {size} bytes, and `StateMachine::weight` says {weight}; a command above {MOST_REQUEST} bytes must \
+                 weigh from half of its size to {MAX_COMMAND_BYTES}, so let that function return the size of the encoding"
+            )
+        })
+    }
+
+    /// Whether a request of this length needs no further look.
+    #[inline]
+    pub(crate) fn is_short(self, length: usize) -> bool {
+        length <= self.0.min(MOST_REQUEST)
+    }
+
+    /// Why a node refuses a request of this length. `command` is the one in it, if it has one of the service.
+    #[cold]
+    pub(crate) fn refuse<S: Service>(
+        self,
+        length: usize,
+        command: Option<&S::Command>,
+    ) -> Option<String> {
+        match command {
+            Some(command) => self.refuse_command::<S>(command),
+            None => (length > MOST_REQUEST).then(|| unsendable(&frame::Error::TooLarge { length })),
+        }
+    }
+}
+
+/// The command in a request.
+pub(crate) const fn command_in<C, Q>(ask: &Ask<C, Q>) -> Option<&C> {
+    if let Ask::Submit(Request::Command { command, .. }) = ask { Some(command) } else { None }
+}
+
+/// Why a request has no frame, although its command, if it has one, is within the limit.
+pub(crate) fn unsendable(error: &frame::Error) -> String {
+    match error {
+        frame::Error::TooLarge { length } => format!(
+            "the request has {length} bytes, and one with a query may have {MOST_REQUEST}, whatever `max_command_bytes` is; send a \
+             smaller one"
+        ),
+        _ => "the request cannot be encoded; use only types that the crate `postcard` supports"
+            .to_owned(),
+    }
+}
