@@ -38,6 +38,11 @@ macro_rules! number {
 
 number! {
     /// A node. It has the same number in every group that it belongs to.
+    ///
+    /// ```
+    /// # use quorate::id::NodeId;
+    /// assert_eq!(NodeId::new(2).number(), 2); // The node with `id = 2`.
+    /// ```
     NodeId
 }
 number! {
@@ -46,6 +51,12 @@ number! {
 }
 number! {
     /// A client: a random number that it draws itself and that no other client has drawn.
+    ///
+    /// ```
+    /// # use quorate::{id::ClientId, replica::Request};
+    /// # let random = 0x9e37_79b9_7f4a_7c15;
+    /// let open = Request::<u64>::Open { client: ClientId::new(random) };
+    /// ```
     ClientId
 }
 number! {
@@ -214,6 +225,12 @@ impl fmt::Display for EntryId {
 }
 
 /// A member's slot in its group: a small number that the configuration assigns.
+///
+/// ```
+/// # use quorate::id::Slot;
+/// let addresses = ["10.0.0.1:7000", "10.0.0.2:7000"];
+/// assert_eq!(addresses[Slot::new(1).position()], "10.0.0.2:7000");
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
@@ -247,6 +264,12 @@ impl fmt::Display for Slot {
 }
 
 /// A set of slots, as a bit mask.
+///
+/// ```
+/// # use quorate::id::{Members, Slot};
+/// let others = Members::first(3).without(Slot::new(1));
+/// assert!(others.iter().eq([Slot::new(0), Slot::new(2)]));
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]

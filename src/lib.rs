@@ -1,17 +1,50 @@
 //! Consensus groups as pure state machines.
 //!
 //! Each protocol is a [`Machine`]: `step(now, input, outbox)` changes its state and says what your program must write, send and
-//! answer. The library has no IO, clock or thread, needs no allocator, and has no third-party dependency. The crates `quorate-tokio`
-//! and `quorate-std` are ready-made hosts with sockets and disks.
+//! answer. The library has no IO, clock or thread, needs no allocator, and has no third-party dependency.
 //!
-//! Begin with [`replica::Replica`], which replicates a [`StateMachine`] with Raft. [`council`] does the same with PBFT, and
-//! [`group`] has both and goes on without a quorum. [`lease`] and [`data`] are state machines that are ready to use.
+//! To replicate a state machine on servers, begin with the crate `quorate-tokio` or `quorate-std`. They bring sockets, disks and
+//! clients. Use this crate alone on a microcontroller, or in an event loop with its own network and log:
 //!
-// The example needs `Vec`.
-#![cfg_attr(
-    feature = "alloc",
-    doc = concat!("# Example\n\n```\n", include_str!("../examples/group.rs"), "```")
-)]
+//! ```
+//! use quorate::id::{ClientId, Members, Slot};
+//! use quorate::lease::{Command, Name, Table};
+//! use quorate::replica::{Config, Input, Output, Replica, Request};
+//! use quorate::{Machine, limits::SERVER, raft, time::{Now, Span}};
+//!
+//! let raft = raft::Config::lan(Slot::new(0), Members::first(1), 1); // A group of one.
+//! let config = Config { raft, clock: Default::default(), roster: Default::default() };
+//! let mut replica = Replica::new(config, Table::new(Default::default(), SERVER))?;
+//! let (client, scope, holder) = (ClientId::new(7), Name::new("door")?, Name::new("ann")?);
+//! let command = Command::Acquire { scope, holder, duration: Span::secs(10) };
+//! let requests = [Request::Open { client }, Request::Command { client, sequence: 1, command }];
+//!
+//! let (mut inputs, mut out, mut micros) = (Vec::new(), Vec::new(), 0);
+//! while replica.state().lease(&scope).is_none() {
+//!     micros += 1_000; // Your program keeps the time.
+//!     replica.step(Now::mono(micros), inputs.pop().unwrap_or(Input::Tick), &mut out)?;
+//!     for output in out.drain(..) {
+//!         match output {
+//!             Output::Leading => inputs.push(Input::Submit { requests: &requests }),
+//!             Output::Persist { receipt, .. } => inputs.push(Input::Persisted(receipt)), // After a sync.
+//!             _ => {} // With more members, `Output::Send` has their messages.
+//!         }
+//!     }
+//! }
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! `cargo run --example group` is such a loop with three replicas.
+//!
+//! | to | use |
+//! |---|---|
+//! | replicate a [`StateMachine`] with Raft | [`replica::Replica`] |
+//! | do the same among members that may lie, with PBFT | [`council`] |
+//! | have both protocols, and go on without a quorum | [`group`] |
+//! | run many groups on one machine | [`node`] |
+//! | send requests to a group | [`client`] |
+//! | keep leases, or counters, texts and sets | [`lease`], [`data`] |
+//! | merge documents without any group | [`crdt`], [`reconcile`] |
 #![no_std]
 #![warn(clippy::pedantic)]
 #![allow(

@@ -13,6 +13,16 @@ use core::fmt;
 /// Every step has two parts. First one `match` on the input changes the state. Then one pass (`settle`)
 /// compares the state with what the host was last told, and outputs the difference. No output is kept for a
 /// later step, so none can be stale. Equal states given equal inputs make equal outputs.
+///
+/// ```
+/// # use quorate::{Machine, Refused, lease::Table, replica::{Input, Output, Replica}, time::Now};
+/// fn tick_if_due(replica: &mut Replica<Table>, now: Now, out: &mut Vec<Output>) -> Result<(), Refused> {
+///     match replica.deadline() {
+///         Some(deadline) if deadline <= now.mono => replica.step(now, Input::Tick, out),
+///         _ => Ok(()),
+///     }
+/// }
+/// ```
 pub trait Machine {
     /// What the host gives the machine. Payloads are borrowed from the host's buffers.
     type Input<'a>;
@@ -128,6 +138,17 @@ impl<O, const N: usize> Outbox<O> for crate::bounded::List<O, N> {
 }
 
 /// Why a request of the host was refused. The machine's state is unchanged.
+///
+/// ```
+/// # use quorate::{Machine, Refused, id::*, lease::Table, limits::SERVER, raft, replica::*, time::Now};
+/// # let raft = raft::Config::lan(Slot::new(0), Members::first(3), 1);
+/// # let config = Config { raft, clock: Default::default(), roster: Default::default() };
+/// # let mut replica = Replica::new(config, Table::new(Default::default(), SERVER))?;
+/// let requests = [Request::Open { client: ClientId::new(7) }];
+/// let refused = replica.step_vec(Now::mono(0), Input::Submit { requests: &requests });
+/// assert_eq!(refused, Err(Refused::NotLeader { leader: None }));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]

@@ -8,6 +8,14 @@ use core::fmt::Debug;
 use core::hash::Hash;
 
 /// The position of a command in the log, and its timestamp. `apply` has no other source of time.
+///
+/// ```
+/// # use quorate::Position;
+/// /// A part of `apply`: whether an offer is still open.
+/// fn is_open(at: Position, ends_at_millis: u64) -> bool {
+///     at.stamp.millis() < ends_at_millis
+/// }
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub struct Position {
@@ -41,6 +49,29 @@ impl Position {
 ///
 /// An implementation must not read a clock. A replica that applies an entry later must reach the same state,
 /// so the time to use is [`Position::stamp`].
+///
+/// ```
+/// use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
+/// use quorate::{Position, StateMachine};
+///
+/// struct Sum(u64);
+///
+/// impl StateMachine for Sum {
+///     type Command = u64;
+///     type Response = u64;
+///
+///     fn apply(&mut self, _: Position, amount: &u64) -> u64 {
+///         self.0 = self.0.saturating_add(*amount);
+///         self.0
+///     }
+///     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+///         self.0.encode(sink)
+///     }
+///     fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+///         decode_all(bytes).map(|sum| self.0 = sum)
+///     }
+/// }
+/// ```
 pub trait StateMachine {
     /// What clients send.
     type Command: Clone + Eq + Hash + Debug + 'static;

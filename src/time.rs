@@ -6,6 +6,11 @@
 //! compared or added to.
 
 /// A length of time, in microseconds.
+///
+/// ```
+/// # use quorate::time::Span;
+/// assert_eq!(Span::from(std::time::Duration::from_secs(2)), Span::millis(2_000));
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
@@ -155,6 +160,13 @@ impl Wall {
 }
 
 /// The current time, which the host passes to every step.
+///
+/// ```
+/// # use quorate::time::{Instant, Now, Wall};
+/// let on_a_board = Now::mono(5_000_000); // Microseconds since the start.
+/// let on_a_server = Now::both(Instant::from_micros(5_000_000), Wall::from_micros(1_766_000_000_000_000));
+/// assert_eq!(on_a_board.mono, on_a_server.mono);
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub struct Now {

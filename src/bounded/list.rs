@@ -8,6 +8,12 @@ type Items<T, const N: usize> = alloc_backend::Items<T, N>;
 type Items<T, const N: usize> = heapless::Vec<T, N>;
 
 /// A vector of at most `N` elements. It dereferences to a slice.
+///
+/// ```
+/// let mut list = quorate::bounded::List::<u8, 2>::new();
+/// assert_eq!([list.push(1), list.push(2), list.push(3)], [Ok(()), Ok(()), Err(3)]);
+/// assert_eq!(*list, [1, 2]);
+/// ```
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct List<T, const N: usize> {
     items: Items<T, N>,

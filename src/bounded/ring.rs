@@ -5,6 +5,12 @@ use core::hash::{Hash, Hasher};
 
 /// A queue of at most `N` elements (a ring buffer). Equality and hash depend only on the elements
 /// and their order, not on where they are stored.
+///
+/// ```
+/// let mut queue = quorate::bounded::Ring::<u8, 2>::new();
+/// assert_eq!([queue.push(1), queue.push(2), queue.push(3)], [Ok(()), Ok(()), Err(3)]);
+/// assert_eq!(queue.pop_front(), Some(1));
+/// ```
 #[derive(Clone)]
 pub struct Ring<T, const N: usize> {
     // The `len` cells from `head` on (cyclically) are `Some`. All others are `None`.

@@ -11,6 +11,58 @@ use crate::state_machine::StateMachine;
 /// ordinary command, so all replicas change at the same place of the log.
 ///
 /// In `apply`, take the dot of a change from [`Document::dot_at`]. One command makes one change.
+///
+/// ```
+/// # use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
+/// # use quorate::crdt::{Delta, Document};
+/// # use quorate::{Position, StateMachine, group::Mergeable};
+/// /// Votes for dishes.
+/// #[derive(Clone)]
+/// struct Votes(Document<String, ()>);
+///
+/// #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+/// enum Command {
+///     Vote(String),
+///     Merge(Delta<String, ()>),
+/// }
+///
+/// impl StateMachine for Votes {
+///     type Command = Command;
+///     type Response = bool; // False if the document is full.
+///
+///     fn apply(&mut self, at: Position, command: &Command) -> bool {
+///         let change = match command {
+///             Command::Vote(dish) => self.0.add(self.0.dot_at(at), dish, 1),
+///             Command::Merge(part) => Ok(part.clone()),
+///         };
+///         change.and_then(|change| self.0.join(&change)).is_ok()
+///     }
+///     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+///         self.0.encode(sink)
+///     }
+///     fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+///         decode_all(bytes).map(|votes| self.0 = votes)
+///     }
+/// }
+///
+/// impl Mergeable for Votes {
+///     type Place = String;
+///     type Data = ();
+///
+///     fn document(&self) -> &Document<String, ()> {
+///         &self.0
+///     }
+///     fn document_mut(&mut self) -> &mut Document<String, ()> {
+///         &mut self.0
+///     }
+///     fn may_diverge(command: &Command) -> bool {
+///         matches!(command, Command::Vote(_))
+///     }
+///     fn merge(part: Delta<String, ()>) -> Command {
+///         Command::Merge(part)
+///     }
+/// }
+/// ```
 pub trait Mergeable: StateMachine + Clone + 'static {
     /// The places in the document.
     type Place: Part;

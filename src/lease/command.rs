@@ -6,6 +6,12 @@ use crate::hlc::Stamp;
 use crate::time::Span;
 
 /// A command for the lease table, from a client or from the leader itself.
+///
+/// ```
+/// # use quorate::{lease::{Command, Name}, time::Span};
+/// let acquire = Command::Acquire { scope: Name::new("door")?, holder: Name::new("ann")?, duration: Span::secs(10) };
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]

@@ -6,6 +6,13 @@ use core::fmt;
 
 /// A fencing token. It identifies one grant by the log position of the entry that granted the
 /// lease. Every later grant has a higher token, whichever scope of the table it is for.
+///
+/// ```
+/// # use quorate::{id::Index, lease::{Fence, Token}};
+/// let (earlier, later) = (Token::new(Index::new(4)), Token::new(Index::new(9)));
+/// let mut resource = Fence::new();
+/// assert!(resource.admit(later).is_ok() && resource.admit(earlier).is_err());
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]

@@ -8,6 +8,13 @@ use core::fmt;
 ///
 /// A client that restarts without the tokens of its leases should use another holder name. Include
 /// an incarnation number in the name if this matters.
+///
+/// ```
+/// # use quorate::lease::Name;
+/// assert_eq!(Name::new("door")?.as_str(), "door");
+/// assert!(Name::new("").is_err() && Name::new(&"x".repeat(48)).is_err());
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Name {
     // The bytes beyond the length are zero, so their order is that of the text.

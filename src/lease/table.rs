@@ -113,6 +113,17 @@ impl Lease {
 /// Its change events are only for watchers on this member. Snapshots do not include them, so
 /// members that have restored a snapshot have fewer events. Compare replicas by their snapshots,
 /// not with `==`.
+///
+/// ```
+/// # use quorate::lease::{Command, Name, Table};
+/// # use quorate::{Position, StateMachine, hlc::Stamp, id::{EntryId, Index, Term}, limits::BOARD, time::Span};
+/// # let at = Position { entry: EntryId::new(Term::new(1), Index::new(1)), stamp: Stamp::at_millis(1_000) };
+/// let mut table = Table::new(Default::default(), BOARD);
+/// let (scope, holder) = (Name::new("door")?, Name::new("ann")?);
+/// table.apply(at, &Command::Acquire { scope, holder, duration: Span::secs(10) });
+/// assert_eq!(table.lease(&scope).map(|it| it.holder), Some(holder));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Table {
     config: Config,

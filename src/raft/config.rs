@@ -6,6 +6,14 @@ use crate::time::Span;
 use core::fmt;
 
 /// The configuration of a Raft member.
+///
+/// ```
+/// # use quorate::{id::{Members, Slot}, limits::BOARD, raft::Config};
+/// # let starts_so_far = 0;
+/// // The first of three members. Each of its starts needs a new `boot` number.
+/// let lan = Config::lan(Slot::new(0), Members::first(3), starts_so_far + 1);
+/// let on_a_board = Config { limits: BOARD, ..lan };
+/// ```
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Config {
     /// This member's slot.

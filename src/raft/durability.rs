@@ -18,6 +18,15 @@ use crate::machine::Outbox;
 use crate::time::Instant;
 
 /// What a host must make durable, in order.
+///
+/// ```
+/// # use quorate::{codec::{Codec, NoRoom}, lease::Table, raft::Write, replica::Replica};
+/// fn append(log: &mut Vec<u8>, write: &Write, replica: &Replica<Table>) -> Result<(), NoRoom> {
+///     write.encode(log)?;
+///     let Some((first, last)) = write.entries() else { return Ok(()) };
+///     replica.entries(first, last).try_for_each(|entry| entry.encode(log))
+/// }
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
@@ -71,6 +80,14 @@ impl Write {
 
 /// Identifies a write. The host does not look inside; it returns the newest one in
 /// [`Input::Persisted`](super::Input::Persisted).
+///
+/// ```
+/// # use quorate::{raft::Receipt, replica::Input};
+/// /// One sync has made these writes durable.
+/// fn synced(in_order: &[Receipt]) -> Option<Input<'static, u64>> {
+///     in_order.last().copied().map(Input::Persisted)
+/// }
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub struct Receipt {

@@ -5,6 +5,15 @@ use super::Configuration;
 use crate::id::{EntryId, Index, Term};
 
 /// Identifies a snapshot: its last entry, size and digest.
+///
+/// ```
+/// # use quorate::{lease::{Command, Table}, raft::Snapshot, replica::{Input, Replica}};
+/// # fn write_and_sync(_: &[u8]) {}
+/// fn store(replica: &Replica<Table>, snapshot: Snapshot) -> Input<'static, Command> {
+///     write_and_sync(replica.bytes_of(&snapshot));
+///     Input::Stored(snapshot)
+/// }
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]

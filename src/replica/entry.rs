@@ -9,6 +9,13 @@ use crate::membership::roster;
 use core::hash::{Hash, Hasher};
 
 /// A client's request.
+///
+/// ```
+/// # use quorate::{id::ClientId, replica::{Input, Request}};
+/// let client = ClientId::new(7);
+/// let requests = [Request::Open { client }, Request::Command { client, sequence: 1, command: "add 5" }];
+/// let input = Input::Submit { requests: &requests };
+/// ```
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
@@ -49,6 +56,14 @@ pub enum Body<C> {
 }
 
 /// A log entry. Its position in the log is its identity.
+///
+/// ```
+/// # use quorate::{codec::{Codec, decode_all}, hlc::Stamp, replica::{Body, Entry}};
+/// let (entry, mut bytes) = (Entry { stamp: Stamp::at_millis(1_000), body: Body::Due(5_u64) }, Vec::new());
+/// entry.encode(&mut bytes)?;
+/// assert_eq!(decode_all(&bytes), Ok(entry));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]

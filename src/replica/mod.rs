@@ -71,6 +71,12 @@ use session::Sessions;
 use snapshot::SnapshotBytes;
 
 /// The configuration of a replica.
+///
+/// ```
+/// # use quorate::{id::{Members, Slot}, raft, replica::Config};
+/// let raft = raft::Config::lan(Slot::new(0), Members::first(3), 1);
+/// let config = Config { raft, clock: Default::default(), roster: Default::default() };
+/// ```
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Config {
     /// The configuration of the Raft member. [`Limits::sessions`](crate::limits::Limits::sessions) must be
@@ -85,6 +91,17 @@ pub struct Config {
 }
 
 /// The header of a message between replicas. Entries and snapshot bytes travel beside it.
+///
+/// ```
+/// # use quorate::{codec::{Codec, NoRoom}, lease::Table, replica::{Header, Replica}};
+/// /// The bytes of a message that has no part of a snapshot.
+/// fn frame(replica: &Replica<Table>, header: &Header) -> Result<Vec<u8>, NoRoom> {
+///     let mut bytes = Vec::new();
+///     header.encode(&mut bytes)?;
+///     replica.entries_of(header).try_for_each(|entry| entry.encode(&mut bytes))?;
+///     Ok(bytes)
+/// }
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
@@ -112,6 +129,13 @@ impl Codec for Header {
 }
 
 /// What a host gives a replica.
+///
+/// ```
+/// # use quorate::{id::Slot, replica::{Entry, Header, Input}};
+/// fn received(from: Slot, header: Header, entries: &[Entry<u64>]) -> Input<'_, u64> {
+///     Input::Message { from, header, entries, chunk: &[] }
+/// }
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Input<'a, C> {
     /// The deadline has passed. Early and late ticks do no harm.
@@ -173,6 +197,18 @@ pub enum Input<'a, C> {
 
 /// What a host must do. It may perform the outputs in any order once they are encoded, except that writes
 /// keep their order.
+///
+/// ```
+/// # use quorate::replica::{Input, Output};
+/// /// The input with which the host answers an output, once that is durable.
+/// fn confirmation(output: Output) -> Option<Input<'static, u64>> {
+///     match output {
+///         Output::Persist { receipt, .. } => Some(Input::Persisted(receipt)),
+///         Output::Store { snapshot } => Some(Input::Stored(snapshot)),
+///         _ => None,
+///     }
+/// }
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Output {
     /// Make the write durable, with its entries, then return the receipt in [`Input::Persisted`].
@@ -304,6 +340,25 @@ impl core::hash::Hash for Exists {
 }
 
 /// A replica of a state machine.
+///
+/// The [front page](crate) has a whole loop.
+///
+/// ```
+/// # use quorate::{Machine, Refused, id::*, lease::Table, limits::SERVER, raft, replica::*, time::Now};
+/// let raft = raft::Config::lan(Slot::new(0), Members::first(3), 1);
+/// let config = Config { raft, clock: Default::default(), roster: Default::default() };
+/// let mut replica = Replica::new(config, Table::new(Default::default(), SERVER))?;
+/// let mut sent = Vec::new();
+/// for millis in 0..1_000 {
+///     for output in replica.step_vec(Now::mono(millis * 1_000), Input::Tick)? {
+///         if let Output::Send { to, header } = output {
+///             sent.push((to, replica.packet(&header)));
+///         }
+///     }
+/// }
+/// assert!(!sent.is_empty(), "it has heard no leader, and asks for votes");
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Replica<S: StateMachine> {
     #[cfg(not(feature = "alloc"))]
