@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 #[doc = include_str!("../README.md")]
 pub mod readme {}
-#[doc = include_str!("state-machine.md")]
-pub mod state_machine {}
+#[doc = include_str!("application.md")]
+pub mod application {}
 #[doc = include_str!("leases.md")]
 pub mod leases {}
 #[doc = include_str!("members.md")]
@@ -20,11 +20,18 @@ pub mod watches {}
 pub mod simulator {}
 #[doc = include_str!("boards.md")]
 pub mod boards {}
-#[doc = include_str!("without-a-quorum.md")]
-pub mod without_a_quorum {}
 
 #[allow(missing_docs, reason = "the page describes it")]
-pub mod store;
+pub mod shop;
+
+/// Addresses at free ports of this machine.
+///
+/// # Errors
+/// The operating system gives no port.
+pub fn free_addresses(count: usize) -> std::io::Result<Vec<String>> {
+    let sockets = Vec::from_iter((0..count).map(|_| TcpListener::bind("127.0.0.1:0")));
+    sockets.into_iter().map(|it| Ok(it?.local_addr()?.to_string())).collect()
+}
 
 /// Writes the configuration file of a group of one node, at a free port of this machine.
 ///
@@ -44,12 +51,9 @@ pub fn single_node(folder: &Path) -> std::io::Result<PathBuf> {
 mod tests {
     #[test]
     fn the_page_shows_the_state_machine_that_its_examples_use() {
-        let page = include_str!("state-machine.md");
+        let page = include_str!("application.md");
         assert!(
-            page.contains(&format!(
-                "<!-- store.rs -->\n```rust\n{}```\n",
-                include_str!("store.rs")
-            ))
+            page.contains(&format!("<!-- shop.rs -->\n```rust\n{}```\n", include_str!("shop.rs")))
         );
     }
 }

@@ -60,7 +60,7 @@
 //! | a host with its own network | [`storage`], [`disk`] |
 //! | tools | [`observer`] for health and recordings, [`text`] |
 //!
-//! Hidden modules are for the runtimes and the program of this repository, and may change.
+//! The modules for the runtimes and the program of this repository are hidden. `ARCHITECTURE.md` has their map.
 //!
 //! # Why a runtime cannot break safety
 //!

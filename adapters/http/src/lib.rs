@@ -4,8 +4,24 @@
 //! curl -X PUT localhost:8001/v1/leases/db -d '{"holder": "ann", "duration_ms": 10000}'
 //! ```
 //!
-//! [`Gateway`] is a client of the group, so it runs in the process of a node (`quorate serve --http HOST:PORT`) or anywhere
-//! else. [`Gateway::routes`] gives its routes to a service that has an HTTP server, and [`serve`] runs a server.
+//! `quorate serve --http HOST:PORT` answers such requests beside a node. This crate does so in a program of your own:
+//!
+//! ```no_run
+//! use quorate_http::{Gateway, serve};
+//! use quorate_tokio::GroupId;
+//! use std::time::Duration;
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let nodes = ["127.0.0.1:7001".to_owned()]; // Nodes of `quorate serve`.
+//! let gateway = Gateway::new(&nodes, GroupId::new(1), Duration::from_secs(10))?;
+//! serve(tokio::net::TcpListener::bind("127.0.0.1:8001").await?, gateway.routes(), 1_024).await;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! [`Gateway`] is a client of the group, so it runs in the process of a node or anywhere else.
+//! [`Gateway::routes`] gives its routes to a service that has an HTTP server, and [`serve`] runs a server.
 //! [`serve_until`] runs one that answers the requests under way before it ends.
 //! [`member_routes`] has the health and the metrics of a member of a Byzantine group, whose other requests must be signed.
 //!
@@ -41,4 +57,5 @@ mod waiting;
 pub use axum::Router;
 pub use council::member_routes;
 pub use gateway::Gateway;
+pub use quorate_tokio::Failure;
 pub use server::{serve, serve_securely, serve_until};

@@ -2,8 +2,38 @@
 //! that exist only in memory. Everything that it chooses comes from a seed, so the same seed always
 //! gives the same run.
 //!
-//! To test your own `Application` in whole servers of every kind, use `Simulation`. For a `StateMachine` on Raft alone there is
-//! `swarm::yours::run`. Both need the feature `swarm`.
+//! Begin with `Simulation`, which needs the feature `swarm`. It runs your `Application` in whole servers of every kind, with crashes,
+//! partitions, faulty disks and a lying member. A failure names the mistake, and lists the few commands that show it.
+//!
+#![cfg_attr(feature = "swarm", doc = "```")]
+#![cfg_attr(not(feature = "swarm"), doc = "```ignore")]
+//! use quorate::Position;
+//! use quorate_host::service::application::Application; // `quorate-tokio` and `quorate-std` export both.
+//! use quorate_sim::Simulation;
+//!
+//! #[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
+//! struct Stock(i64);
+//!
+//! impl Application for Stock {
+//!     type Command = i64;
+//!     type Response = ();
+//!     type Query = ();
+//!     type Answer = i64;
+//!
+//!     fn apply(&mut self, _: Position, change: &i64) {
+//!         self.0 = self.0.saturating_add(*change); // The mistake: it sells what it does not have.
+//!     }
+//!     fn answer(&self, (): &()) -> i64 {
+//!         self.0
+//!     }
+//! }
+//!
+//! let simulation = Simulation::<Stock>::new([1, -5], [()]).invariant("no debt", |stock| stock.0 >= 0);
+//! let report = simulation.run(0..8).unwrap_err().to_string();
+//! assert!(report.contains("no debt"));
+//! ```
+//!
+//! For a `StateMachine` on Raft alone there is `swarm::yours`. The other modules test Quorate itself:
 //!
 //! | module | purpose |
 //! |---|---|

@@ -1,12 +1,62 @@
-//! Runs a [`Server`](quorate_host::server::Server) on threads, and has clients that block.
+//! Replicates a state machine of your own on threads, with a handle that blocks.
 //!
-//! A [`Node`] has one thread that waits for all its sockets and for its deadline, and a few that run its jobs. The number of threads
-//! depends neither on the clients nor on the groups. A thread that has finished a job steps the server itself if no other does. So a
-//! state machine is called from several threads, one at a time. [`Client`] and [`ask`] are for programs that send requests to a
-//! group, and [`council`] for those with a key.
+//! 1. Implement [`Application`] for your state.
+//! 2. Describe the group with [`GroupSetup`], or read a file with [`ServerConfig::load`].
+//! 3. Pass [`Builder::application`] to [`Node::run`].
+//! 4. Send commands and queries through the handle [`Group`].
 //!
-//! For a state machine of your own, pass [`Builder::application`] to [`Node::run`]. For a runtime of your own, see
-//! `cargo run -p quorate-host --example own_runtime`.
+//! ```
+//! use quorate_std::{Application, Builder, GroupSetup, Guarantee, Node, Position, application::Hosted};
+//!
+//! #[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
+//! struct Sum(u64);
+//!
+//! impl Application for Sum {
+//!     type Command = u64;
+//!     type Response = ();
+//!     type Query = ();
+//!     type Answer = u64;
+//!
+//!     fn apply(&mut self, _: Position, more: &u64) {
+//!         self.0 = self.0.saturating_add(*more);
+//!     }
+//!     fn answer(&self, (): &()) -> u64 {
+//!         self.0
+//!     }
+//! }
+//!
+//! # let folder = tempfile::tempdir()?;
+//! # let address = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
+//! // A group of one. With three members, the same program survives the loss of one.
+//! let config = GroupSetup::new().member(1, address).node(1, folder.path()).build()?;
+//! let node = Node::run(Builder::<Hosted<Sum>>::application(config))?;
+//! let group = node.group::<Sum>()?; // Clone it into every thread that needs it.
+//!
+//! group.propose(3)?;
+//! assert_eq!(group.read((), Guarantee::Linearizable)?.answer, 3);
+//! node.stop();
+//! node.wait()?;
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! | to | use |
+//! |---|---|
+//! | protect a command against lying members, or take it without a quorum | [`Class`], and the fields in [`application`] |
+//! | encrypt and sign | [`Identity`], [`Keys`] |
+//! | choose what a read promises | [`Guarantee`] |
+//! | change the members, and follow the leader | [`Group::add_member`], [`Node::join`], [`Group::changes`] |
+//! | send requests from a program without a node | [`Group::connect`] |
+//! | ask for the status of a node, or take a backup | [`ask`] |
+//! | test the state machine under faults | `Simulation` of the crate `quorate-sim` |
+//!
+//! A node has one thread that waits for all its sockets and for its deadline, and a few that run its jobs. The number of threads depends
+//! neither on the clients nor on the groups. A thread that has finished a job steps the server itself if no other does. So a state
+//! machine is called from several threads, one at a time. Nodes on threads and nodes on tokio (`quorate-tokio`) can form one group.
+//!
+//! # Leases
+//!
+//! The lease table of `quorate serve` is no `Application`, and has clients of its own: [`Client`], and those in [`council`], which sign.
+//! They also work with any other `quorate_host::service::Service`.
 
 pub mod client;
 mod event_loop;
@@ -43,6 +93,7 @@ pub use quorate_host::start::StartError;
 #[cfg(feature = "authority")]
 pub use quorate_host::tls::Authority;
 pub use quorate_host::tls::{Identity, Role};
+pub use quorate_host::wire::protocol::{Member, Status};
 
 // An `Application` needs none of these. They are documented where they are defined.
 #[doc(hidden)]

@@ -15,6 +15,15 @@ pub use quorate_host::group::Stopped;
 pub use quorate_host::start::StartError;
 
 /// A running node.
+///
+/// ```
+/// # use quorate_std::{Application, Builder, Node, ServerConfig, application::Hosted};
+/// fn serve<A: Application>(config: ServerConfig) -> Result<(), Box<dyn std::error::Error>> {
+///     let node = Node::run(Builder::<Hosted<A>>::application(config))?;
+///     let group = node.group::<A>()?; // For the threads of your service.
+///     Ok(node.wait()?)
+/// }
+/// ```
 #[derive(Debug)]
 pub struct Node {
     address: SocketAddr,

@@ -3,7 +3,10 @@
 //! `cargo run -p quorate-tokio --example kv` writes and reads a value, kills the leader, writes with the
 //! other two nodes, and restarts the killed node from its data folder.
 
-use quorate_tokio::{App, Config, Node, Position, Replicated};
+use quorate_tokio::application::Hosted;
+use quorate_tokio::{
+    Application, Builder, Group, GroupSetup, Guarantee, Node, Position, ServerConfig,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::TcpListener;
@@ -11,16 +14,16 @@ use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 
 /// The replicated state: every node holds a copy.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 struct Store(BTreeMap<String, String>);
 
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 enum Command {
     Set(String, String),
     Remove(String),
 }
 
-impl App for Store {
+impl Application for Store {
     type Command = Command;
     type Response = Option<String>; // The previous value.
     type Query = String;
@@ -42,31 +45,27 @@ type Error = Box<dyn std::error::Error>;
 
 fn main() -> Result<(), Error> {
     let folder = tempfile::tempdir()?;
-    let addresses = free_addresses()?;
-    // Each node has a configuration file like this, which names all three.
-    let config = |id: u64| {
-        let listen = &addresses[&id];
-        let mut file = format!("[node]\nid = {id}\nlisten = '{listen}'\ndata = 'node-{id}'\n");
-        for (id, address) in &addresses {
-            file += &format!("[[member]]\nid = {id}\naddress = '{address}'\n");
-        }
-        Config::parse("kv.toml", &file, folder.path())
-    };
+    let members = free_addresses()?.into_iter();
+    let setup = members.fold(GroupSetup::new(), |it, (id, address)| it.member(id, address));
+    let config = |id: u64| setup.node(id, folder.path().join(format!("node-{id}"))).build();
     let mut nodes = BTreeMap::new();
     for id in 1..=3 {
-        nodes.insert(id, start(&config(id)?)?);
+        nodes.insert(id, start(config(id)?)?);
     }
 
-    // A service clones the handle into its tasks, and writes `group.read(key).await`.
-    let (group, tasks) = (nodes[&1].1.handle(), Runtime::new()?);
+    // A service clones the handle into its tasks, and writes `group.propose(command).await`.
+    let (group, tasks) = (nodes[&1].1.group(), Runtime::new()?);
+    let any_node = nodes[&1].1.handle(); // It asks all nodes for their status.
     let propose = |command| tasks.block_on(group.propose(command));
     let set = |value: &str| propose(Command::Set("colour".to_owned(), value.to_owned()));
-    let get = || tasks.block_on(group.read("colour".to_owned()));
-    let status = || tasks.block_on(group.status()).into_iter().filter_map(|(_, it)| it.ok());
+    let get = |from: &Group<Store>| {
+        tasks.block_on(from.read("colour".to_owned(), Guarantee::Linearizable)).map(|it| it.answer)
+    };
+    let status = || tasks.block_on(any_node.status()).into_iter().filter_map(|(_, it)| it.ok());
 
     assert_eq!(set("red")?, None);
     assert_eq!(set("blue")?.as_deref(), Some("red"));
-    assert_eq!(get()?.as_deref(), Some("blue"));
+    assert_eq!(get(&group)?.as_deref(), Some("blue"));
     println!("kv: the colour is blue");
 
     let leader = until(|| status().find(|node| node.role == "leader")).node;
@@ -75,17 +74,17 @@ fn main() -> Result<(), Error> {
     println!("kv: node {leader} was the leader and is dead");
 
     assert_eq!(set("green")?.as_deref(), Some("blue"));
-    assert_eq!(get()?.as_deref(), Some("green"));
+    assert_eq!(get(&group)?.as_deref(), Some("green"));
     println!("kv: the other two have elected a leader, and the colour is green");
 
     // The threads of the killed node may lock its data folder for a moment longer.
-    nodes.insert(leader, until(|| start(&config(leader).ok()?).ok()));
+    nodes.insert(leader, until(|| start(config(leader).ok()?).ok()));
     until(|| {
         let applied: Vec<u64> = status().map(|node| node.applied).collect();
         (applied.len() == 3 && applied.iter().all(|it| *it == applied[0])).then_some(())
     });
-    let restarted = nodes[&leader].1.handle(); // It asks this node first.
-    assert_eq!(tasks.block_on(restarted.read("colour".to_owned()))?.as_deref(), Some("green"));
+    let restarted = nodes[&leader].1.group(); // It asks this node first.
+    assert_eq!(get(&restarted)?.as_deref(), Some("green"));
     println!("kv: node {leader} has restarted from its disk and caught up");
 
     assert_eq!(propose(Command::Remove("colour".to_owned()))?.as_deref(), Some("green"));
@@ -97,9 +96,9 @@ fn main() -> Result<(), Error> {
 }
 
 /// Starts a node on a runtime of its own, so that the example can kill it.
-fn start(config: &Config) -> Result<(Runtime, Node<Replicated<Store>>), Error> {
+fn start(config: ServerConfig) -> Result<(Runtime, Node<Hosted<Store>>), Error> {
     let runtime = Runtime::new()?;
-    let node = runtime.block_on(Node::start(config, Replicated(Store::default())))?;
+    let node = runtime.block_on(Node::run(Builder::application(config)))?;
     Ok((runtime, node))
 }
 

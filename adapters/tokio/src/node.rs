@@ -21,6 +21,15 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::spawn_blocking;
 
 /// A running node. Dropping it shuts the node down in the background.
+///
+/// ```
+/// # use quorate_tokio::{Application, Builder, Group, Node, ServerConfig};
+/// async fn serve<A: Application>(config: ServerConfig) -> Result<(), Box<dyn std::error::Error>> {
+///     let node = Node::run(Builder::application(config)).await?;
+///     let group: Group<A> = node.group(); // For the tasks of your service.
+///     Ok(node.ended().await?)
+/// }
+/// ```
 #[derive(Debug)]
 pub struct Node<S: Service> {
     address: SocketAddr,
@@ -84,7 +93,9 @@ impl<S: Service> Node<S> {
         self.address
     }
 
-    /// A handle for the node's group. It sends a request to this node first. With many groups it is for group 1. A council takes only
+    /// A client of the lease table, or of another [`Service`]. An application has [`group`](Self::group) instead.
+    ///
+    /// It sends a request to this node first. With many groups it is for group 1. A council takes only
     /// signed requests: see [`council`](crate::council).
     #[must_use]
     pub fn handle(&self) -> Handle<S> {

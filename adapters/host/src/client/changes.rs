@@ -13,8 +13,7 @@ use std::time::Duration;
 /// What a node has noticed of its group.
 ///
 /// ```
-/// use quorate_host::client::changes::{Change, Mode};
-///
+/// # use quorate_host::client::changes::{Change, Mode};
 /// fn tell(change: &Change) -> String {
 ///     match change {
 ///         Change::Leader(Some(node)) => format!("node {node} leads"),
@@ -35,7 +34,14 @@ pub enum Change {
     Mode(Mode),
 }
 
-/// Whether a node has a quorum. See [`Change`] for an example.
+/// Whether a node has a quorum.
+///
+/// ```
+/// # use quorate_host::client::changes::{Change, Mode};
+/// fn must_close_the_till(change: &Change) -> bool {
+///     *change == Change::Mode(Mode::WithoutQuorum)
+/// }
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Mode {

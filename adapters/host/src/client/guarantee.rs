@@ -4,6 +4,14 @@ use quorate::time::Span;
 use std::time::Duration;
 
 /// What a client demands of the answer to a query.
+///
+/// ```
+/// # use quorate_host::client::guarantee::Guarantee;
+/// /// For `Group::read`. An old number is good enough for a page that only shows it.
+/// fn guarantee(is_for_a_sale: bool) -> Guarantee {
+///     if is_for_a_sale { Guarantee::Linearizable } else { Guarantee::PossiblyStale }
+/// }
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 #[non_exhaustive]
 pub enum Guarantee {
@@ -23,6 +31,16 @@ pub enum Guarantee {
 }
 
 /// The answer to a query.
+///
+/// ```
+/// # use quorate_host::client::guarantee::Read;
+/// fn show(stock: &Read<u32>) -> String {
+///     match stock.age {
+///         None => format!("{} in stock", stock.answer),
+///         Some(age) => format!("{} in stock, up to {age:?} ago", stock.answer),
+///     }
+/// }
+/// ```
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Read<T> {

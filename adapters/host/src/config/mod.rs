@@ -55,7 +55,6 @@ mod address;
 pub mod cluster;
 mod command_bytes;
 pub mod council;
-#[doc(hidden)]
 pub mod hybrid;
 mod kind;
 pub(crate) mod member_keys;
@@ -107,7 +106,15 @@ const LEASE_DRIFT: u32 = 1_000;
 /// The longest file that is read, in bytes.
 const MAX_FILE: u64 = 1 << 20;
 
-/// The content of a node's configuration file.
+/// The tables that the file of every Raft node has. It is a part of a [`ServerConfig`], which is all that an application needs.
+///
+/// ```
+/// # use quorate_host::config::Config;
+/// let text = "[node]\nid = 4\nlisten = '10.0.0.4:7001'\ndata = 'data'";
+/// let config = Config::parse("node.toml", text, "/etc/shop".as_ref())?;
+/// assert!(config.node.data.ends_with("shop/data") && config.members.is_empty());
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// This node.

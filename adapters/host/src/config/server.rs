@@ -5,7 +5,19 @@ use super::settings::{self, Settings};
 use super::{Config, Error, cluster, council, hybrid, is_of_council};
 use std::path::Path;
 
-/// What a configuration file says. Each kind of node has a function in [`Builder`](crate::server::Builder) with its name.
+/// The checked configuration of a node of any kind, from a file or from a [`GroupSetup`](super::GroupSetup). Pass it to
+/// [`Builder::application`](crate::server::Builder::application).
+///
+/// ```
+/// # use quorate_host::config::{GroupSetup, ServerConfig};
+/// # let folder = tempfile::tempdir()?;
+/// # let file = folder.path().join("node.toml");
+/// # std::fs::write(&file, "[node]\nid = 1\nlisten = '127.0.0.1:7001'\ndata = 'data'\n[[member]]\nid = 1\naddress = '127.0.0.1:7001'")?;
+/// let from_a_file = ServerConfig::load(&file)?;
+/// let from_code = GroupSetup::new().member(1, "127.0.0.1:7001").node(1, "data").build()?;
+/// assert!(matches!([from_a_file, from_code], [ServerConfig::Raft(..), ServerConfig::Raft(..)]));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum ServerConfig {

@@ -13,6 +13,14 @@ use quorate::time::Span;
 use std::path::Path;
 
 /// Settings of one node that its [`Config`] does not have.
+///
+/// ```
+/// # use quorate_host::{config::settings, server::Builder, service::lease::table};
+/// fn lease_node(file: &std::path::Path) -> Result<Builder<quorate::lease::Table>, quorate_host::config::Error> {
+///     let (config, settings) = settings::load(file)?;
+///     Ok(Builder::raft(config, settings, table()))
+/// }
+/// ```
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Settings {

@@ -182,7 +182,7 @@ impl GroupSetup {
         self
     }
 
-    /// Makes the members nodes with [many groups](cluster). Of the other settings they have only the election timeout and
+    /// Makes the members nodes with many groups. Of the other settings they have only the election timeout and
     /// `max_command_bytes`.
     pub const fn many_groups(mut self) -> Self {
         self.has_many = true;

@@ -58,20 +58,18 @@ type Merge<S, P> = fn(&P, (&Path, degraded::Config), &Replica<S>, &mut Disks) ->
 type Reopen<S, P> = Box<dyn FnMut(Choices<S, P>, &P, Now) -> Opened + Send>;
 type Open<S, P> = Box<dyn FnOnce(Choices<S, P>, &P, Now) -> Opened + Send>;
 
-/// Makes a [`Server`]. There is one function for each kind of node, so a program contains only the kinds that it runs.
+/// Says what a node runs. Pass it to `Node::run` of `quorate-tokio` or `quorate-std`, or [open](Self::open) it for a runtime of your own.
 ///
-/// ```no_run
-/// use quorate_host::config::settings;
-/// use quorate_host::server::Builder;
-/// use quorate_host::service::{data::Beside, lease::table};
+/// [`application`](Self::application) is for an [`Application`], on every kind of node. For the lease table and any other [`Service`]
+/// there is one function for each kind, so a program contains only the kinds that it runs.
 ///
-/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// let (config, settings) = settings::load("node.toml".as_ref())?;
-/// let builder = Builder::raft(config, settings, Beside::new(table())).mergeable();
-/// // Pass it to `quorate_std::node::Node::run`, to `quorate_tokio::Node::run`, or open it for a runtime of your own:
-/// let (server, listeners) = builder.open(quorate_host::clock::Clock::default().now())?;
-/// # Ok(())
-/// # }
+/// ```
+/// # use quorate_host::service::application::{Application, Hosted};
+/// # use quorate_host::{config::GroupSetup, server::Builder};
+/// fn second_of_three<A: Application>() -> Result<Builder<Hosted<A>>, Box<dyn std::error::Error>> {
+///     let group = GroupSetup::new().member(1, "a:7000").member(2, "b:7000").member(3, "c:7000");
+///     Ok(Builder::application(group.node(2, "/var/lib/shop").build()?))
+/// }
 /// ```
 pub struct Builder<S: Service, P = Os> {
     open: Open<S, P>,
@@ -180,7 +178,7 @@ impl<S: Service, P: Platform> Builder<S, P> {
     }
 
     /// A node of a group that tolerates lying members: Raft orders its normal commands, and PBFT its critical ones. When the members
-    /// change, it stops with [`MEMBERS_CHANGED`](hybrid::MEMBERS_CHANGED), and must be started again.
+    /// change, it stops with `server::MEMBERS_CHANGED`, and must be started again.
     #[must_use]
     pub fn hybrid(config: config::hybrid::Config, settings: Settings, state: S) -> Self
     where
@@ -201,7 +199,7 @@ impl<S: Service, P: Platform> Builder<S, P> {
     }
 
     /// A node with many groups. `state` makes the state of each new group, and must be the same on all nodes. A node that takes the
-    /// place of one that lost its data first stops with [`HAS_MOVED`](crate::group::cluster::HAS_MOVED), and must be started again.
+    /// place of one that lost its data first stops with `server::HAS_MOVED`, and must be started again.
     #[must_use]
     pub fn cluster(
         config: config::cluster::Config,
@@ -210,7 +208,7 @@ impl<S: Service, P: Platform> Builder<S, P> {
         Self::new(move |choices, platform, now| cluster(choices, platform, now, &config, state))
     }
 
-    /// Without a quorum the node answers clients that [accept](crate::wire::degraded) old states, and takes changes that the group
+    /// Without a quorum the node answers clients that accept old states, and takes changes that the group
     /// merges later. For Raft and hybrid nodes.
     #[must_use]
     pub fn mergeable(mut self) -> Self

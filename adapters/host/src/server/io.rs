@@ -91,7 +91,7 @@ impl Input {
         Self(Happened::NotAccepted(error))
     }
 
-    /// Asks the member of a council for its status, for a [`Monitor`](crate::group::council::Monitor). Other nodes drop `take`.
+    /// Asks the member of a council for its status, for `Node::monitor` of a runtime. Other nodes drop `take`.
     #[must_use]
     pub fn status(take: TakeStatus) -> Self {
         Self(Happened::Status(take))

@@ -23,7 +23,8 @@ mod verification;
 
 #[doc(hidden)]
 pub use crate::client::group::Contact;
-pub use crate::{group::Stopped, start::StartError};
+pub use crate::group::{Stopped, cluster::HAS_MOVED, hybrid::MEMBERS_CHANGED};
+pub use crate::start::StartError;
 pub use builder::Builder;
 pub use io::{ConnectionId, Dial, Input, Job, Listener, Order, Output};
 pub use joining::Applicant;

@@ -6,6 +6,32 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// A state machine that can be served: what travels has a form in bytes, and it answers queries.
+///
+/// Implement [`Application`](super::application::Application) instead, unless the state needs
+/// [commands that are due at some time](StateMachine::due) or a snapshot format of its own.
+///
+/// ```
+/// # use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
+/// # use quorate::{Position, StateMachine};
+/// # use quorate_host::service::Service;
+/// # struct Sum(u64);
+/// # impl StateMachine for Sum {
+/// #     type Command = u64;
+/// #     type Response = ();
+/// #     fn apply(&mut self, _: Position, amount: &u64) { self.0 = self.0.saturating_add(*amount) }
+/// #     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> { self.0.encode(sink) }
+/// #     fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> { decode_all(bytes).map(|it| self.0 = it) }
+/// # }
+/// // `Sum` is the example of `StateMachine`.
+/// impl Service for Sum {
+///     type Query = ();
+///     type Answer = u64;
+///
+///     fn answer(&self, (): &()) -> u64 {
+///         self.0
+///     }
+/// }
+/// ```
 pub trait Service:
     StateMachine<
         Command: Serialize + DeserializeOwned + Send + 'static,
@@ -43,7 +69,7 @@ pub trait Service:
     }
 
     /// A second state with the same configuration. Its content does not matter. In a group with Raft and PBFT it stays at the last
-    /// opening, and answers [signed reads](crate::group::hybrid::Certified). Without one, each such read ends an epoch.
+    /// opening, and answers signed reads. Without one, each such read ends an epoch.
     fn duplicate(&self) -> Option<Self>
     where
         Self: Sized,

@@ -163,6 +163,13 @@ fn for_the_owner() -> OpenOptions {
 }
 
 /// A public key. Its text form is 64 hexadecimal digits.
+///
+/// ```
+/// # use quorate_host::signing::{Keys, PublicKey};
+/// let public = Keys::generate()?.public();
+/// assert_eq!(public.to_string().parse::<PublicKey>().ok(), Some(public));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct PublicKey([u8; 32]);
 

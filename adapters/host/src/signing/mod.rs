@@ -3,7 +3,7 @@
 //! [`Keys`] is a private key, and [`Roll`] the list of all public keys. A [`Signer`] signs what the machine
 //! outputs. A [`Verifier`] checks what arrives, and turns it into the [`Verified`](quorate::pbft::Verified)
 //! messages that the machine accepts. A [`Vault`] stores the signatures from which certificates and
-//! accusations are made. A [`Pool`] checks signatures in batches on other threads.
+//! accusations are made. The server's jobs check signatures in batches.
 //!
 //! # What a host does, in order
 //!

@@ -357,6 +357,8 @@ impl fmt::Display for StartError {
 }
 
 impl std::error::Error for StartError {}
+
+#[doc(hidden)]
 impl From<super::StartError> for StartError {
     fn from(error: super::StartError) -> Self {
         use super::StartError as Any;

@@ -7,7 +7,7 @@
 //! | `Output::Store { snapshot }` | [`Files::store`] | `Input::Stored(snapshot)` |
 //!
 //! `cargo run -p quorate-std --example event_loop` is such a loop. A node with a [configuration
-//! file](crate::config) uses [`store`](crate::storage::store) instead, which also keeps the addresses of the members.
+//! file](crate::config) uses another store instead, which also keeps the addresses of the members.
 
 use super::store::{DiskFailed, OpenError, open_log};
 use crate::clock::random;
@@ -54,7 +54,7 @@ impl Files {
     /// Opens the files of a replica. Creates them if the folder is empty or does not exist.
     ///
     /// # Errors
-    /// [`OpenError`], if another process uses the folder, it belongs to another replica, or a file is
+    /// `OpenError`, if another process uses the folder, it belongs to another replica, or a file is
     /// damaged.
     pub fn open<C: DeserializeOwned>(
         folder: impl AsRef<Path>,
@@ -77,7 +77,7 @@ impl Files {
     /// [`sync`](Files::sync).
     ///
     /// # Errors
-    /// [`DiskFailed`]. The replica must not continue: drop it, or pass it `Input::PersistFailed`.
+    /// `DiskFailed`. The replica must not continue: drop it, or pass it `Input::PersistFailed`.
     pub fn append<S>(&mut self, replica: &Replica<S>, write: Write) -> Result<(), DiskFailed>
     where
         S: StateMachine<Command: Serialize>,

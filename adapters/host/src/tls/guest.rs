@@ -14,6 +14,12 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::ParsedCertificate;
 
 /// What a client may do. Each role includes those before it.
+///
+/// ```
+/// # use quorate_host::tls::Role;
+/// assert!(Role::Read < Role::Lease && Role::Lease < Role::Administer);
+/// assert_eq!(Role::Lease.word(), "lease"); // As in `quorate keys --client ann --role lease`.
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[non_exhaustive]
 pub enum Role {
@@ -125,7 +131,7 @@ impl Guest {
     /// Checks the first frame of a connection. Only node 2 may say that it is node 2.
     ///
     /// # Errors
-    /// [`frame::Error::Forbidden`]. Close the connection.
+    /// `frame::Error::Forbidden`. Close the connection.
     pub fn check(&self, group: GroupId, first: &FirstFrame) -> Result<(), frame::Error> {
         let from = match first {
             FirstFrame::Introduction(Hello::Member { from, .. }, _)

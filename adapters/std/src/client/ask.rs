@@ -76,7 +76,7 @@ impl Asker {
         self.answer(address, group, timeout, diagnostics::EPOCH)
     }
 
-    /// Asks one node under one of the numbers in [`quorate_host::wire::diagnostics`]. `None` if it has no answer.
+    /// Asks one node under one of the numbers in `quorate_host::wire::diagnostics`. `None` if it has no answer.
     ///
     /// # Errors
     /// [`Failure`].
@@ -191,7 +191,7 @@ impl Asker {
     /// Joins a group: gets a slot for a node that has none yet. Then the node can be started.
     ///
     /// # Errors
-    /// [`NotJoined`].
+    /// `NotJoined`.
     pub fn join(
         &self,
         joining: Joining,

@@ -1,6 +1,6 @@
 //! A blocking client of a group.
 //!
-//! [`Asking`] decides which node gets a request, and how long the client waits for it. This module adds the
+//! `quorate-host` decides which node gets a request, and how long the client waits for it. This module adds the
 //! sockets and the clock. The connection to each node stays open between requests. A client has one session
 //! and sends one request at a time, so each thread needs its own.
 
@@ -43,7 +43,20 @@ pub use quorate_host::client::session::Failure;
 /// How often a connection is read to find out whether it has ended.
 const LOOKS: usize = 4;
 
-/// A client of a group. It stays with the group that it began with.
+/// A client of the lease table, or of another [`Service`]. An application has the handle [`Group`](crate::Group) instead.
+///
+/// It stays with the group that it began with.
+///
+/// ```
+/// # use quorate::lease::{Command, Name, Response, Table};
+/// # use quorate::time::Span;
+/// # use quorate_std::{Client, Failure, GroupId};
+/// # use std::time::Duration;
+/// fn acquire(nodes: &[String], scope: Name, holder: Name) -> Result<Response, Failure> {
+///     let mut client = Client::<Table>::new(nodes, GroupId::new(1), Duration::from_secs(5))?;
+///     client.command(Command::Acquire { scope, holder, duration: Span::secs(10) })
+/// }
+/// ```
 pub struct Client<S: Service> {
     asking: Asking<S>,
     connections: BTreeMap<u8, Connection>,

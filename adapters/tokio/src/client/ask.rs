@@ -121,7 +121,7 @@ impl Asker {
         self.exchange(address, group, within, request(group, ask)).await
     }
 
-    /// Asks one node under one of the numbers in [`diagnostics`](quorate_host::wire::diagnostics). `None` if it has no answer.
+    /// Asks one node under one of the numbers in `quorate_host::wire::diagnostics`. `None` if it has no answer.
     pub async fn answer(
         &self,
         address: &str,

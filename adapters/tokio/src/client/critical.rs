@@ -26,7 +26,9 @@ use tokio::sync::{mpsc, oneshot};
 /// How many commands may wait for the one that is in progress. Further calls wait until there is room.
 const WAITING: usize = 16;
 
-/// Sends critical commands to a group, signed with the key of a client. The group executes one command of a client after
+/// For the lease table, or another [`Service`]. An application has [`Group::signed_by`](crate::Group::signed_by) instead.
+///
+/// It sends critical commands to a group, signed with the key of a client. The group executes one command of a client after
 /// the other. Clones share the connections, and follow the changes of the members.
 ///
 /// A separate task completes each command, so the caller may drop the future at any time. If the command was still
@@ -35,16 +37,16 @@ const WAITING: usize = 16;
 /// ```no_run
 /// use quorate::lease::{Command, Name};
 /// use quorate::time::Span;
-/// use quorate_host::config::{hybrid::Config, settings::Settings};
 /// use quorate_host::{service::lease::table, signing::Keys};
-/// use quorate_tokio::{Builder, Node};
+/// use quorate_tokio::{Builder, Node, ServerConfig};
 /// use std::path::Path;
 ///
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// let file = Path::new("node.toml");
-/// let config = Config::load(file)?.ok_or("the group has no `tolerates = \"byzantine\"`")?;
-/// let node = Node::run(Builder::hybrid(config, Settings::load(file)?, table())).await?;
+/// let ServerConfig::Hybrid(config, settings) = ServerConfig::load(Path::new("node.toml"))? else {
+///     return Err("the group has no `tolerates = \"byzantine\"`".into());
+/// };
+/// let node = Node::run(Builder::hybrid(*config, settings, table())).await?;
 ///
 /// let acquire = |scope: &str| -> Result<Command, Box<dyn std::error::Error>> {
 ///     Ok(Command::Acquire { scope: Name::new(scope)?, holder: Name::new("ann")?, duration: Span::secs(10) })

@@ -20,6 +20,16 @@ use tokio::time::timeout;
 /// Sends the commands and queries of an [`Application`] to its group. Clones share the connections.
 ///
 /// The caller may drop a future at any time. The request then takes effect at most once.
+///
+/// ```
+/// # use quorate_tokio::{Application, Failure, Group, Guarantee};
+/// # use std::time::Duration;
+/// async fn write_and_read<A: Application>(group: &Group<A>, command: A::Command, query: A::Query) -> Result<A::Answer, Failure> {
+///     let _response = group.propose(command).await?;
+///     let read = group.within(Duration::from_secs(1)).read(query, Guarantee::Linearizable).await?;
+///     Ok(read.answer)
+/// }
+/// ```
 pub struct Group<A: Application> {
     pub(super) router: Router,
     pub(super) normal: Handle<Hosted<A>>,

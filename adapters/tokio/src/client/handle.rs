@@ -28,12 +28,35 @@ use tokio::time::{Instant, timeout};
 /// behind requests that wait for a quorum.
 pub const SESSIONS: usize = group::SESSIONS;
 
-/// Sends requests to a group, and finds its leader. Clones share sessions and connections, and stay with
+/// A client of the lease table, or of another [`Service`]. An application has the handle [`Group`](crate::Group) instead.
+///
+/// It sends requests to a group, and finds its leader. Clones share sessions and connections, and stay with
 /// the group that the first of them began with.
 ///
 /// A request takes a session from a pool. A separate task completes the request and returns the session. So
 /// the caller may drop the future at any time. If the request was still waiting for a session, it has no
 /// effect. If not, it takes effect at most once. The session stays usable in both cases.
+///
+/// ```
+/// use quorate::lease::Name;
+/// use quorate_host::{config::settings, service::lease::table};
+/// use quorate_tokio::{Builder, Node};
+/// use std::time::Duration;
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let folder = tempfile::tempdir()?;
+/// # let (file, at) = (folder.path().join("node.toml"), std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?);
+/// # std::fs::write(&file, format!("[node]\nid = 1\nlisten = '{at}'\ndata = 'data'\n[[member]]\nid = 1\naddress = '{at}'"))?;
+/// let (config, settings) = settings::load(&file)?;
+/// let node = Node::run(Builder::raft(config, settings, table())).await?;
+/// let door = node.handle().lease(Name::new("door")?, Name::new("ann")?, Duration::from_secs(10)).await?;
+/// println!("we hold the door with fencing token {}", door.token());
+/// door.release().await?;
+/// node.shutdown().await?;
+/// # Ok(())
+/// # }
+/// ```
 pub struct Handle<S: Service> {
     pool: Arc<Pool<S>>,
     /// What leases that are held through this handle assume about the clock of this computer.

@@ -25,6 +25,18 @@ const POLL: Duration = Duration::from_millis(100);
 
 /// A lease that this service holds. It is renewed until it is lost or dropped. Dropping it releases it in the
 /// background.
+///
+/// ```
+/// # use quorate_tokio::{Lease, NotHeld};
+/// # async fn work(_: quorate::lease::Token) {}
+/// async fn work_while_held(mut lease: Lease) -> Result<(), NotHeld> {
+///     let token = lease.token();
+///     tokio::select! {
+///         () = work(token) => lease.release().await,
+///         () = lease.lost() => Ok(()), // The work is cancelled.
+///     }
+/// }
+/// ```
 #[derive(Debug)]
 pub struct Lease {
     token: Token,
@@ -264,6 +276,17 @@ async fn answer_to<F: Future + Unpin>(renewal: &mut Option<(Request, F)>) -> (Re
 }
 
 /// Reports the changes of leases. It polls the group, so it continues when the leader changes.
+///
+/// ```
+/// # use quorate::{id::Index, lease::Table};
+/// # use quorate_tokio::{Failure, Handle};
+/// async fn follow(leases: &Handle<Table>) -> Result<(), Failure> {
+///     let mut watch = leases.watch(Index::ZERO);
+///     loop {
+///         println!("{:?}", watch.next().await?);
+///     }
+/// }
+/// ```
 #[derive(Debug)]
 pub struct Watch {
     handle: Handle<Table>,

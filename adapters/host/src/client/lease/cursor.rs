@@ -10,6 +10,14 @@ use std::str::FromStr;
 ///
 /// Its text is `INDEX[.COUNT][@IDENTITY][-CHECKSUM]`: the entry of the log, how many of its changes were seen unless that is all of
 /// them, the identity of the group, and a checksum of the last change that was seen. The last two are hexadecimal.
+///
+/// ```
+/// # use quorate_host::client::lease::Cursor;
+/// let stored = "17".to_owned();
+/// let cursor: Cursor = stored.parse()?;
+/// assert_eq!(cursor.to_string(), stored);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Cursor {
     pub(crate) index: Index,

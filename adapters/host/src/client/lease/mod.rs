@@ -39,6 +39,16 @@ impl fmt::Display for NotHeld {
 impl std::error::Error for NotHeld {}
 
 /// What a watch returns.
+///
+/// ```
+/// # use quorate_host::client::lease::Watched;
+/// fn tell(watched: Watched) -> String {
+///     match watched {
+///         Watched::Event(event) => format!("{:?} {}", event.change, event.scope),
+///         Watched::Forgotten(_) => "list the leases again".to_owned(),
+///     }
+/// }
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Watched {
     /// A change of a lease.

@@ -16,9 +16,8 @@ use std::time::Duration;
 /// A node that is to become a member. It contains no secret, and can be sent to the program that adds the node.
 ///
 /// ```
-/// use quorate::id::NodeId;
-/// use quorate_host::{client::members::NewMember, signing::Keys};
-///
+/// # use quorate::id::NodeId;
+/// # use quorate_host::{client::members::NewMember, signing::Keys};
 /// let key = Keys::from_seed(&[5; 32]).public();
 /// let fifth = NewMember::hybrid(NodeId::new(5), "10.0.0.5:7001", "10.0.0.5:7101", key);
 /// assert_eq!(fifth.node(), NodeId::new(5));

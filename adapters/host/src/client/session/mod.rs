@@ -35,6 +35,17 @@ const ATTEMPT: Duration = Duration::from_secs(1);
 const BACKOFF: Duration = Duration::from_millis(20);
 
 /// Why a request failed. The text is one line that says what is wrong and what to do.
+///
+/// ```
+/// # use quorate_host::client::session::Failure;
+/// fn advice(failure: &Failure) -> &'static str {
+///     match failure {
+///         Failure::NoAnswer { .. } => "it had no effect, so send it again",
+///         Failure::Refused(_) => "it had no effect, and the text says why",
+///         _ => "it may have taken effect, so read the state before you send it again",
+///     }
+/// }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Failure {

@@ -30,7 +30,7 @@ const READY: &str = "ready";
 const CHECKING: &str = "checking: ";
 
 impl Readiness {
-    /// Reads the answer to the request [`READY`](crate::wire::diagnostics::READY).
+    /// Reads the answer to the request `diagnostics::READY`.
     #[must_use]
     pub fn read(text: &str) -> Self {
         match text.strip_prefix(CHECKING) {

@@ -33,6 +33,13 @@ const _: () = assert!(SERVER.members * LONGEST < LARGEST_DOCUMENT, "a document i
 const OF_DOCUMENT: RulesNumber = RulesNumber::new(3).expect("this program knows them");
 
 /// An [`Application`] as a node runs it. [`Builder::application`](crate::server::Builder::application) makes one.
+///
+/// ```
+/// # use quorate_host::{config::ServerConfig, server::Builder, service::application::{Application, Hosted}};
+/// fn builder<A: Application>(config: ServerConfig) -> Builder<Hosted<A>> {
+///     Builder::application(config)
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Hosted<A> {
     state: A,

@@ -1,53 +1,7 @@
 //! One trait for a replicated state machine in every kind of group: [`Application`].
 //!
-//! ```
-//! use quorate::Position;
-//! use quorate_host::service::application::{Application, Class, Counter, laws};
-//! use serde::{Deserialize, Serialize};
-//!
-//! #[derive(Clone, Default, Serialize, Deserialize)]
-//! struct Shop {
-//!     stock: u32,
-//!     visits: Counter,
-//! }
-//!
-//! #[derive(Clone, Debug, Serialize, Deserialize)]
-//! enum Command {
-//!     Deliver(u32),
-//!     Sell,
-//!     Visit,
-//! }
-//!
-//! impl Application for Shop {
-//!     type Command = Command;
-//!     type Response = ();
-//!     type Query = ();
-//!     type Answer = (u32, i64);
-//!
-//!     fn apply(&mut self, at: Position, command: &Command) {
-//!         match command {
-//!             Command::Deliver(count) => self.stock = self.stock.saturating_add(*count),
-//!             Command::Sell => self.stock = self.stock.saturating_sub(1),
-//!             Command::Visit => self.visits.add(at, 1),
-//!         }
-//!     }
-//!     fn answer(&self, (): &()) -> (u32, i64) {
-//!         (self.stock, self.visits.get())
-//!     }
-//!     fn class(command: &Command) -> Class {
-//!         match command {
-//!             Command::Deliver(_) => Class::Critical,
-//!             Command::Sell => Class::Normal,
-//!             Command::Visit => Class::Mergeable,
-//!         }
-//!     }
-//!     fn merge(&mut self, other: &Self) {
-//!         self.visits.merge(&other.visits);
-//!     }
-//! }
-//!
-//! laws::check::<Shop>(&[Command::Deliver(3), Command::Sell, Command::Visit]).unwrap();
-//! ```
+//! [`Counter`], [`Register`] and [`Set`] are fields that nodes can change without a quorum, and [`laws`] tests a `merge` of your own.
+//! The crates `quorate-tokio` and `quorate-std` export this module as `application`.
 
 mod fields;
 mod hosted;
@@ -65,6 +19,20 @@ use serde::de::DeserializeOwned;
 use std::fmt::Debug;
 
 /// How a group takes a command. The state machine says that, so a caller cannot choose the wrong way.
+///
+/// ```
+/// # use quorate_host::service::application::Class;
+/// enum Command { Deliver, Sell, Visit }
+///
+/// /// The body of `Application::class`.
+/// fn class(command: &Command) -> Class {
+///     match command {
+///         Command::Deliver => Class::Critical, // No liar may invent stock.
+///         Command::Sell => Class::Normal,      // No item may be sold twice.
+///         Command::Visit => Class::Mergeable,  // Visits add up in any order.
+///     }
+/// }
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum Class {
@@ -78,10 +46,61 @@ pub enum Class {
     Mergeable,
 }
 
-/// A replicated state machine. See [the module](self) for an example.
+/// A replicated state machine.
 ///
 /// A group begins with the [`Default`]. serde encodes the state and all four types, within the limits of
 /// [`Serde`](super::codec::Serde). A node takes no snapshot of a state that it cannot decode, so its log then fills up.
+/// Only [`apply`](Self::apply) and [`answer`](Self::answer) are required.
+///
+/// ```
+/// # use quorate::Position;
+/// # use quorate_host::service::application::{self, Application, Class};
+/// use application::{Counter, laws};
+/// use serde::{Deserialize, Serialize};
+///
+/// #[derive(Clone, Default, Serialize, Deserialize)]
+/// struct Shop {
+///     stock: u32,
+///     visits: Counter,
+/// }
+///
+/// #[derive(Clone, Debug, Serialize, Deserialize)]
+/// enum Command {
+///     Deliver(u32),
+///     Sell,
+///     Visit,
+/// }
+///
+/// impl Application for Shop {
+///     type Command = Command;
+///     type Response = ();
+///     type Query = ();
+///     type Answer = (u32, i64);
+///
+///     fn apply(&mut self, at: Position, command: &Command) {
+///         match command {
+///             Command::Deliver(count) => self.stock = self.stock.saturating_add(*count),
+///             Command::Sell => self.stock = self.stock.saturating_sub(1),
+///             Command::Visit => self.visits.add(at, 1),
+///         }
+///     }
+///     fn answer(&self, (): &()) -> (u32, i64) {
+///         (self.stock, self.visits.get())
+///     }
+///     fn class(command: &Command) -> Class {
+///         match command {
+///             Command::Deliver(_) => Class::Critical,
+///             Command::Sell => Class::Normal,
+///             Command::Visit => Class::Mergeable,
+///         }
+///     }
+///     fn merge(&mut self, other: &Self) {
+///         self.visits.merge(&other.visits);
+///     }
+/// }
+///
+/// laws::check::<Shop>(&[Command::Deliver(3), Command::Sell, Command::Visit]).unwrap();
+/// ```
 pub trait Application: Clone + Default + Serialize + DeserializeOwned + Send + 'static {
     /// A change that clients ask for. Its encoding may have [`MAX_COMMAND_BYTES`](super::MAX_COMMAND_BYTES), or 15,897 bytes if PBFT
     /// orders it.

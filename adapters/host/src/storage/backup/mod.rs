@@ -6,7 +6,7 @@
 //! | a group is lost as a whole | [`restore`], on a node with an empty data folder |
 //! | a majority is lost for good, and a node with data is left | [`Survivor::open`], then [`Survivor::begin_group`] |
 //!
-//! Both ways begin a new group with a single member. Other nodes [join](crate::client::join) it with empty data folders. The new
+//! Both ways begin a new group with a single member. Other nodes join it with empty data folders. The new
 //! group has an identity of its own, and its member a new incarnation, so it refuses all members of the former group.
 //!
 //! Log positions of the new group begin at the present time, in microseconds since 1970. So they are higher than those

@@ -119,7 +119,7 @@ impl Client {
         })
     }
 
-    /// After a request without an answer: the [`tls_mismatch`](crate::tls_mismatch) between this client and a member.
+    /// After a request without an answer: how this client and a member disagree about TLS, if they do.
     #[must_use]
     pub fn tls_mismatch(&self) -> Option<String> {
         let (addresses, group, identity) = &self.peers;

@@ -30,35 +30,12 @@ use std::time::Duration;
 /// wait, and that time counts towards their timeout.
 ///
 /// ```
-/// use quorate_std::{Application, Builder, GroupSetup, Guarantee, Node, Position, application::Hosted};
-///
-/// #[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
-/// struct Sum(u64);
-///
-/// impl Application for Sum {
-///     type Command = u64;
-///     type Response = ();
-///     type Query = ();
-///     type Answer = u64;
-///
-///     fn apply(&mut self, _: Position, more: &u64) {
-///         self.0 = self.0.saturating_add(*more);
-///     }
-///     fn answer(&self, (): &()) -> u64 {
-///         self.0
-///     }
+/// # use quorate_std::{Application, Failure, Group, Guarantee};
+/// # use std::time::Duration;
+/// fn write_and_read<A: Application>(group: &Group<A>, command: A::Command, query: A::Query) -> Result<A::Answer, Failure> {
+///     let _response = group.propose(command)?;
+///     Ok(group.within(Duration::from_secs(1)).read(query, Guarantee::Linearizable)?.answer)
 /// }
-///
-/// # let folder = tempfile::tempdir()?;
-/// # let address = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
-/// let config = GroupSetup::new().member(1, address).node(1, folder.path()).build()?;
-/// let node = Node::run(Builder::<Hosted<Sum>>::application(config))?;
-/// let group = node.group::<Sum>()?;
-/// group.propose(3)?;
-/// assert_eq!(group.read((), Guarantee::Linearizable)?.answer, 3);
-/// node.stop();
-/// node.wait()?;
-/// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 pub struct Group<A: Application> {
     router: Router,
