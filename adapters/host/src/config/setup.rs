@@ -157,7 +157,7 @@ impl GroupSetup {
         self
     }
 
-    /// Lets the leader answer reads with [`Guarantee::Lease`](crate::client::guarantee::Guarantee::Lease) in one round trip. By default
+    /// Lets the leader answer reads with `Guarantee::Lease` in one round trip. By default
     /// it refuses them. Only a group that tolerates crashes has this setting, and all its members need it.
     ///
     /// It assumes a **bounded clock drift**: while one member's monotonic clock counts an election timeout, that of every other member

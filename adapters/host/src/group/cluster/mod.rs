@@ -28,7 +28,7 @@ pub mod wire;
 
 use quorate::id::{NodeId, Slot};
 
-/// Why [`known::Known::refused`] or the directory ends a node that has to be started again: it has got another slot.
+/// Why `known::Known::refused` or the directory ends a node that has to be started again: it has got another slot.
 pub const HAS_MOVED: &str =
     "the node has learned that it or another one was replaced, and starts again";
 

@@ -213,7 +213,7 @@ impl Config {
     /// the default.
     ///
     /// # Errors
-    /// [`StartError::Settings`] if the certificate cannot be read.
+    /// `StartError::Settings` if the certificate cannot be read.
     pub fn complete(&self, settings: Settings) -> Result<Settings, StartError> {
         self.source
             .complete(settings)
