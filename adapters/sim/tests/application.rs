@@ -1,6 +1,7 @@
 //! An application in whole servers: a correct one passes, and each usual mistake is named with a short run.
 
 #![cfg(feature = "swarm")]
+#![expect(clippy::disallowed_types, reason = "a `HashMap` is one of the mistakes")]
 
 #[path = "../examples/shop/shop.rs"]
 mod shop;

@@ -217,7 +217,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
                 self.clients.opened(connection, client, replies);
             }
             Event::Closed(connection) => self.clients.closed(connection),
-            Event::Found(generation) => self.lifecycle.found(now.mono, generation),
+            Event::Found(generation) => self.lifecycle.found(now.mono, *generation),
             Event::Note(line) => self.log(&line),
             Event::Disk(Ok(done)) => self.member.done(now, done, effects),
             Event::Disk(Err(failed)) => {

@@ -1,5 +1,7 @@
 //! The laws of an application: the library's fields keep them, and each usual mistake is named.
 
+#![expect(clippy::disallowed_types, reason = "a `HashMap` is one of the mistakes")]
+
 use quorate::Position;
 use quorate_host::service::application::laws::{Law, check, without_quorum};
 use quorate_host::service::application::{Application, Class, Counter, Register, Set};

@@ -59,8 +59,8 @@ impl Lifecycle {
     }
 
     /// A [`Search`](super::Search) has found that the members have changed.
-    pub(crate) fn found(&mut self, now: Instant, generation: Box<Generation>) {
-        self.succession = Succession::At(now, Box::new(self.with_earlier(*generation)));
+    pub(crate) fn found(&mut self, now: Instant, generation: Generation) {
+        self.succession = Succession::At(now, Box::new(self.with_earlier(generation)));
     }
 
     /// Before a turn: ends a member that must not take part.
