@@ -7,6 +7,7 @@ use super::store::OpenError;
 use crate::config::Config;
 use crate::disk::folder::{Folder, Identity, StateLimits};
 use crate::service::Service;
+use crate::service::application::{Application, Command, Hosted};
 use crate::wire::address_book::Page;
 use quorate::codec::Codec;
 use quorate::crdt::{Actor, Delta, Document, VersionVector};
@@ -105,6 +106,36 @@ pub struct Unmerged<S: Mergeable> {
 impl<S: Mergeable> fmt::Debug for Unmerged<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Unmerged({})", self.folder.path().display())
+    }
+}
+
+impl<A: Application> Unmerged<Hosted<A>> {
+    /// [`commands`](Self::commands) for a Raft node of an application.
+    ///
+    /// ```no_run
+    /// use quorate_host::service::application::{Application, Command, Hosted};
+    /// use quorate_host::storage::{backup::{Backup, Error}, unmerged::Unmerged};
+    ///
+    /// fn to_send<A: Application>(node: &Unmerged<Hosted<A>>, group: &Backup) -> Result<Vec<Command<A>>, Error> {
+    ///     Ok(node.application_commands(group)?.map(|(_, commands)| commands).unwrap_or_default())
+    /// }
+    /// ```
+    ///
+    /// # Errors
+    /// As `commands`.
+    pub fn application_commands(
+        &self,
+        backup: &Backup,
+    ) -> Result<Option<Merge<Command<A>>>, Error> {
+        self.commands(backup, Hosted::new(false))
+    }
+
+    /// [`is_merged`](Self::is_merged) for a Raft node of an application.
+    ///
+    /// # Errors
+    /// As `is_merged`.
+    pub fn application_is_merged(&self, before: &Backup, after: &Backup) -> Result<bool, Error> {
+        self.is_merged(before, after, Hosted::new(false))
     }
 }
 
