@@ -1,6 +1,7 @@
 //! The member: a node with its log, and beside it a member of the council that governs the log.
 
 mod clients;
+mod ending;
 
 use super::chunks::{self, Copies, Message, Next, Place};
 use super::core::{CouncilView, Errand, GroupHolder};
@@ -119,6 +120,8 @@ pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     copies: Copies,
     clients: clients::Listing,
     reads: Reads<S>,
+    /// This member's signature of the council's last checkpoint, while it is [held back](ending).
+    withheld: Option<council::Packet>,
 }
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
@@ -145,6 +148,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             copies: Copies::default(),
             clients: clients::Listing::default(),
             reads: Reads::new(),
+            withheld: None,
         }
     }
 
@@ -171,13 +175,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     /// The members that follow those of this council. None until the council has ended, its last checkpoint is stable, and
     /// this node holds the beginning of the epoch: removed members are not connected to the next council.
     pub(crate) fn next_generation(&self) -> Option<Generation> {
-        let council = self.council.council();
-        let has_opening = || {
-            let group = self.group();
-            let epoch = council.state().charter().opening().epoch;
-            group.opening().epoch == epoch && group.mode() != Mode::Behind
-        };
-        (council.has_ended() && has_opening()).then(|| Generation::after(&self.council)).flatten()
+        let has_ended = self.council.council().has_ended();
+        (has_ended && self.has_opening()).then(|| Generation::after(&self.council)).flatten()
     }
 
     /// Answers other nodes that ask for the members.
@@ -444,6 +443,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             self.copies.want(None);
         }
         self.answer_accepted(effects);
+        effects.extend(self.release_signature());
         let (council, pbft) = (self.council.council(), self.council.council().pbft());
         let view = CouncilView {
             view: pbft.view(),
@@ -494,7 +494,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     fn translate(&mut self, effect: council::Effect) -> Option<Effect<S::Command>> {
         Some(match effect {
             council::Effect::Send(to, packet) => {
-                Effect::Send(to, Packet::Council(Arc::unwrap_or_clone(packet)))
+                Effect::Send(to, Packet::Council(self.withhold(Arc::unwrap_or_clone(packet))?))
             }
             council::Effect::Reply(reply) => return self.take_reply(reply),
             council::Effect::Disk(task) => Effect::Disk(task),
