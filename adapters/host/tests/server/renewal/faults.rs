@@ -11,6 +11,7 @@ use crate::harness::peers::open_and;
 use crate::harness::{Computer, Elsewhere, GROUP, World};
 use quorate::group::OPERATOR;
 use quorate::id::{ClientId, NodeId};
+use quorate::rng::Rng;
 use quorate::rules::RulesNumber;
 use quorate_host::client::members::{KnownMembers, MemberChange};
 use quorate_host::config::{ServerConfig, settings::Settings};
@@ -205,11 +206,6 @@ fn survives(is_removal: bool, turns: usize, fault: fn(&mut World)) -> bool {
     is_busy
 }
 
-fn at_each_point(is_removal: bool, fault: fn(&mut World)) {
-    let points = (1..).take_while(|turns| survives(is_removal, *turns, fault)).count();
-    assert!(points > 20, "the change has taken only {points} turns");
-}
-
 /// The others lose what node 2 sends in the next second.
 fn silence(world: &mut World) {
     [1, 3, 5].into_iter().for_each(|other| world.cut_one_way(2, other));
@@ -227,26 +223,39 @@ fn restart<const N: usize>(world: &mut World, ids: [u8; N]) {
     }
 }
 
+/// Fills the disk of node 2 for a second, and cuts the power of all.
+fn fill_disk(world: &mut World) {
+    world[2].computer.state().fails = Some("/data/");
+    world.pass(1_000);
+    restart(world, [1, 2, 3, 5]);
+}
+
+/// Whether a node is removed or added, and the fault.
+type Case = (bool, fn(&mut World));
+
+const CASES: [Case; 4] =
+    [(false, silence), (true, silence), (false, |it| restart(it, [2, 3])), (false, fill_disk)];
+/// A change takes at least so many turns.
+const TURNS: u64 = 20;
+
 #[test]
-fn a_node_is_added_whenever_the_messages_of_a_member_are_lost() {
-    at_each_point(false, silence);
+fn a_change_survives_lost_messages_lost_power_and_a_full_disk_at_some_points() {
+    let mut rng = Rng::new(1);
+    for (nth, (is_removal, fault)) in CASES.into_iter().enumerate() {
+        println!("case {nth}");
+        // One point in each half of the change, and the one after it.
+        let points = [1, 1 + TURNS / 2].map(|first| (first + rng.draw() % (TURNS / 2)) as usize);
+        assert!(points.into_iter().all(|turns| survives(is_removal, turns, fault)));
+        assert!(!survives(is_removal, 1_000, fault));
+    }
 }
 
 #[test]
-fn a_node_is_removed_whenever_the_messages_of_a_member_are_lost() {
-    at_each_point(true, silence);
-}
-
-#[test]
-fn a_node_is_added_whenever_all_members_but_one_lose_power() {
-    at_each_point(false, |world| restart(world, [2, 3]));
-}
-
-#[test]
-fn a_node_is_added_whenever_the_disk_of_a_member_is_full_and_all_lose_power() {
-    at_each_point(false, |world| {
-        world[2].computer.state().fails = Some("/data/");
-        world.pass(1_000);
-        restart(world, [1, 2, 3, 5]);
-    });
+#[ignore = "takes more than a minute"]
+fn a_change_survives_them_at_every_point() {
+    for (nth, (is_removal, fault)) in CASES.into_iter().enumerate() {
+        println!("case {nth}");
+        let points = (1..).take_while(|turns| survives(is_removal, *turns, fault)).count();
+        assert!(points as u64 > TURNS, "the change has taken only {points} turns");
+    }
 }
