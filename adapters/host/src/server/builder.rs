@@ -526,7 +526,11 @@ fn newcomer<S: Service<Command: Codec>, P: Platform>(
         (&config.council.data, GroupId::new(config.node.group.id), settings.identity.as_ref());
     let failed = |it| StartError::Hybrid(hybrid::StartError::Node(unusable(it)));
     let disks = Disks::new(platform, data, data).map_err(failed)?;
-    let ports = [(); 2].map(|()| Port::signed(group, identity, platform.connections())).into();
+    let files = platform.connections();
+    let ports = vec![
+        Port::unsigned(Some(group), identity, files / 2),
+        Port::signed(group, identity, files),
+    ];
     let own_first = |it: &&config::Member| it.id != config.node.node.id;
     let mut nodes = Vec::from_iter(&config.node.members);
     nodes.sort_by_key(own_first);

@@ -1,7 +1,10 @@
 //! Nodes of an application, which follow changes of the members by themselves, also to nodes that their files lack.
 
 mod faults;
+mod limits;
 mod operator;
+mod proofs;
+mod stops;
 
 use crate::harness::computer::keys;
 use crate::harness::files::{cluster_config, hybrid_file, parse_hybrid};
@@ -91,7 +94,7 @@ fn ask(world: &mut World, address: &str, number: u64) -> Option<String> {
     end.frame()?;
     end.put(&request_under(number, GROUP).unwrap());
     world.settle();
-    named_in(end.take::<Reply<(), ()>>(Kind::Reply, GROUP).body)
+    named_in(value_of::<Reply<(), ()>>(&end.frame()?, Kind::Reply, GROUP).unwrap().body)
 }
 
 fn generation(world: &mut World, id: u8) -> Option<u32> {
@@ -222,7 +225,8 @@ fn prepare(
             Step::Done => return Ok(None),
             Step::Send(asked) => return Ok(Some(asked)),
             Step::Ask(address, number) => {
-                change.hear_figures(ask(world, &address, number).as_deref())
+                change.hear_figures(ask(world, &address, number).as_deref());
+                world.pass(50);
             }
             Step::Wait => world.pass(250),
         }

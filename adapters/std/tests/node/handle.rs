@@ -7,10 +7,13 @@ mod own_runtime;
 mod shop;
 
 use crate::ports::free_addresses;
+use quorate::id::GroupId;
 use quorate_host::clock::Clock;
 use quorate_host::config::settings::Settings;
+use quorate_host::storage::unmerged::Unmerged;
 use quorate_host::tls::Authority;
 use quorate_std::application::Hosted;
+use quorate_std::client::{Client, ask::Asker};
 use quorate_std::{
     Builder, Change, Failure, Group, GroupSetup, Guarantee, Keys, Mode, NewMember, Node, NodeId,
     Role, ServerConfig,
@@ -217,6 +220,70 @@ fn a_fifth_node_joins_a_hybrid_group_and_a_founder_leaves_under_load() {
     hands_over(&shop, 5);
     assert_eq!(state(&shop), (delivered + 1, 0));
     nodes.into_values().for_each(|stop| stop());
+}
+
+#[test]
+fn a_handle_goes_on_when_all_members_of_its_setup_have_left() {
+    let mut site = Site::of_four();
+    let start = |id| (id, on_threads(Builder::application(site.config(id))));
+    let mut nodes = BTreeMap::from_iter((1..=4).map(start));
+    let shop = site.connect(Role::Administer).signed_by(keys(CLERK)).unwrap();
+    let shop = shop.signed_by(keys(OPERATOR)).unwrap();
+    // This one sends only normal requests while the members change.
+    let other = site.connect(Role::Lease).signed_by(keys(CLERK)).unwrap();
+    let mut member = shop.members().unwrap().remove(0).address;
+    let founders = site.setup.clone();
+    for id in 5..=8 {
+        site = Site { setup: founders.clone(), ..site }.with(id);
+        nodes.insert(id, stopping(Node::join::<Shop>(site.config(id), &member).unwrap()));
+        shop.add_member(NewMember::of(&site.config(id)).unwrap()).unwrap();
+        shop.remove_member(NodeId::new(id - 4)).unwrap();
+        nodes.remove(&(id - 4)).unwrap()();
+        let ServerConfig::Hybrid(config, _) = site.config(id) else { panic!() };
+        member = config.node.members.last().unwrap().address.clone();
+        assert_eq!(state(&other), (0, 0));
+    }
+    assert_eq!(shop.propose(Deliver(tea(), 1)), Ok(true));
+    assert_eq!(state(&shop), (1, 0));
+    assert_eq!(other.propose(Deliver(tea(), 1)), Ok(true));
+    for it in [shop, other] {
+        assert_eq!(Vec::from_iter(it.members().unwrap().iter().map(|it| it.node)), [5, 6, 7, 8]);
+    }
+    nodes.into_values().for_each(|stop| stop());
+}
+
+#[test]
+fn a_removed_raft_node_hands_in_what_it_has_taken_without_a_quorum() {
+    let (folder, addresses) = (tempfile::tempdir().unwrap(), [(); 3].map(|()| address()));
+    let setup =
+        (1..).zip(&addresses).fold(GroupSetup::new(), |it, (id, at)| it.member(id, at.clone()));
+    let config = |id: u64| setup.node(id, folder.path().join(id.to_string())).build().unwrap();
+    let start = |id| Node::run(Builder::<Hosted<Shop>>::application(config(id))).unwrap();
+    let [first, second, third] = [1, 2, 3].map(start);
+    let alone = third.group::<Shop>().unwrap().within(LONG);
+    alone.propose(Deliver(tea(), 1)).unwrap();
+    until(|| alone.members().unwrap().iter().any(|it| it.role == "leader"));
+    [first, second].into_iter().for_each(|it| stopping(it)());
+    assert_eq!(alone.propose(Visit), Ok(true));
+    stopping(third)();
+    let nodes = [1, 2].map(start);
+    let shop = nodes[0].group::<Shop>().unwrap().within(LONG);
+    shop.remove_member(NodeId::new(3)).unwrap();
+    assert_eq!(state(&shop), (1, 0));
+
+    let ServerConfig::Raft(third, _) = config(3) else { panic!() };
+    let (unmerged, group) =
+        (Unmerged::<Hosted<Shop>>::open(&third).unwrap().unwrap(), GroupId::new(1));
+    let backup = || Asker::new(None).backup(&addresses[..2], group, LONG).unwrap();
+    let (before, mut client) =
+        (backup(), Client::<Hosted<Shop>>::new(&addresses[..2], group, LONG).unwrap());
+    assert!(!unmerged.application_is_merged(&before, &before).unwrap());
+    for command in unmerged.application_commands(&before).unwrap().unwrap().1 {
+        client.command(command).unwrap();
+    }
+    assert!(unmerged.application_is_merged(&before, &backup()).unwrap());
+    assert_eq!(state(&shop), (1, 1));
+    nodes.into_iter().for_each(|it| stopping(it)());
 }
 
 #[test]

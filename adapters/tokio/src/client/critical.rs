@@ -8,7 +8,7 @@ use quorate::codec::Codec;
 use quorate::id::ClientId;
 use quorate::lease::holder;
 use quorate_host::client::group::{SignedRequest, unanswered, unlisted};
-use quorate_host::client::session::Failure;
+use quorate_host::client::session::{Failure, KnownGroup};
 use quorate_host::client::signed::Caller;
 use quorate_host::config::hybrid::Config;
 use quorate_host::group::council::Permit;
@@ -119,7 +119,7 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
         Permit::check_commands(identity, config.council.group, client).map_err(Failure::Refused)?;
         let caller = Caller::start(&config.council, Arc::new(keys), client, within.into());
         let caller = caller.map_err(|it| Failure::Refused(it.to_string()))?;
-        Self::start(config, identity, caller.of_changing_members(), within)
+        Self::start(config, identity, caller.of_changing_members(), within, KnownGroup::default())
     }
 
     pub(super) fn start(
@@ -127,12 +127,17 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
         identity: Option<&Identity>,
         caller: Caller,
         within: Duration,
+        shared: KnownGroup,
     ) -> Result<Self, Failure> {
         runtime::Handle::try_current().map_err(|it| Failure::Refused(it.to_string()))?;
         let client = caller.client();
         let sender = Sender::start(&config.council, identity, caller, &[], within);
         let (commands, waiting) = mpsc::channel(WAITING);
-        tokio::spawn(boxed(run::<S>(sender, Follower::new(config, identity), waiting)));
+        tokio::spawn(boxed(run::<S>(
+            sender,
+            Follower::new(config, identity).sharing(shared),
+            waiting,
+        )));
         Ok(Self {
             client,
             within,

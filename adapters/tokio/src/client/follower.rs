@@ -6,6 +6,7 @@ use quorate::client::broadcast::Kind;
 use quorate::codec::Codec;
 use quorate::id::GroupId;
 use quorate_host::client::members::KnownMembers;
+use quorate_host::client::session::KnownGroup;
 use quorate_host::config::hybrid::Config;
 use quorate_host::group::hybrid::Rules;
 use quorate_host::service::Service;
@@ -22,6 +23,11 @@ pub(super) struct Follower {
 impl Follower {
     pub(super) fn new(config: &Config, identity: Option<&Identity>) -> Self {
         Self { known: KnownMembers::new(config.clone()), identity: identity.cloned() }
+    }
+
+    /// See [`KnownMembers::sharing`].
+    pub(super) fn sharing(self, shared: KnownGroup) -> Self {
+        Self { known: self.known.sharing(shared), ..self }
     }
 
     /// Asks one node under this number.

@@ -91,6 +91,7 @@ impl<A: Application> Group<A> {
                 identity,
                 router.caller(0)?,
                 SIGNED_WITHIN,
+                router.contact().known.clone(),
             )?)),
             None => Some(Signed::Council(council::Client::multiplexed(
                 router.council()?,

@@ -34,7 +34,7 @@ impl<A: Application> Group<A> {
     /// member needs the node in its configuration.
     ///
     /// In a hybrid group the handle must be [signed by](Self::signed_by) the operator, and the node needs an id above all that were
-    /// ever members.
+    /// ever members. While a member is down, start the node first: the call refuses a change that leaves the group without a quorum.
     ///
     /// ```no_run
     /// # use quorate_tokio::{Application, Group, NewMember, Node, ServerConfig};

@@ -119,7 +119,11 @@ impl Router {
     }
 
     fn procedure(&self, goal: Goal, within: Duration) -> Procedure {
-        let known = self.contact.hybrid.clone().map(KnownMembers::new);
+        let known = self.contact.hybrid.clone().map(|config| {
+            let mut known = KnownMembers::new(config).sharing(self.contact.known.clone());
+            known.catch_up();
+            known
+        });
         let nodes = self.contact.known.addresses_after(&self.contact.nodes);
         Procedure { goal, known, nodes, within, is_after_round: false, outcome: None }
     }

@@ -9,7 +9,7 @@ use crate::group::council::{Answered, Asked};
 use crate::group::hybrid::{Decided, Epoch};
 use crate::signing::words::Names;
 use crate::signing::{LogHash, MOST_COMMAND, PublicKey};
-use crate::wire::diagnostics::FIGURES;
+use crate::wire::diagnostics::{FIGURES, WAITING};
 use quorate::StateMachine as _;
 use quorate::group::{Answer, Charter, Decree, OPERATOR, Seat, Seats};
 use quorate::id::{Members, NodeId, Slot};
@@ -30,10 +30,22 @@ pub struct MemberChange {
     questions: usize,
     rules: Option<u8>,
     needs: Option<RulesNumber>,
-    /// Whether a request may have taken effect.
-    is_sent: bool,
+    /// The last generation in which a request may have taken effect.
+    sent_in: Option<u32>,
+    /// What the new node has said since the last round.
+    newcomer: Newcomer,
+    /// Why the group would have no quorum after the change, if the last round has shown that.
+    lack: Option<String>,
     /// The generation whose council has taken the request.
     noted_in: Option<u32>,
+}
+
+#[derive(Debug)]
+enum Newcomer {
+    Unknown,
+    Asked,
+    /// It waits to be added, with this id and key.
+    Waits(NodeId, PublicKey),
 }
 
 /// What the runtime does before the next round.
@@ -79,7 +91,9 @@ impl MemberChange {
             questions: 0,
             rules: None,
             needs: None,
-            is_sent: false,
+            sent_in: None,
+            newcomer: Newcomer::Unknown,
+            lack: None,
             noted_in: None,
         }
     }
@@ -89,6 +103,14 @@ impl MemberChange {
     /// # Errors
     /// [`Failure::Refused`] if the change is not possible.
     pub fn next(&mut self, known: &KnownMembers) -> Result<Step, Failure> {
+        let newcomer = std::mem::replace(&mut self.newcomer, Newcomer::Unknown);
+        self.lack = None;
+        if let Some(ids) = known.other_ids().filter(|_| self.sent_in.is_none()) {
+            let ids = Vec::from_iter(ids.iter().map(u64::to_string)).join(", ");
+            return refused(format!(
+                "the members have the ids {ids}, and this program's configuration has others; correct it"
+            ));
+        }
         if !known.is_confirmed() || self.noted_in == Some(known.generation()) {
             return Ok(Step::Wait);
         }
@@ -109,7 +131,7 @@ impl MemberChange {
                 let has = [own.map(|it| it.address.as_str()), config.council.address(slot)];
                 let has = has.map(Option::unwrap_or_default);
                 let asked = [address, council].map(|it| config::address(it).unwrap_or_default());
-                if !self.is_sent && asked != has {
+                if self.sent_in.is_none() && asked != has {
                     return refused(format!(
                         "node {node} is a member at {}, and keeps these addresses; remove it, and add a node with a new id",
                         has.join(" and ")
@@ -120,7 +142,7 @@ impl MemberChange {
             (Some(Applicant::Hybrid { address, council, key, .. }), _) => {
                 present.with(list(&mut config, present, node, [address, council], key)?)
             }
-            (None, None) if self.is_sent || was_member(&config, node) => {
+            (None, None) if self.sent_in.is_some() || was_member(&config, node) => {
                 return Ok(if known.is_settled() { Step::Done } else { Step::Wait });
             }
             (None, None) => {
@@ -131,7 +153,6 @@ impl MemberChange {
                     "a group that tolerates lying members has at least four; add another node before you remove node {node}"
                 ));
             }
-            (None, Some(_)) if self.silent_quorum(known).is_some() => return Ok(Step::Wait),
             (None, Some(slot)) => present.without(slot),
         };
         let seats = seats(&config, present.and(members))?;
@@ -143,29 +164,76 @@ impl MemberChange {
             let asked = self.questions.checked_rem(all.len()).and_then(|it| all.get(it));
             return Ok(asked.map_or(Step::Wait, |it| Step::Ask(it.address.clone(), FIGURES)));
         }
+        if let Some(step) = self.await_quorum(known, &newcomer)? {
+            return Ok(step);
+        }
         let asked = Asked::<_, ()>::Command(decree).to_bytes();
         let Some(asked) = asked.filter(|it| it.len() <= MOST_COMMAND) else {
             return refused(
                 "the addresses of the members do not fit into one command; use shorter host names",
             );
         };
-        self.is_sent = true;
+        self.sent_in = Some(known.generation());
         Ok(Step::Send(asked))
     }
 
-    /// The addresses of the members that are silent, if the others would have no quorum after a removal. The group would stop, and could
-    /// decide no further change.
-    fn silent_quorum(&self, known: &KnownMembers) -> Option<Vec<String>> {
-        let mut others = known.members(None);
-        others.retain(|it| it.node != self.node.number());
-        let may_fail = quorum::liars(others.len());
-        others.retain(|it| !known.has_confirmed(it));
-        (self.new.is_none() && others.len() > may_fail)
-            .then(|| others.into_iter().map(|it| it.address).collect())
+    /// What to do first, unless a quorum of the next members is known to run. Without one the group would stop, and could decide no
+    /// further change.
+    fn await_quorum(
+        &mut self,
+        known: &KnownMembers,
+        newcomer: &Newcomer,
+    ) -> Result<Option<Step>, Failure> {
+        let (node, mut stay) = (self.node, known.members(None));
+        stay.retain(|it| it.node != node.number());
+        let may_fail = quorum::liars(stay.len().saturating_add(self.new.iter().len()));
+        let mut silent = Vec::from_iter(
+            stay.into_iter().filter(|it| !known.has_confirmed(it)).map(|it| it.address),
+        );
+        let mut step = Step::Wait;
+        if let Some(NewMember(Applicant::Hybrid { address, key, .. })) = &self.new {
+            let address = config::address(address).map_err(Failure::Refused)?;
+            match newcomer {
+                Newcomer::Waits(id, has) if (*id, has) == (node, key) => {}
+                Newcomer::Waits(id, has) => {
+                    return refused(format!(
+                        "node {id} with the key {has} waits at {address}, and not node {node} with the key {key}; add what \
+                         `NewMember::of` returns for its configuration"
+                    ));
+                }
+                Newcomer::Unknown | Newcomer::Asked => {
+                    silent.push(address.clone());
+                    step = Step::Ask(address, WAITING);
+                }
+            }
+        }
+        if silent.len() <= may_fail {
+            return Ok(None);
+        }
+        if matches!(step, Step::Ask(..)) {
+            self.newcomer = Newcomer::Asked;
+        }
+        let (with, advice) = match self.new {
+            Some(_) => ("with", "start those first, and a new node with `Node::join`"),
+            None => ("without", "start or remove those first"),
+        };
+        self.lack = Some(format!(
+            "{with} node {node} the group would have no quorum, because the nodes at {} do not answer; {advice}",
+            silent.join(", ")
+        ));
+        Ok(Some(step))
     }
 
     /// Takes the answer to [`Step::Ask`].
     pub fn hear_figures(&mut self, answer: Option<&str>) {
+        if matches!(self.newcomer, Newcomer::Asked) {
+            let said = answer.and_then(|it| it.split_once(' '));
+            let waits = said.and_then(|(id, key)| {
+                Some(Newcomer::Waits(NodeId::new(id.parse().ok()?), key.parse().ok()?))
+            });
+            self.newcomer = waits.unwrap_or(Newcomer::Unknown);
+            return;
+        }
         let said =
             answer.and_then(|it| it.lines().find_map(|it| it.strip_prefix("rules ")?.parse().ok()));
         self.rules = self.rules.max(said);
@@ -200,20 +268,15 @@ impl MemberChange {
     #[must_use]
     pub fn too_late(&self, known: &KnownMembers, within: Duration) -> Failure {
         match self.needs.zip(self.rules) {
-            _ if self.is_sent => Failure::Unknown { within },
+            // A request has no effect in a later generation, and only a change that has not happened can lack a quorum.
+            _ if self.sent_in.is_some_and(|it| self.lack.is_none() || it == known.generation()) => {
+                Failure::Unknown { within }
+            }
             Some((needs, rules)) => Failure::Refused(format!(
                 "the group has rules {rules}, and this change needs rules {needs}; start or upgrade every member. `quorate status` \
                  shows which one holds the number back"
             )),
-            None => match self.silent_quorum(known).filter(|_| known.is_confirmed()) {
-                Some(silent) => Failure::Refused(format!(
-                    "without node {} the group would have no quorum, because the members at {} do not answer; start or remove \
-                     those first",
-                    self.node,
-                    silent.join(", ")
-                )),
-                None => known.no_answer(within),
-            },
+            None => self.lack.clone().map_or_else(|| known.no_answer(within), Failure::Refused),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The members of a hybrid group, as a client knows them. It believes only a change that members have signed whom it trusts.
 
-use crate::client::session::Failure;
+use crate::client::session::{Failure, KnownGroup};
 use crate::config::hybrid::Config;
 use crate::group::hybrid::{Present, Search, council_of};
 use crate::service::Service;
@@ -30,7 +30,16 @@ pub struct KnownMembers {
     /// How long the node that is asked has taken for its answers.
     took: Duration,
     /// The addresses of the nodes that have said in this round that they have this generation, with the members that they named.
-    said: BTreeMap<String, Members>,
+    said: BTreeMap<String, Said>,
+    /// What the other clients of the same handle know.
+    shared: KnownGroup,
+}
+
+/// The members that a node has named, and their ids if one differs from that in the configuration.
+#[derive(PartialEq, Eq, Debug)]
+struct Said {
+    members: Members,
+    other_ids: Option<Vec<u64>>,
 }
 
 fn slots_of(config: &Config) -> Members {
@@ -49,7 +58,28 @@ impl KnownMembers {
         let known = generation_of(GroupId::new(config.node.group.id), config.council.group);
         let search = Search::of_client(&config, known);
         let (took, said) = (Duration::ZERO, BTreeMap::new());
-        Self { trusted: config, founders: None, search, asked: 0, took, said }
+        Self {
+            trusted: config,
+            founders: None,
+            search,
+            asked: 0,
+            took,
+            said,
+            shared: KnownGroup::default(),
+        }
+    }
+
+    /// Exchanges the changes that it finds with the other clients that have this value. If too few members answer, it also asks the
+    /// nodes that those clients know. So a handle goes on when all members in its configuration have left.
+    #[must_use]
+    pub fn sharing(self, shared: KnownGroup) -> Self {
+        Self { shared, ..self }
+    }
+
+    /// Begins anew with the newest members that the other clients have found.
+    pub(crate) fn catch_up(&mut self) -> bool {
+        let newer = self.shared.proved_after(self.generation());
+        newer.map(|it| *self = Self::new(it).sharing(self.shared.clone())).is_some()
     }
 
     /// The configuration with the newest members that are known.
@@ -66,6 +96,9 @@ impl KnownMembers {
 
     /// Which node to ask next, under which [number](crate::wire::diagnostics::request_under). `None` ends a round.
     pub fn question(&mut self) -> Option<(String, u64)> {
+        if self.asked >= self.search.nodes() && !self.is_confirmed() {
+            self.search.ask_also(self.shared.addresses_after(&[]));
+        }
         if self.asked >= self.search.nodes() {
             self.asked = 0;
             return None;
@@ -79,16 +112,31 @@ impl KnownMembers {
 
     /// Takes the answer, and how long it has taken. If it proves a change, the round begins anew with the new members.
     pub fn hear<S: Service<Command: Codec>>(&mut self, answer: Option<String>, took: Duration) {
+        if self.catch_up() {
+            return;
+        }
         let (address, number) = self.search.next();
-        let present = answer.as_deref().filter(|_| number == GENERATION).and_then(Present::read);
+        // A liar can name any number of other addresses.
+        let counts = number == GENERATION
+            && self.trusted.node.members.iter().any(|it| it.address == address);
+        let present = answer.as_deref().filter(|_| counts).and_then(Present::read);
         if let Some(present) = present.filter(|it| it.generation == self.generation()) {
-            self.said.insert(address.to_owned(), present.members);
+            let named = Vec::from_iter(answer.iter().flat_map(|it| Present::ids_in(it)));
+            let ids = self.trusted.node.member_ids();
+            let differs = named.iter().any(|(slot, id)| {
+                present.members.contains(*slot) && ids.get(slot.position()) != Some(id)
+            });
+            let other_ids = differs.then(|| named.into_iter().map(|it| it.1).collect());
+            self.said.insert(address.to_owned(), Said { members: present.members, other_ids });
             self.note_founders(present.members);
         }
         self.took = if number == GENERATION { took } else { self.took.saturating_add(took) };
         let found = self.search.hear::<S>(&self.trusted, answer.filter(|_| self.took < FETCH));
         match found.and_then(|it| it.config::<S>(&self.trusted).ok()) {
-            Some(config) => *self = Self::new(config),
+            Some(config) => {
+                *self = Self::new(config).sharing(self.shared.clone());
+                self.shared.note_proved(self.generation(), &self.trusted);
+            }
             None => self.asked += usize::from(!self.search.is_fetching()),
         }
     }
@@ -99,7 +147,7 @@ impl KnownMembers {
         if self.generation() == 0
             && members != slots_of(self.config())
             && members.minus(all).is_empty()
-            && said.filter(|it| **it == members).count() > quorum::liars(all.len())
+            && said.filter(|it| it.members == members).count() > quorum::liars(all.len())
             && let Ok(council) = council_of(&self.trusted, 0, members)
         {
             self.founders = Some(Config { council, ..self.trusted.clone() });
@@ -125,7 +173,16 @@ impl KnownMembers {
 
     /// Whether this member has said in the last round that these are the members.
     pub(super) fn has_confirmed(&self, member: &Member) -> bool {
-        self.said.get(&member.address) == Some(&slots_of(self.config()))
+        self.said.get(&member.address)
+            == Some(&Said { members: slots_of(self.config()), other_ids: None })
+    }
+
+    /// The ids of the members, if a correct one has named others than the configuration has. No signature covers them until the
+    /// first change lists them, and a member that finds itself under another id cannot go on.
+    pub(super) fn other_ids(&self) -> Option<&[u64]> {
+        let all = || self.said.values().filter_map(|it| it.other_ids.as_deref());
+        let liars = quorum::liars(self.config().council.members.len());
+        all().find(|ids| all().filter(|it| it == ids).count() > liars)
     }
 
     fn confirmations(&self) -> usize {

@@ -6,9 +6,12 @@
 //! follows the incarnations of the nodes. A node that is restored or
 //! recovered is a new incarnation, so the client does not know it.
 //!
+//! A client of a hybrid group that has the proof that all members which it knew have left begins anew.
+//!
 //! A node that does not know the question cannot be checked, and is used.
 
 use super::Trouble;
+use crate::config::hybrid;
 use crate::wire::protocol::ReplyBody;
 use crate::wire::report::{Listed, Report};
 use quorate::id::{Index, NodeId};
@@ -33,6 +36,8 @@ struct Known {
     log_end: Option<Index>,
     /// Rises each time that the clients shall ask their nodes again.
     round: u64,
+    /// The newest generation of a hybrid group that one of the clients has found proved, and the configuration in it.
+    proved: Option<(u32, hybrid::Config)>,
 }
 
 /// From which node the first identity is taken.
@@ -140,7 +145,28 @@ impl KnownGroup {
 
     /// The members and their addresses.
     pub(super) fn members(&self) -> Vec<(NodeId, String)> {
-        self.known().members.iter().map(|it| (it.node, it.address.clone())).collect()
+        let known = self.known();
+        let said = known.members.iter().map(|it| (it.node, it.address.clone()));
+        let proved = known.proved.iter().flat_map(|it| present(&it.1));
+        said.chain(proved.filter(|it| known.members.iter().all(|said| said.node != it.0))).collect()
+    }
+
+    /// Takes the configuration of a hybrid group in a generation that is proved.
+    pub(crate) fn note_proved(&self, generation: u32, config: &hybrid::Config) {
+        let mut known = self.known();
+        if known.proved.as_ref().is_some_and(|it| it.0 >= generation) {
+            return;
+        }
+        let has_left = |said: &Listed| present(config).all(|it| it.0 != said.node);
+        if !known.members.is_empty() && known.members.iter().all(has_left) {
+            *known = Known { round: known.round, log_end: known.log_end, ..Known::default() };
+        }
+        known.proved = Some((generation, config.clone()));
+    }
+
+    /// The configuration of a hybrid group in the newest generation that is proved, if that is a later one.
+    pub(crate) fn proved_after(&self, generation: u32) -> Option<hybrid::Config> {
+        self.known().proved.as_ref().filter(|it| it.0 > generation).map(|it| it.1.clone())
     }
 
     pub(super) fn round(&self) -> u64 {
@@ -155,6 +181,12 @@ impl KnownGroup {
     fn known(&self) -> MutexGuard<'_, Known> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The members in the configuration of a generation. A node that has left has no address there.
+fn present(config: &hybrid::Config) -> impl Iterator<Item = (NodeId, String)> {
+    let members = config.node.members.iter().filter(|it| !it.address.is_empty());
+    members.map(|it| (NodeId::new(it.id), it.address.clone()))
 }
 
 impl Known {

@@ -96,13 +96,13 @@ impl CouncilView {
 
 impl<S: Service<Command: Codec>> GroupCore<S> {
     pub(crate) fn new(group: Group<S, LogHash>, generation: &Generation, nodes: Vec<u64>) -> Self {
-        let generation = Answers::new(generation);
+        let generation = Answers::new(generation, &nodes);
         Self { group, errands: Vec::new(), generation, nodes, council: None, is_left_out: false }
     }
 
     /// Answers others with a newer generation from now on.
     pub(super) fn tell(&mut self, generation: &Generation) {
-        self.generation = Answers::new(generation);
+        self.generation.replace(generation);
     }
 
     /// Notes that a later generation lacks this node.

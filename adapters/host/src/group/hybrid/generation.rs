@@ -34,6 +34,8 @@ const PART: usize = 64 << 10;
 const PARTS: u64 = 256;
 /// The most earlier generations that one keeps. A group that lists its members has fewer.
 const EARLIER: usize = 2 * Members::MOST;
+/// The most nodes that a client asks.
+const ASKED: usize = 2 * Members::MOST;
 
 /// The members that take part.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -125,23 +127,30 @@ impl Generation {
 
     /// Whether more of the members in `config` have signed this than may lie.
     fn is_signed<S: Service<Command: Codec>>(&self, config: &Config) -> bool {
+        let keys =
+            Vec::from_iter(config.council.members.iter().filter_map(|it| it.key.parse().ok()));
+        let liars = quorum::liars(config.council.members.len());
+        self.is_signed_by::<S>(GroupId::new(config.node.group.id), &keys, liars)
+    }
+
+    /// Whether more than `liars` of these keys have signed this.
+    fn is_signed_by<S: Service<Command: Codec>>(
+        &self,
+        group: GroupId,
+        keys: &[PublicKey],
+        liars: usize,
+    ) -> bool {
         let Some(End { members, stable, state }) = &self.end else { return false };
         // A signature covers the slots of all members, so the key alone says who has signed.
-        let listed = |key: &PublicKey| {
-            config
-                .council
-                .members
-                .iter()
-                .any(|it| it.key.parse().is_ok_and(|it: PublicKey| it == *key))
-        };
-        let known: Members = members.iter().filter(|it| listed(&it.1)).map(|it| it.0).collect();
+        let known: Members =
+            members.iter().filter(|it| keys.contains(&it.1)).map(|it| it.0).collect();
         let signers = stable.stable.signers.minus(stable.stable.signers.minus(known));
         let Ok(roll) = Roll::new(members) else { return false };
         let Some(before) = self.number.checked_sub(1) else { return false };
         let machine = quorate::pbft::Config::lan(Slot::new(0), roll.members(), 0);
-        let scope = roll.scope(group_of(GroupId::new(config.node.group.id), before), 1, 0);
+        let scope = roll.scope(group_of(group, before), 1, 0);
         let verifier = Verifier::new(roll, scope, &machine);
-        signers.len() > quorum::liars(config.council.members.len())
+        signers.len() > liars
             && verifier.stable(stable.clone(), true).is_ok()
             && state_digest(state) == stable.stable.checkpoint.state
             && self.rules::<S>().is_some_and(|it| {
@@ -196,6 +205,37 @@ impl Generation {
         all.extend(last.end.is_some().then_some(last));
         all.extend(self.earlier.drain(..).filter(|it| it.number > before.number));
         all.retain(|it| it.number < self.number);
+        self.keeping(all)
+    }
+
+    /// The same generation with the earlier ones of `other` that it lacks, or that a liar has forged. `None` if there are none.
+    /// The charter lists the keys of all nodes that were ever members, so a node can check generations from before its time.
+    pub(super) fn repaired<S: Service<Command: Codec>>(
+        &self,
+        group: GroupId,
+        other: Self,
+    ) -> Option<Self> {
+        let keys = Vec::from_iter(
+            self.rules::<S>()?.charter().seats().iter().map(|it| PublicKey::new(it.key)),
+        );
+        let is_genuine = |link: &Self| {
+            let signers = link.end.as_ref().map_or(&[][..], |it| &it.members);
+            let liars = quorum::liars(signers.len().max(self.members.len()));
+            signers.iter().all(|it| keys.contains(&it.1))
+                && link.is_signed_by::<S>(group, &keys, liars)
+        };
+        let mut all = BTreeMap::from_iter(self.earlier.iter().map(|it| (it.number, it.clone())));
+        for link in other.earlier.into_iter().filter(|it| it.number < self.number) {
+            let is_held = all.get(&link.number).is_some_and(|it| *it == link || is_genuine(it));
+            if !is_held && is_genuine(&link) {
+                all.insert(link.number, link);
+            }
+        }
+        Some(self.clone().keeping(all.into_values().collect())).filter(|it| it != self)
+    }
+
+    /// The same generation with the newest of these earlier ones, as far as there is room.
+    fn keeping(mut self, mut all: Vec<Self>) -> Self {
         self.earlier = all.split_off(all.len().saturating_sub(EARLIER));
         while !self.earlier.is_empty() && self.to_bytes().len().div_ceil(PART) as u64 > PARTS {
             self.earlier.remove(0);
@@ -280,6 +320,14 @@ impl Present {
         let members = Members::from_bits(words.next()?.parse().ok()?);
         Some(Self { generation, members, length: words.next()?.parse().ok()? })
     }
+
+    /// The slots and ids of the members, as the node that gives the same answer has them. Older programs name none.
+    pub(crate) fn ids_in(answer: &str) -> impl Iterator<Item = (Slot, u64)> {
+        answer.split(' ').skip(3).take(Members::MOST).filter_map(|word| {
+            let (slot, id) = word.split_once(':')?;
+            Some((Slot::new(slot.parse().ok()?), id.parse().ok()?))
+        })
+    }
 }
 
 /// What a node answers to others that ask for the generation: first its number and length, then its parts.
@@ -287,17 +335,34 @@ pub(super) struct Answers {
     number: u32,
     members: Members,
     bytes: Vec<u8>,
+    /// The words for [`Present::ids_in`].
+    ids: Vec<String>,
 }
 
 impl Answers {
-    pub(super) fn new(generation: &Generation) -> Self {
-        let bytes = generation.to_bytes();
-        Self { number: generation.number, members: generation.members, bytes }
+    /// `nodes` has the id at each slot.
+    pub(super) fn new(generation: &Generation, nodes: &[u64]) -> Self {
+        let word = |slot: Slot| Some(format!("{}:{}", slot.number(), nodes.get(slot.position())?));
+        let (bytes, ids) =
+            (generation.to_bytes(), generation.members.iter().filter_map(word).collect());
+        Self { number: generation.number, members: generation.members, bytes, ids }
+    }
+
+    /// Answers with another generation. No slot changes its id.
+    pub(super) fn replace(&mut self, generation: &Generation) {
+        (self.number, self.members, self.bytes) =
+            (generation.number, generation.members, generation.to_bytes());
     }
 
     pub(super) fn answer(&self, request: u64) -> Option<String> {
         match diagnostics::GENERATION.checked_sub(request)? {
-            0 => Some(format!("{} {} {}", self.number, self.members.bits(), self.bytes.len())),
+            0 => Some(format!(
+                "{} {} {} {}",
+                self.number,
+                self.members.bits(),
+                self.bytes.len(),
+                self.ids.join(" ")
+            )),
             nth => {
                 let part = self.bytes.chunks(PART).nth(usize::try_from(nth).ok()?.checked_sub(1)?);
                 part.map(hex)
@@ -329,6 +394,9 @@ pub struct Search {
     bytes: Vec<u8>,
     /// The last newer generation that was proved, and that the node does not enter: it is no member, or too few take part.
     passed: Option<Box<Generation>>,
+    /// The length of the last proof of the known generation that the node at each place has sent, and the last such proof.
+    compared: BTreeMap<usize, usize>,
+    copy: Option<Box<Generation>>,
 }
 
 /// Who searches.
@@ -366,6 +434,8 @@ impl Search {
             length: 0,
             bytes,
             passed: None,
+            compared: BTreeMap::new(),
+            copy: None,
         }
     }
 
@@ -384,6 +454,17 @@ impl Search {
         self.nodes.retain(|it| it.0 != address);
         self.nodes.insert(0, (address, None));
         Self { at: 0, seeker: Seeker::Newcomer, ..self }
+    }
+
+    /// At the end of a round: goes on with those of these nodes that it has not asked, as far as there is room.
+    pub(crate) fn ask_also(&mut self, addresses: Vec<String>) {
+        let asked = self.nodes.len();
+        for address in addresses {
+            if self.nodes.len() < ASKED && self.nodes.iter().all(|it| it.0 != address) {
+                self.nodes.push((address, None));
+                self.at = asked;
+            }
+        }
     }
 
     /// How many nodes it asks.
@@ -422,7 +503,11 @@ impl Search {
             return None;
         }
         let bytes = std::mem::take(&mut self.bytes);
-        let found = Generation::from_bytes(&bytes).filter(|_| has_more);
+        let mut found = Generation::from_bytes(&bytes).filter(|_| has_more);
+        if let Some(copy) = found.take_if(|it| Some(it.number) == self.known) {
+            self.compared.insert(self.at, bytes.len());
+            self.copy = Some(Box::new(copy));
+        }
         (self.parts, self.length) = (0, 0);
         let has_hurried = self.hurries > 0;
         self.hurries = self.hurries.saturating_sub(1);
@@ -455,6 +540,11 @@ impl Search {
     /// A newer generation that is proved, and that [`hear`](Self::hear) has not returned.
     pub(crate) const fn take_passed(&mut self) -> Option<Box<Generation>> {
         self.passed.take()
+    }
+
+    /// What another node has sent as its proof of the known generation. Nothing in it is checked.
+    pub(crate) const fn take_copy(&mut self) -> Option<Box<Generation>> {
+        self.copy.take()
     }
 
     /// Asks the members of a generation too. Those that this node has known may all have left.
@@ -490,7 +580,14 @@ impl Search {
             }
             (self.parts, self.length) = (1, present.length);
             let is_newer = self.known.is_none_or(|known| present.generation > known);
-            return is_newer && self.length > 0 && self.length.div_ceil(PART) as u64 <= PARTS;
+            // The node from which this one has its proof may have left earlier generations out.
+            let may_repair = matches!(self.seeker, Seeker::Node)
+                && present.generation > 1
+                && self.known == Some(present.generation)
+                && self.compared.get(&self.at) != Some(&self.length);
+            return (is_newer || may_repair)
+                && self.length > 0
+                && self.length.div_ceil(PART) as u64 <= PARTS;
         }
         let Some(part) = unhex(answer) else { return false };
         let expected = PART.min(self.length.saturating_sub(self.bytes.len()));

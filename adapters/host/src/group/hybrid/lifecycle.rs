@@ -7,6 +7,7 @@ use crate::service::Service;
 use crate::signing::words::REPLACE;
 use crate::storage::records::Record;
 use quorate::codec::Codec;
+use quorate::id::GroupId;
 use quorate::time::{Instant, Now, Span};
 
 /// How long a node stays in a council that has ended, so that the other members get there too.
@@ -61,6 +62,22 @@ impl Lifecycle {
     /// A [`Search`](super::Search) has found that the members have changed.
     pub(crate) fn found(&mut self, now: Instant, generation: Generation) {
         self.succession = Succession::At(now, Box::new(self.with_earlier(generation)));
+    }
+
+    /// Takes the proofs of earlier generations that this node lacks from another node's copy of the present one.
+    pub(crate) fn repair<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host>(
+        &mut self,
+        group: GroupId,
+        copy: Generation,
+        member: &mut Member<S, M, H>,
+    ) -> Result<(), Stopped> {
+        let present = self.present.as_ref().filter(|_| matches!(self.succession, Succession::None));
+        if let Some(repaired) = present.and_then(|it| it.repaired::<S>(group, copy)) {
+            member.council.records().put(repaired.record()).map_err(|it| Stopped(it.0))?;
+            member.tell(&repaired);
+            self.present = Some(repaired);
+        }
+        Ok(())
     }
 
     /// Before a turn: ends a member that must not take part.

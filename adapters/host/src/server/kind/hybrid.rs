@@ -29,7 +29,7 @@ use std::mem;
 use std::sync::Arc;
 
 /// The place of the council's listener.
-const COUNCIL: Option<usize> = Some(1);
+pub(super) const COUNCIL: Option<usize> = Some(1);
 
 type Served<S> = Member<S, Degradable<S, GroupCore<S>>, Outputs>;
 
@@ -82,6 +82,9 @@ impl<S: Service<Command: Codec>> HybridNode<S> {
         }
         if let Some(generation) = self.searching.take_passed() {
             self.member.learn(io.now, &generation, &mut self.effects);
+        }
+        if let Some(copy) = self.searching.take_copy() {
+            self.lifecycle.repair(self.group, *copy, &mut self.member)?;
         }
         Lifecycle::check(&self.member)?;
         let goes_on = self.member.turn(io.now, &mut self.inbox, &mut self.effects)?;

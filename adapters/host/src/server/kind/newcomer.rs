@@ -1,4 +1,6 @@
 //! A hybrid node that is no member yet. It serves nobody, and asks the members until one proves that the operator has added it.
+//!
+//! It tells the operator that it runs, because it counts for the quorum from the moment it is added.
 
 use super::search::Searching;
 use super::{Event, Node};
@@ -6,11 +8,18 @@ use crate::config::hybrid::Config;
 use crate::group::Stopped;
 use crate::group::hybrid::{MEMBERS_CHANGED, Search};
 use crate::server::Io;
+use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
-use crate::server::kind::hybrid::Left;
+use crate::server::io::ConnectionId;
+use crate::server::kind::hybrid::{COUNCIL, Left};
 use crate::server::renewal::Leftover;
 use crate::service::Service;
+use crate::wire::diagnostics::WAITING;
+use crate::wire::frame::{self, Kind};
+use crate::wire::introduction::FirstFrame;
+use crate::wire::protocol::{Ask, Reply, ReplyBody, Request, Welcome};
 use quorate::codec::Codec;
+use quorate::id::{GroupId, NodeId};
 use quorate::raft::Raft;
 use quorate::time::{Instant, Span};
 
@@ -21,6 +30,9 @@ const TELLS: Span = Span::secs(30);
 
 pub(in crate::server) struct Newcomer<S: Service> {
     id: u64,
+    group: GroupId,
+    /// The answer under [`WAITING`].
+    name: String,
     searching: Searching,
     tell_at: Instant,
     is_stopped: bool,
@@ -34,15 +46,55 @@ impl<S: Service<Command: Codec>> Newcomer<S> {
         search: Search,
         left: Left<S>,
     ) -> Self {
-        let (id, searching) = (config.node.node.id, Searching::every(BETWEEN, now, config, search));
-        Self { id, searching, tell_at: now.after(TELLS), is_stopped: false, left: Some(left) }
+        let (id, group) = (config.node.node.id, GroupId::new(config.node.group.id));
+        let own = config.council.members.iter().find(|it| it.slot == config.council.me.number());
+        let name = format!("{id} {}", own.map_or("", |it| &it.key));
+        let searching = Searching::every(BETWEEN, now, config, search);
+        Self {
+            id,
+            group,
+            name,
+            searching,
+            tell_at: now.after(TELLS),
+            is_stopped: false,
+            left: Some(left),
+        }
+    }
+
+    /// Answers a frame on the port for clients. `None` ends the connection.
+    fn answer(&self, io: &mut Io, (id, peer): (ConnectionId, Peer), body: &[u8]) -> Option<()> {
+        if matches!(peer, Peer::Stranger) {
+            let first = frame::decode(body).ok().filter(|it| matches!(it, FirstFrame::Client))?;
+            let guest = io.connections.guest(id);
+            guest.check(self.group, &first).ok()?;
+            let role = guest.role(self.group);
+            io.identify(id, Peer::Client(role)).then_some(())?;
+            io.answer(id, self.group, &Welcome::Here { node: NodeId::new(self.id) });
+            return Some(());
+        }
+        let Request::<S::Command, S::Query> { number, ask } = frame::decode(body).ok()?;
+        let body = match ask {
+            Ask::Status if number == WAITING => ReplyBody::<(), ()>::Busy(self.name.clone()),
+            // Clients ask for the group's identity first, and so take this node for one that is down.
+            Ask::Status => return None,
+            _ => ReplyBody::NotLeader { leader: None },
+        };
+        io.reply(id, frame::encode(Kind::Reply, self.group, &Reply { number, body }).ok()?);
+        Some(())
     }
 }
 
 impl<S: Service<Command: Codec>> Node for Newcomer<S> {
     fn take(&mut self, io: &mut Io, event: Event) {
         match event {
-            Event::Opened(id) => io.abort(id),
+            Event::Opened(id) if id.port() == COUNCIL => io.abort(id),
+            Event::Frames(id, peer, frames) => {
+                let read =
+                    frames.iter().try_for_each(|(_, body)| self.answer(io, (id, peer), body));
+                if read.is_none() {
+                    io.close(id);
+                }
+            }
             Event::Stop => self.is_stopped = true,
             _ => {}
         }

@@ -98,6 +98,11 @@ impl Searching {
         self.search.take_passed()
     }
 
+    /// See [`Search::take_copy`].
+    pub(super) const fn take_copy(&mut self) -> Option<Box<Generation>> {
+        self.search.take_copy()
+    }
+
     /// Takes the next step. Returns the newer generation, once one is found and proved.
     pub(super) fn follow<S: Service<Command: Codec>>(&mut self, io: &mut Io) -> Option<Generation> {
         if let Stage::Answered(answer) = &mut self.stage {

@@ -55,7 +55,8 @@ pub struct Opened<S: Service<Command: Codec>, D: Disk = RealDisk> {
 /// [`StartError`] if the disk fails.
 pub fn has_entered(config: &Config) -> Result<bool, StartError> {
     let newest = newest_generation(&Os, config)?;
-    Ok(newest.is_some_and(|it| it.members().contains(config.council.me)))
+    // A node writes a later generation down only as its member. The charter decides its slot there, and the file may have another.
+    Ok(newest.is_some_and(|it| it.number() > 0 || it.members().contains(config.council.me)))
 }
 
 /// Writes down that a node takes part in a generation. Call it before the node is started, or after it has stopped.

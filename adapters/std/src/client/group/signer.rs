@@ -8,7 +8,7 @@ use quorate::id::GroupId;
 use quorate_host::client::NoAnswer;
 use quorate_host::client::group::{Router, unanswered};
 use quorate_host::client::members::KnownMembers;
-use quorate_host::client::session::Failure;
+use quorate_host::client::session::{Failure, KnownGroup};
 use quorate_host::client::signed::Caller;
 use quorate_host::config::{council, hybrid::Config};
 use quorate_host::group::hybrid::Rules;
@@ -24,6 +24,8 @@ pub(super) struct Signer {
     identity: Option<Identity>,
     /// The configuration of a hybrid group, with the newest members that are known.
     hybrid: Option<Config>,
+    /// What the other clients of the handle know.
+    shared: KnownGroup,
     /// A thread that asks each member once, because a request has waited. A silent member so delays no answer.
     looking: Option<JoinHandle<Option<Config>>>,
 }
@@ -32,7 +34,8 @@ impl Signer {
     /// For one of the router's callers.
     pub(super) fn start(router: &Router, nth: usize) -> Result<Self, Failure> {
         let (hybrid, identity) = (router.contact().hybrid.clone(), &router.contact().identity);
-        Self::new(router.council()?, hybrid, identity.as_ref(), router.caller(nth)?)
+        let it = Self::new(router.council()?, hybrid, identity.as_ref(), router.caller(nth)?)?;
+        Ok(Self { shared: router.contact().known.clone(), ..it })
     }
 
     fn new(
@@ -44,7 +47,13 @@ impl Signer {
         let sender = Sender::start(council, identity, caller);
         let mut sender = sender.map_err(|it| Failure::Refused(it.to_string()))?;
         sender.detach();
-        Ok(Self { sender, identity: identity.cloned(), hybrid, looking: None })
+        Ok(Self {
+            sender,
+            identity: identity.cloned(),
+            hybrid,
+            shared: KnownGroup::default(),
+            looking: None,
+        })
     }
 
     /// Sends one command to the council of a hybrid group. Gives up if the members change.
@@ -94,19 +103,19 @@ impl Signer {
                 return Ok(ended);
             }
             if self.looking.is_none() {
-                let (config, asker) = (config.clone(), Asker::new(self.identity.clone()));
+                let known = KnownMembers::new(config.clone()).sharing(self.shared.clone());
+                let asker = Asker::new(self.identity.clone());
                 let thread = thread::Builder::new().name("members".to_owned());
                 // If the thread cannot be started, the next pause tries again.
-                self.looking = thread.spawn(boxed(move || look::<A>(config, &asker))).ok();
+                self.looking = thread.spawn(boxed(move || look::<A>(known, &asker))).ok();
             }
         }
     }
 }
 
 /// Asks each member once. Returns the new configuration if the members have changed.
-fn look<A: Application>(config: Config, asker: &Asker) -> Option<Config> {
-    let (group, mut known) = (GroupId::new(config.node.group.id), KnownMembers::new(config));
-    let before = known.generation();
+fn look<A: Application>(mut known: KnownMembers, asker: &Asker) -> Option<Config> {
+    let (group, before) = (GroupId::new(known.config().node.group.id), known.generation());
     while known.generation() == before {
         let ((address, number), began) = (known.question()?, Instant::now());
         let answer = asker.answer(&address, group, KnownMembers::ATTEMPT, number);

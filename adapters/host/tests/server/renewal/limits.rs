@@ -1,0 +1,189 @@
+//! Changes of the members at the same time, at the last slot, with old rules, and beside signed reads.
+
+use super::{
+    Client, State, add, adding, ask, change, config, founded, generation, ids, join, prepare,
+    present, remove, request, start,
+};
+use crate::harness::computer::keys;
+use crate::harness::files::{Both, both, hybrid_file, parse_hybrid};
+use crate::harness::{Computer, Elsewhere, Of, World};
+use quorate::client::broadcast::{Kind, Outcome};
+use quorate::group::OPERATOR;
+use quorate::id::{ClientId, Members, NodeId};
+use quorate_host::client::members::{KnownMembers, MemberChange, NewMember};
+use quorate_host::client::signed::Call;
+use quorate_host::config::{ServerConfig, hybrid, settings::Settings};
+use quorate_host::group::hybrid::{Certified, MEMBERS_CHANGED, Rules};
+use quorate_host::server::Builder;
+use quorate_host::service::rules::Policy;
+use quorate_host::wire::frame::{self, value_of};
+use std::time::Duration;
+
+/// Two operators prepare their changes for the same members. The second request arrives while the first change is under way.
+fn at_once(world: &mut World, mut changes: [MemberChange; 2]) -> [Result<(), String>; 2] {
+    let mut known = present(world);
+    let asked = changes.each_mut().map(|it| prepare(world, &mut known, it).unwrap().unwrap());
+    let mut operator = Client::new(world, &known.config().council, OPERATOR, 0);
+    operator.begin(world, &asked[0]);
+    changes[0].hear(known.generation(), &operator.finish(world)).unwrap();
+    operator.begin(world, &asked[1]);
+    for _ in 0..10 {
+        if let Some(answer) = operator.turn(world) {
+            changes[1].hear(known.generation(), &answer).unwrap();
+        }
+        world.pass(10);
+    }
+    changes.map(|it| change(world, it))
+}
+
+#[test]
+fn of_two_changes_at_once_the_second_is_checked_against_the_result_of_the_first() {
+    let mut world = founded();
+    let [fifth, sixth] = at_once(&mut world, [adding(5), adding(6)]);
+    assert_eq!(fifth, Ok(()));
+    let said = sixth.unwrap_err();
+    assert!(said.contains("no quorum"), "{said}");
+
+    start(&mut world, 5, Computer::new(5));
+    world.pass(2_000);
+    let removing = |id| MemberChange::remove(NodeId::new(id));
+    let [second, third] = at_once(&mut world, [removing(2), removing(3)]);
+    assert_eq!(second, Ok(()));
+    assert!(third.unwrap_err().contains("at least four"));
+    assert_eq!(ids(&mut world), [(1, 0), (3, 2), (4, 3), (5, 4)]);
+    assert_eq!(add(&mut world, 1), 1);
+}
+
+/// The founders, and a node with an id of two digits. Clients have the keys with the low numbers.
+fn late(id: u8) -> hybrid::Config {
+    let (port, key) = (7_000 + u16::from(id), keys(id + 100).public());
+    let file = hybrid_file(id, 4).replace(&format!(":700{id}'"), &format!(":{port}'"));
+    parse_hybrid(&format!(
+        "{file}[[member]]\nid = {id}\naddress = '127.0.0.1:{port}'\ncouncil = '127.0.0.1:{}'\nkey = '{key}'\n",
+        port + 100
+    ))
+}
+
+#[test]
+#[ignore = "makes 56 changes of the members"]
+fn the_last_slot_works_and_one_more_node_is_refused() {
+    let (mut world, mut known) = (founded(), KnownMembers::new(config(1)));
+    let mut run = |world: &mut World, mut change: MemberChange| {
+        while request(world, &mut known, &mut change)? {}
+        Ok::<_, String>(())
+    };
+    let of = |id| {
+        let mut settings = Settings::default();
+        settings.keys = Some(keys(id + 100));
+        ServerConfig::Hybrid(Box::new(late(id)), settings)
+    };
+    let adding = |id| MemberChange::add(NewMember::of(&of(id)).unwrap());
+    let last = 5 + Members::MOST as u8;
+    for id in 10..last {
+        run(&mut world, adding(id)).unwrap();
+        run(&mut world, MemberChange::remove(NodeId::new(id.into()))).unwrap();
+    }
+    let (builder, computer) = (Builder::<State, _>::application(of(last)), Computer::new(last));
+    let opened = builder.joining("127.0.0.1:7001").open_on(&computer, world.now());
+    world.add(last, opened.unwrap(), computer);
+    run(&mut world, adding(last)).unwrap();
+    world.pass(3_000);
+    let said = run(&mut world, adding(last + 1)).unwrap_err();
+    assert!(said.contains("has had 32 members"), "{said}");
+    world.crash(4);
+    world.pass(2_000);
+    assert_eq!(add(&mut world, 1), 1);
+}
+
+#[test]
+fn one_member_that_keeps_the_rules_keeps_the_members_until_it_is_started_without_that() {
+    let mut world = World::new(Elsewhere::Refuses);
+    (1..=3).for_each(|id| start(&mut world, id, Computer::new(id)));
+    let (mut keeps, computer) = (Settings::default(), Computer::new(4));
+    keeps.rules = Policy::Keep;
+    let builder =
+        Builder::<State, _>::application(ServerConfig::Hybrid(Box::new(config(4)), keeps));
+    world.add(4, builder.open_on(&computer, world.now()).unwrap(), computer);
+    world.pass(3_000);
+    assert_eq!(add(&mut world, 1), 1);
+    let said = change(&mut world, adding(5)).unwrap_err();
+    assert!(said.contains("has rules 1, and this change needs rules 4"), "{said}");
+
+    let computer = world.crash(4);
+    start(&mut world, 4, computer);
+    join(&mut world, 5);
+    // The new node replays a log that has begun with rules 1, and every quorum needs it.
+    world.crash(3);
+    world.pass(2_000);
+    assert_eq!(add(&mut world, 10), 11);
+}
+
+#[test]
+fn nodes_that_their_owner_restarts_take_a_member_that_their_files_lack() {
+    let mut world = World::running(Of::Hybrid);
+    request(&mut world, &mut KnownMembers::new(config(1)), &mut adding(5)).unwrap();
+    world.pass(1_000);
+    for id in 1..=4 {
+        assert_eq!(world[id].failure(), MEMBERS_CHANGED);
+        let computer = world.crash(id);
+        let builder = Builder::hybrid(config(id), Settings::default(), both()).mergeable();
+        world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
+    }
+    world.pass(3_000);
+    assert_eq!(generation(&mut world, 4), Some(1));
+    assert!(world[world.leader()].server.raft().unwrap().term().epoch() > 0);
+    assert!(!world.attempts_on(7_105).is_empty());
+    let mut known = KnownMembers::new(config(1));
+    while let Some((address, number)) = known.question() {
+        known.hear::<Both>(ask(&mut world, &address, number), Duration::ZERO);
+    }
+    assert_eq!((known.is_confirmed(), known.members(None).len()), (true, 5));
+}
+
+/// The sum that `f + 1` members sign, and how many milliseconds ago they say it was current.
+fn signed_read(world: &mut World) -> (u32, u64) {
+    let council = present(world).config().council.clone();
+    let mut it = Client::new(world, &council, ClientId::new(11), 11);
+    let asked = Certified::<u32>::request(&(), 0).unwrap();
+    assert!(it.caller.ask(world.now(), Kind::StaleRead, &asked, &mut it.calls));
+    loop {
+        match it.calls.pop().expect("the members answer at once") {
+            Call::Send(_, request) => {
+                it.ends
+                    .iter()
+                    .for_each(|end| end.send(frame::Kind::Request, council.group, &*request));
+            }
+            Call::Done(Outcome::Done(done)) => {
+                let read = Certified::<u32>::of(done.at, &done.answer).unwrap();
+                return (
+                    read.answer,
+                    world.now().wall.unwrap().as_millis() - read.at.stamp.millis(),
+                );
+            }
+            other => panic!("{other:?}"),
+        }
+        world.settle();
+        for frame in it.ends.iter().filter_map(|end| end.frame()) {
+            let reply = value_of(&frame, frame::Kind::Reply, council.group).unwrap();
+            it.caller.hear::<Rules<State>>(world.now(), reply, &mut it.calls);
+        }
+    }
+}
+
+#[test]
+fn a_signed_read_is_as_old_as_its_epoch_also_after_a_change_of_the_members() {
+    let mut world = founded();
+    let before = world.millis();
+    assert_eq!(add(&mut world, 1), 1);
+    world.pass(5_000);
+    let (sum, age) = signed_read(&mut world);
+    assert!(sum == 1 && (5_000..=world.millis() - before).contains(&age), "{sum} {age}");
+
+    join(&mut world, 5);
+    let before = world.millis();
+    remove(&mut world, 2).unwrap();
+    // Node 5 must sign too.
+    (3..=4).for_each(|id| drop(world.crash(id)));
+    let (sum, age) = signed_read(&mut world);
+    assert!(sum == 1 && (1_500..=world.millis() - before).contains(&age), "{sum} {age}");
+}
