@@ -70,6 +70,7 @@ fn the_last_slot_works_and_one_more_node_is_refused() {
     let (mut world, mut known) = (founded(), KnownMembers::new(config(1)));
     let mut run = |world: &mut World, mut change: MemberChange| {
         while request(world, &mut known, &mut change)? {}
+        world.pass(1_500);
         Ok::<_, String>(())
     };
     let of = |id| {
