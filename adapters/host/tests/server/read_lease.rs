@@ -361,3 +361,43 @@ fn a_node_whose_clock_stops_during_suspension_refuses_the_setting() {
     let error = files::open((Of::Raft(1), 1), settings(ON.1), &computer, now).unwrap_err();
     assert!(error.to_string().contains("while the computer is suspended"), "{error}");
 }
+
+/// The only voter needs no message to elect itself, so it cannot abstain.
+#[test]
+fn a_leader_that_has_removed_itself_does_not_answer_beside_the_last_voter() {
+    let (mut world, old, [gone, last]) = three(ON);
+    let end = client(&mut world, old);
+    let leave = |id: u8| {
+        let ask = Ask::Leave { node: NodeId::new(id.into()) };
+        end.send(Kind::Request, GROUP, &Request::<(), ()> { number: 1, ask });
+    };
+    let run_until = |world: &mut World, is_done: &dyn Fn(&World) -> bool| {
+        for id in [old, last].into_iter().cycle().take(40_000) {
+            world.turn(id);
+            if is_done(world) {
+                return;
+            }
+            world.jump(u64::from(id == old));
+        }
+        panic!("{:#?}", world[old].log);
+    };
+    leave(gone);
+    world.pass(5_000);
+    leave(old);
+    world.settle();
+    // The transfer of leadership fails, because the successor lacks an entry.
+    world[last].holds = |it| it.contains("/log/");
+    assert!(!world.grants(old, 7, 1));
+    run_until(&mut world, &|it| it[old].server.raft().unwrap().is_transferring());
+    run_until(&mut world, &|it| !it[old].server.raft().unwrap().is_transferring());
+    world[last].release();
+    run_until(&mut world, &|it| {
+        let raft = it[last].server.raft().unwrap();
+        raft.configuration().electorate().len() == 1
+    });
+    world.cut(old, [last]);
+    world.settle();
+    restart(&mut world, last, (20, None));
+    assert!(leads(&world, old));
+    outlive(&mut world, old, [last; 2]);
+}

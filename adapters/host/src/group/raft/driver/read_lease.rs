@@ -10,6 +10,7 @@
 //!    shorter than that, so it never rests on such a message.
 //! 4. A node stores its timeout before it promises it. If it starts with a shorter one, it takes part in no election until the
 //!    stored one has passed.
+//! 5. A leader that has removed itself uses no lease. The only voter that is left would elect itself without a message, despite (4).
 
 use super::{Core, Driver, Io};
 use crate::service::Service;
@@ -160,7 +161,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 // A follower may have applied, and shown, what this node's own disk still lacks.
                 let index = replica.raft().lease_index(now, drift_ppm);
                 let is_current = index.is_some_and(|it| it <= replica.applied().entry.index);
-                if !is_current || now < self.read_lease.doubts_until {
+                let is_voter = replica.raft().configuration().voters().contains(self.book.slot());
+                if !is_current || !is_voter || now < self.read_lease.doubts_until {
                     self.read_lease.missed += 1;
                     return false;
                 }
