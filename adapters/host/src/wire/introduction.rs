@@ -139,6 +139,8 @@ pub struct Standing {
     pub(crate) has_applied: bool,
     /// The term of the first entry in the node's log, or zero if that is unknown.
     pub(crate) first_term: Term,
+    /// A bit for that term, and for each term in the node's log.
+    pub(crate) terms: u64,
 }
 
 #[cfg(test)]

@@ -1,6 +1,10 @@
 //! A first leader whose entries have reached no other founder.
 
+use crate::harness::files::{raft_config, raft_file};
 use crate::harness::{Computer, Elsewhere, Of, World};
+use quorate_host::config::settings::Settings;
+use quorate_host::server::Builder;
+use quorate_host::service::lease;
 
 const KIND: Of = Of::Raft(3);
 
@@ -195,4 +199,98 @@ fn a_first_leader_takes_part_although_a_founder_that_it_has_met_stays_away() {
     world.crash(second);
     rest.retain(|it| *it != second);
     grant_once(&mut world, &[first, rest[0], rest[1]]);
+}
+
+/// Lets only these pairs of nodes reach each other.
+fn link_only(world: &mut World, pairs: &[(u8, u8)]) {
+    world.cuts.clear();
+    for id in 1..=5 {
+        let is_cut = |it: &u8| !pairs.contains(&(id, *it)) && !pairs.contains(&(*it, id));
+        world.cut(id, (1..=5).filter(is_cut));
+    }
+}
+
+#[test]
+fn a_founder_between_two_first_leaders_that_cannot_reach_each_other_stays_with_one() {
+    for pause in [0, 100, 1_000, 5_000] {
+        let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+        let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
+        let rest = Vec::from_iter((1..=3).filter(|it| *it != first));
+        let second = overtake_in_vain(&mut world, KIND, &rest);
+        let between = 6 - first - second;
+        world.pass(pause);
+        link_only(&mut world, &[(first, between), (second, between)]);
+        world.pass(8_000);
+        let changes = world[between].said("so it takes their identity");
+        assert!(changes <= 5, "{changes} changes after {pause} ms");
+        assert!(world[between].server.raft().unwrap().commit().number() > 0);
+        grant_once(&mut world, &[1, 2, 3]);
+    }
+}
+
+/// Lets a founder learn the identity of a first leader that has stepped down, and so sends no entry.
+fn accept_without_entries(world: &mut World, leader: u8, founders: &[u8]) {
+    link_only(world, &[]);
+    world.pass(1_000);
+    link_only(world, &Vec::from_iter(founders.iter().map(|it| (leader, *it))));
+    world.pass(2_000);
+    assert!(
+        founders
+            .iter()
+            .all(|it| world[*it].server.raft().unwrap().log().last().index.number() == 0)
+    );
+}
+
+#[test]
+fn a_founder_that_has_only_the_identity_of_a_lost_first_leader_forms_a_group_with_two_others() {
+    for second_commits in [false, true] {
+        let kind = Of::Raft(5);
+        let mut world = World::of(kind, 1..=5, Elsewhere::Refuses);
+        let first = cut_off_first_leader(&mut world, &[1, 2, 3, 4, 5]);
+        let mut rest = Vec::from_iter((1..=5).filter(|it| *it != first));
+        let lone = rest.pop().unwrap();
+        accept_without_entries(&mut world, first, &[lone]);
+        world.crash(first);
+        link_only(&mut world, &[(rest[0], rest[1]), (rest[0], rest[2]), (rest[1], rest[2])]);
+        let second = overtake_in_vain(&mut world, kind, &rest);
+        rest.retain(|it| *it != second);
+        if second_commits {
+            link_only(&mut world, &[(second, rest[0]), (second, rest[1])]);
+            world.pass(3_000);
+        } else {
+            accept_without_entries(&mut world, second, &rest[..1]);
+        }
+        world.crash(second);
+        grant_once(&mut world, &[lone, rest[0], rest[1]]);
+    }
+}
+
+/// Node 2 votes for node 1, loses its disk, and helps to elect another leader of that term. Node 3 has never met it. With these
+/// computers the two leaders have different identities.
+#[test]
+fn the_follower_of_a_first_leader_stays_out_of_a_group_with_other_entries_of_that_term() {
+    let (kind, mut world) = (Of::Raft(5), World::new(Elsewhere::Refuses));
+    link_only(&mut world, &[(1, 2), (1, 3), (2, 5), (3, 4)]);
+    for id in 1..=5 {
+        let (mut config, computer) = (raft_config(&raft_file(id, 5)), Computer::new(id + 20));
+        config.group.heartbeat_timeout_ms = Some(if id == 1 { 150 } else { 1_000 });
+        let builder = Builder::raft(config, Settings::default(), lease::table());
+        world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
+    }
+    assert_eq!(cut_off_first_leader(&mut world, &[1, 2, 3, 4, 5]), 1);
+    link_only(&mut world, &[(1, 3)]);
+    assert!(!world.grants(1, 7, 1));
+    world.pass(1_000);
+    assert!(world[3].server.raft().unwrap().log().last().index.number() > 1);
+    let computer = world.crash(5);
+    world.start(kind, 5, computer);
+    world.start(kind, 2, Computer::new(9));
+    link_only(&mut world, &[(1, 3), (2, 4), (2, 5), (4, 5)]);
+    world.pass(8_000);
+    let leader = world.leader();
+    assert_eq!(world[leader].server.raft().unwrap().term().number(), 1);
+    world.cuts.clear();
+    world.pass(8_000);
+    assert!(world[3].said("belongs to another group") > 0);
+    assert_eq!(world[3].server.raft().unwrap().commit().number(), 0);
 }

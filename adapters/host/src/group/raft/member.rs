@@ -14,7 +14,7 @@ use crate::wire::frame::{self, Kind};
 use crate::wire::protocol::{Ask, Reply, Request};
 use crate::wire::report::{KeyHashes, Report};
 use quorate::codec::digest;
-use quorate::id::{EntryId, GroupId, Index, NodeId};
+use quorate::id::{EntryId, GroupId, NodeId};
 use quorate::membership::roster::MemberId;
 use quorate::raft::Message;
 use quorate::replica::Output;
@@ -169,7 +169,7 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
             self.host.reconnect(self.driver.book());
         }
         self.driver.take(now, events.drain(..), &mut self.host);
-        self.follow_identity();
+        self.follow_identity(now.mono);
         if let Some(failed) = inbox.failure.take() {
             return Err(failed.into());
         }
@@ -263,7 +263,7 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
     }
 
     /// Tells the record whether the group exists, and introduces this node again if its identity has changed.
-    fn follow_identity(&mut self) {
+    fn follow_identity(&mut self, now: Instant) {
         let raft = self.driver.replica().raft();
         let mut record = self.host.record();
         if raft.log().last() > EntryId::ZERO {
@@ -276,7 +276,7 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
             record.lead();
         }
         record.follow(raft.log().last(), raft.leader().is_some());
-        record.begins_in(raft.log().term_at(Index::new(1)));
+        record.note_terms(now, raft);
         let (has_changed, newer) = (record.take_change(), record.take_newer());
         let asks_others = record.take_change_of_inquiries();
         drop(record);

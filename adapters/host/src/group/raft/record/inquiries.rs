@@ -5,7 +5,7 @@ use super::{Ends, GroupRecord, NoLink, RUNS_WITH_OLDER, is_older, names};
 use crate::wire::address_book::Book;
 use crate::wire::introduction::{Answer, Description, Refusal, Standing};
 use crate::wire::protocol::Welcome;
-use quorate::id::{EntryId, Index, NodeId, Term};
+use quorate::id::{EntryId, Index, NodeId};
 use std::collections::BTreeMap;
 
 impl GroupRecord {
@@ -13,11 +13,6 @@ impl GroupRecord {
     pub(crate) fn follow(&mut self, last: EntryId, has_leader: bool) {
         self.reached = self.reached.max(last.index);
         (self.last, self.has_leader) = (last, has_leader);
-    }
-
-    /// Records the term of the log's first entry, if the log still knows it.
-    pub(crate) fn begins_in(&mut self, term: Option<Term>) {
-        self.first_term = term.unwrap_or(self.first_term);
     }
 
     /// The nodes to ask, with their addresses.

@@ -46,7 +46,7 @@ use crate::wire::address_book::{Book, Entry};
 use crate::wire::introduction::{Answer, Description, Refusal, Run};
 use crate::wire::protocol::{Hello, Welcome};
 use away::Away;
-use quorate::id::{EntryId, Index, Members, NodeId, Slot, Term};
+use quorate::id::{EntryId, Index, Members, NodeId, Slot};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use quorate::time::{Instant, Span};
@@ -103,8 +103,7 @@ pub(crate) struct GroupRecord {
     reached: Index,
     last: EntryId,
     has_leader: bool,
-    /// The term of the log's first entry, or zero if that is unknown.
-    first_term: Term,
+    beginning: overtaken::Beginning,
     /// Whether the [inquiries](Self::inquiries) may have changed, until the event loop takes that.
     asks_others: bool,
     /// What peers say about the end of this node, and whether they have proved to be of its group.
@@ -171,7 +170,7 @@ impl GroupRecord {
             reached: Index::ZERO,
             last: EntryId::ZERO,
             has_leader: false,
-            first_term: Term::ZERO,
+            beginning: overtaken::Beginning::default(),
             asks_others: false,
             ends: BTreeMap::new(),
             logged: BTreeMap::new(),

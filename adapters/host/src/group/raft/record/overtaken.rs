@@ -4,19 +4,62 @@
 //! another identity, for example after a restart. A founder that has applied no entry asks such a node which members it knows. It
 //! takes that node's identity if all of this holds:
 //!
-//! 1. The node has the same founders and is ahead: it has applied an entry, or its log ends in a later term. So two nodes never
-//!    exchange their identities.
-//! 2. The node knows this founder, or one that this founder has met. Otherwise it may be of a foreign group.
+//! 1. The node has the same founders and is ahead: it has applied an entry, or its log ends in a later term, or in the same term and
+//!    its identity is smaller. So two nodes never exchange their identities.
+//! 2. The node knows this founder, or one that this founder has met. Otherwise it may be of a foreign group. A founder that has never
+//!    had an entry asks no more than a new one: that the node knows no other incarnation of it.
 //! 3. No founder that this one has met has another incarnation now. Such a founder has forgotten its votes, so two leaders may have
 //!    written entries of one term. If nobody can tell about a founder, the two logs must have no term in common.
+//! 4. If the logs have a term in common, this founder has met all others, or all that it has met have that identity already. Otherwise
+//!    a founder that it has never met may have elected two leaders of that term.
+//! 5. This founder has kept the identity that it took last for long enough to elect a leader. Otherwise it would go back and forth
+//!    between two first leaders that cannot reach each other. That time doubles with each change.
 
 use super::{GroupRecord, written};
 use crate::wire::address_book::Book;
 use crate::wire::introduction::{Description, Standing};
-use quorate::id::{Index, NodeId};
+use quorate::id::{Index, NodeId, Term};
 use quorate::membership::roster::MemberId;
+use quorate::raft::Raft;
+use quorate::time::{Instant, Span};
+
+/// How often the time doubles for which a founder keeps an identity.
+const DOUBLINGS: u32 = 6;
+
+/// How a node's log begins, and when the node may take another identity.
+#[derive(Default, Debug)]
+pub(super) struct Beginning {
+    /// The term of the log's first entry, or zero if that is unknown.
+    pub(super) first_term: Term,
+    /// A [bit](bit_of) for that term, and for each term in the log.
+    pub(super) terms: u64,
+    last_term: Term,
+    now: Instant,
+    election_timeout: Span,
+    /// How often the node has taken another identity, and until when it keeps the last one.
+    changes: u32,
+    keeps_until: Instant,
+}
+
+/// Terms from 64 on share the last bit.
+fn bit_of(term: Term) -> u64 {
+    term.number().min(64).checked_sub(1).map_or(0, |it| 1 << it)
+}
 
 impl GroupRecord {
+    /// Records the time, and the terms in the node's log.
+    #[inline]
+    pub(crate) fn note_terms(&mut self, now: Instant, raft: &Raft) {
+        let (it, log) = (&mut self.beginning, raft.log());
+        (it.now, it.election_timeout) = (now, raft.config().election_timeout);
+        if it.last_term != log.last().term {
+            it.last_term = log.last().term;
+            it.first_term = log.term_at(Index::new(1)).unwrap_or(it.first_term);
+            let terms = log.runs().iter().map(|run| bit_of(run.term));
+            it.terms = terms.fold(bit_of(it.first_term), |all, bit| all | bit);
+        }
+    }
+
     /// The members in this node's roster, and the other founders that it has met.
     pub(super) fn known_members(&self, book: &Book) -> Vec<MemberId> {
         let known = book.page().members.values().filter_map(|entry| {
@@ -70,9 +113,19 @@ impl GroupRecord {
             let peers = self.kept.peers.iter();
             peers.map(|(node, it)| MemberId { node: *node, incarnation: it.incarnation })
         };
-        let is_ahead = standing.has_applied || standing.last.term > self.last.term;
-        let is_related = known.contains(&self.me.node) || met().any(|it| known.contains(&it));
-        let shares_no_term = standing.first_term > self.last.term;
+        let is_ahead = standing.has_applied
+            || (standing.last.term, self.me.identity) > (self.last.term, by.identity);
+        let (me, is_blank) = (self.me.node, self.reached == Index::ZERO);
+        let is_related = known.contains(&me)
+            || met().any(|it| known.contains(&it))
+            || (is_blank && known.iter().all(|it| it.node != me.node));
+        let shares_no_term = is_blank || standing.first_term > self.last.term;
+        let has_met_all = book.others().all(|(_, it)| self.kept.peers.contains_key(&it.node));
+        let has_gone_over = |id: MemberId| {
+            self.founders_said.get(&id.node).is_some_and(|it| it.identity == by.identity)
+        };
+        let logs_fit =
+            standing.terms & self.beginning.terms == 0 || has_met_all || met().all(has_gone_over);
         let is_the_same = |id: MemberId| {
             let says = self.founders_said.get(&id.node).map(|it| &it.node);
             let now = known.iter().find(|it| it.node == id.node).or(says);
@@ -83,7 +136,12 @@ impl GroupRecord {
             && is_ahead
             && is_related
             && met().all(is_the_same)
+            && logs_fit
+            && self.beginning.now >= self.beginning.keeps_until
         {
+            let it = &mut self.beginning;
+            it.changes = DOUBLINGS.min(it.changes + 1);
+            it.keeps_until = it.now.after(it.election_timeout.times(1 << it.changes));
             (self.me.identity, self.has_changed, self.asks_others) = (Some(theirs), true, true);
             self.keep_identity();
             self.say(&format!(

@@ -198,7 +198,8 @@ impl GroupRecord {
             others: book.others().fold(Members::default(), |all, (slot, _)| all.with(slot)),
             newest: book.others().map(|(slot, it)| (slot, it.since)).max_by_key(|it| it.1),
             has_applied: book.page().as_of > Index::ZERO,
-            first_term: self.first_term,
+            first_term: self.beginning.first_term,
+            terms: self.beginning.terms,
         }
     }
 
