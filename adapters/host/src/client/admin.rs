@@ -1,7 +1,7 @@
 //! Requests to a group about itself (its members, joining, leaving, who leads), without sockets. Asks one node after the
 //! other until one answers. If a node names the leader, asks the leader next.
 
-use super::session::Failure;
+use super::session::{CLOSED, Failure, SILENT};
 use crate::wire::frame;
 use crate::wire::introduction::Description;
 use crate::wire::protocol::{Ask, Member, ReplyBody, Request};
@@ -30,6 +30,8 @@ pub struct AdminRequest {
     pauses: bool,
     /// Whether the group has accepted a request to leave, so that the node is leaving.
     is_leaving: bool,
+    /// Whether a node may have taken the request. `None` unless the request [tells that](Self::telling_doubts).
+    is_in_doubt: Option<bool>,
     outcome: Option<Result<ReplyBody<(), ()>, Failure>>,
     /// The identity of the group, from the first node that told one.
     identity: Option<u64>,
@@ -87,10 +89,16 @@ impl AdminRequest {
             resume,
             pauses,
             is_leaving,
+            is_in_doubt: None,
             outcome,
             identity,
             transfer,
         }
+    }
+
+    /// Lets a change end with [`Failure::Unknown`] if its time is over, and a node may have taken it.
+    pub(super) fn telling_doubts(self) -> Self {
+        Self { is_in_doubt: self.is_change().then_some(false), ..self }
     }
 
     /// What to do next, `elapsed` after the request began.
@@ -151,6 +159,14 @@ impl AdminRequest {
         let after = self.resume.take().unwrap_or(self.place.saturating_add(1));
         let mut next = after % self.nodes.len().max(1);
         let mut is_misfit = false;
+        let may_be_taken = match &said {
+            Ok(body) => matches!(body, ReplyBody::Unknown | ReplyBody::Leaving),
+            Err(Failure::NoAnswer { nodes, .. }) => {
+                nodes.iter().any(|it| [SILENT, CLOSED].contains(&it.1.as_str()))
+            }
+            Err(_) => false,
+        };
+        self.is_in_doubt = self.is_in_doubt.map(|it| it || may_be_taken);
         let why = match said {
             Ok(ReplyBody::NotLeader { leader: Some((id, address)) }) => {
                 self.resume = Some(next);
@@ -224,7 +240,7 @@ impl AdminRequest {
 
     fn too_late(&self) -> Failure {
         let within = self.within;
-        if self.is_leaving {
+        if self.is_leaving || self.is_in_doubt == Some(true) {
             return Failure::Unknown { within };
         }
         let nodes = self.nodes.iter().map(|node| (node.address.clone(), node.why.clone()));

@@ -16,6 +16,7 @@ mod lanes;
 mod links;
 mod members;
 mod older_copies;
+mod procedures;
 mod promises;
 mod queues;
 mod read_lease;

@@ -184,13 +184,14 @@ impl Procedure {
 
     /// The request to Raft that the goal needs.
     fn request(&self, left: Duration) -> Result<Next, Failure> {
-        Ok(Next::Request(Box::new(match &self.goal {
+        let request = match &self.goal {
             Goal::List(_) => admin::members(&self.nodes, left),
             Goal::Transfer(members, to) => admin::transfer(&self.nodes, members, *to, left)?,
             Goal::Join(new) => new.request(&self.nodes, left)?,
             Goal::Leave(node) => admin::leave(&self.nodes, *node, left),
             Goal::Change(..) => return Err(Failure::nonsense()),
-        })))
+        };
+        Ok(Next::Request(Box::new(request.telling_doubts())))
     }
 
     /// Takes the answer to [`Next::Ask`], and how long it has taken.

@@ -107,6 +107,10 @@ pub struct Trouble {
     pub is_lasting: bool,
 }
 
+/// What is said of a node that may have got a request.
+pub(super) const SILENT: &str = "did not answer";
+pub(super) const CLOSED: &str = "closed the connection";
+
 impl fmt::Display for Trouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the node {}", self.text)
@@ -119,7 +123,7 @@ impl Trouble {
     /// The node did not answer in time.
     #[must_use]
     pub fn silence() -> Self {
-        Self::passing("did not answer")
+        Self::passing(SILENT)
     }
 
     /// The connection could not be opened.
@@ -170,7 +174,7 @@ pub fn welcomed(welcome: &Welcome) -> Result<NodeId, Trouble> {
 
 fn describe(error: &frame::Error) -> String {
     match error {
-        frame::Error::Closed => "closed the connection".to_owned(),
+        frame::Error::Closed => CLOSED.to_owned(),
         frame::Error::Io(error) => unreachable_for(error),
         frame::Error::Version { theirs } => {
             format!("speaks version {theirs} and this program version {}", frame::VERSION)
