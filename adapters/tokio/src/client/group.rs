@@ -4,7 +4,7 @@ use crate::client::council;
 use crate::client::critical::CriticalHandle;
 use crate::client::handle::Handle;
 use quorate_host::client::group::{
-    CommandWay, ReadWay, Router, SIGNED_WITHIN, SignedRequest, WITHIN, of_call, response,
+    CommandWay, ReadWay, Router, SIGNED_WITHIN, SignedRequest, WITHIN, crowded, of_call, response,
     unanswered,
 };
 use quorate_host::client::guarantee::{Guarantee, Read};
@@ -145,14 +145,18 @@ impl<A: Application> Group<A> {
 
     async fn sign<T>(&self, request: SignedRequest<T>) -> Result<T, Failure> {
         let (SignedRequest { kind, asked, read }, within) = (request, self.router.signed_timeout());
-        let sending = async {
-            match self.signed.as_ref().ok_or_else(|| self.router.unsigned())? {
-                Signed::Hybrid(it) => it.send(kind, asked, within).await,
-                Signed::Council(it) => it.send(kind, asked, within).await.map_err(unanswered),
+        let ended = match self.signed.as_ref().ok_or_else(|| self.router.unsigned())? {
+            Signed::Hybrid(it) => {
+                // A timeout of the caller includes the wait behind other requests.
+                let longest = self.router.own_timeout().unwrap_or(Duration::MAX);
+                let ended = timeout(longest, it.send(kind, asked, within)).await;
+                ended.unwrap_or(Err(Failure::Unknown { within }))
             }
+            Signed::Council(it) => match it.send_in_turn(kind, asked, within).await {
+                Some(ended) => ended.map_err(unanswered),
+                None => Err(crowded(&self.router.contact().nodes, within, it.limit())),
+            },
         };
-        // A timeout of the caller includes the wait behind other requests.
-        let ended = timeout(self.router.own_timeout().unwrap_or(Duration::MAX), sending).await;
-        read(ended.unwrap_or(Err(Failure::Unknown { within })).map_err(|it| of_call(it, within))?)
+        read(ended.map_err(|it| of_call(it, within))?)
     }
 }

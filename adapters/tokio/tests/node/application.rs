@@ -200,6 +200,15 @@ async fn a_council_orders_commands_of_every_class() {
         group.propose(command).await.unwrap();
     }
     becomes(&group, (4, 2, 0)).await;
+    // The key has three IDs, so five of these wait for one.
+    let visits = [(); 8].map(|()| {
+        let group = group.clone();
+        tokio::spawn(async move { group.propose(Command::Visit(1)).await })
+    });
+    for visit in visits {
+        visit.await.unwrap().unwrap();
+    }
+    becomes(&group, (4, 10, 0)).await;
     for node in nodes {
         node.shutdown().await.unwrap();
     }

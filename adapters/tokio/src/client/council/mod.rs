@@ -46,7 +46,8 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::time::{Instant, timeout};
 use tokio::{runtime, select};
 
 pub use quorate_host::client::NoAnswer;
@@ -64,6 +65,8 @@ pub struct Client<S: Service> {
     requests: Arc<[mpsc::Sender<Request>]>,
     /// The identities that have no request under way.
     free: Free,
+    /// A permit for each identity, for callers that wait for one.
+    turns: Arc<Semaphore>,
     within: Duration,
     /// Why the client's certificate allows no commands, if it does not.
     forbidden: Option<String>,
@@ -80,13 +83,14 @@ struct Request {
     asked: Vec<u8>,
     within: Duration,
     outcome: oneshot::Sender<Ended>,
+    turn: Option<OwnedSemaphorePermit>,
 }
 
 impl<S: Service> Clone for Client<S> {
     fn clone(&self) -> Self {
         let (requests, free) = (Arc::clone(&self.requests), Arc::clone(&self.free));
-        let forbidden = self.forbidden.clone();
-        Self { requests, free, within: self.within, forbidden, service: self.service }
+        let (forbidden, turns) = (self.forbidden.clone(), Arc::clone(&self.turns));
+        Self { requests, free, turns, within: self.within, forbidden, service: self.service }
     }
 }
 
@@ -156,7 +160,8 @@ impl<S: Service> Client<S> {
             requests.extend(std::iter::repeat_n(queue, 1 + others.len()));
         }
         let forbidden = Permit::check_commands(identity, config.group, first).err();
-        Ok(Self { requests: requests.into(), free, within, forbidden, service: PhantomData })
+        let turns = Arc::new(Semaphore::new(requests.len()));
+        Ok(Self { requests: requests.into(), free, turns, within, forbidden, service: PhantomData })
     }
 
     /// The most requests that are under way at the same time.
@@ -204,17 +209,37 @@ impl<S: Service> Client<S> {
             return Err(NoAnswer::Forbidden(why.clone()));
         }
         let asked = asked.to_bytes().ok_or(NoAnswer::TooLong)?;
-        let answer = self.send(kind, asked, self.within).await?;
+        let answer = self.send(kind, asked, self.within, None).await?;
         let answered = Answered::from_bytes(&answer.answer).ok_or(NoAnswer::Unreadable)?;
         Ok((answer.at, answered))
     }
 
+    /// Sends the bytes of a request once an identity is free. The wait counts towards the time. `None` if none became free.
+    pub(super) async fn send_in_turn(
+        &self,
+        kind: Kind,
+        asked: Vec<u8>,
+        within: Duration,
+    ) -> Option<Ended> {
+        let began = Instant::now();
+        let turn = timeout(within, Arc::clone(&self.turns).acquire_owned()).await.ok()?.ok()?;
+        let left = within.checked_sub(began.elapsed())?;
+        Some(self.send(kind, asked, left, Some(turn)).await)
+    }
+
     /// Sends the bytes of a request, which ends `within` this time.
-    pub(super) async fn send(&self, kind: Kind, asked: Vec<u8>, within: Duration) -> Ended {
+    async fn send(
+        &self,
+        kind: Kind,
+        asked: Vec<u8>,
+        within: Duration,
+        turn: Option<OwnedSemaphorePermit>,
+    ) -> Ended {
         let place = lock(&self.free).pop().ok_or(NoAnswer::Busy { limit: self.limit() })?;
         let (outcome, ended) = oneshot::channel();
         // Has room, because the identity is free. Fails only if the runtime has ended, which drops the task.
-        let _ = self.requests[place].try_send(Request { place, kind, asked, within, outcome });
+        let _ =
+            self.requests[place].try_send(Request { place, kind, asked, within, outcome, turn });
         ended.await.unwrap_or(Err(NoAnswer::Unknown { within }))
     }
 }
@@ -234,7 +259,7 @@ async fn run<S: Service>(
         }
         while let Some(request) = next.take().or_else(|| waiting.try_recv().ok()) {
             let nth = request.place - first;
-            outcomes.insert(nth, request.outcome);
+            outcomes.insert(nth, (request.outcome, request.turn));
             sender.within(nth, request.within);
             if let Err(why) = sender.begin(nth, request.kind, &request.asked) {
                 ended.push((nth, Err(why)));
@@ -243,9 +268,10 @@ async fn run<S: Service>(
         ended.extend(sender.perform());
         let are_several = ended.len() > 1;
         for (nth, ended) in ended {
-            let Some(outcome) = outcomes.remove(&nth) else { continue };
+            let Some((outcome, turn)) = outcomes.remove(&nth) else { continue };
             // First, so that the caller can send the next request as soon as it has the outcome.
             lock(&free).push(first + nth);
+            drop(turn);
             let _ = outcome.send(ended);
         }
         if are_several {
