@@ -1,21 +1,22 @@
 //! Notices a build in which signatures are too slow for a group's timeouts.
 
-use super::Keys;
 use crate::logging::tell;
+use ed25519_zebra::SigningKey;
 use std::sync::Once;
 use std::time::{Duration, Instant};
 
-/// With the optimiser a signature takes less than a tenth of this, and without it several times as long.
-const SLOW: Duration = Duration::from_micros(500);
+/// With the optimiser the check of a signature takes a tenth of this, and without it several times as long. Signing slows down far less.
+const SLOW: Duration = Duration::from_millis(1);
 
 /// Warns once in a process if its build lacks the optimiser where signatures need it.
 pub(crate) fn warn_if_slow() {
     static MEASURED: Once = Once::new();
     MEASURED.call_once(|| {
-        let keys = Keys::from_seed(&[1; 32]);
+        let key = SigningKey::from([1; 32]);
+        let (public, signature) = (key.verification_key(), key.sign(b"speed"));
         let measure = |_| {
             let began = Instant::now();
-            std::hint::black_box(keys.sign(b"speed"));
+            std::hint::black_box(public.verify(&signature, b"speed").is_ok());
             began.elapsed()
         };
         // Other programs can slow some of the attempts.
@@ -25,12 +26,13 @@ pub(crate) fn warn_if_slow() {
     });
 }
 
-/// What the log says if a signature takes so long.
+/// What the log says if the check of a signature takes so long.
 fn warning(took: Duration) -> Option<String> {
     (took > SLOW).then(|| {
         format!(
-            "warning: a signature takes {} µs in this build, so requests may time out; build with --release, or add these two \
-             lines to the Cargo.toml of your workspace: `[profile.dev.package.\"*\"]` and `opt-level = 3`",
+            "warning: checking a signature takes {} µs in this build, so requests may time out; build with --release, or add these \
+             lines to the Cargo.toml of your workspace: `[profile.dev.package]`, `curve25519-dalek.opt-level = 3`, \
+             `sha2.opt-level = 3` and `blake3.opt-level = 3`",
             took.as_micros()
         )
     })
@@ -41,12 +43,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slow_build_is_told_the_lines_that_optimise_all_dependencies() {
+    fn a_slow_build_is_told_the_lines_that_optimise_signatures_and_hashes() {
         assert_eq!(warning(SLOW), None);
         let line = warning(Duration::from_millis(3)).unwrap();
         let quoted = Vec::from_iter(line.split('`').skip(1).step_by(2)).join("\n");
         let manifest: toml::Table = toml::from_str(&quoted).unwrap();
-        assert_eq!(manifest["profile"]["dev"]["package"]["*"]["opt-level"].as_integer(), Some(3));
+        let packages = manifest["profile"]["dev"]["package"].as_table().unwrap();
+        assert_eq!(Vec::from_iter(packages.keys()), ["blake3", "curve25519-dalek", "sha2"]);
+        assert!(packages.values().all(|it| it["opt-level"].as_integer() == Some(3)));
         assert!(line.contains("3000 µs"), "{line}");
     }
 }
