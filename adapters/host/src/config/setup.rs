@@ -251,7 +251,15 @@ impl NodeSetup {
     /// # Errors
     /// [`ConfigError`], which says what is wrong and what to do.
     pub fn build(self) -> Result<ServerConfig, ConfigError> {
+        let (id, given) = (self.id, self.settings.keys.as_ref().map(|it| it.public().to_string()));
+        let own = self.group.members.iter().find(|it| *it.id.get_ref() == id);
+        let listed = own.and_then(|it| it.key.clone()).map(Spanned::into_inner);
         let config = self.check()?;
+        if listed.is_some() && given != listed {
+            return Err(ConfigError(format!(
+                "the setup of node {id}: give `keys` the private key whose public key `signing_member` has for this node"
+            )));
+        }
         if let ServerConfig::Raft(config, _) = &config {
             // A file that the process has read for this folder counts no longer.
             Source::none().remember(&config.node);
@@ -406,6 +414,9 @@ mod tests {
             refusal(three().election_timeout(Duration::MAX).node(1, "data")).contains("from 20")
         );
         assert!(refusal(signing(3).node(1, "data")).contains("at least four"));
+        for node in [signing(4).node(1, "data"), signing(4).node(1, "data").keys(key(2))] {
+            assert!(refusal(node).contains("give `keys` the private key"));
+        }
         assert!(
             refusal(signing(4).member(5, "host5:7000").node(1, "data")).contains("needs `council`")
         );

@@ -127,6 +127,10 @@ impl fmt::Display for OpenError {
             Self::Recover(error @ RecoverError::SnapshotMissing { .. }) => {
                 write!(f, "{error}: {}", folder::REPLACE)
             }
+            Self::Recover(error @ RecoverError::Snapshot) => write!(
+                f,
+                "{error}; if the type of the state has changed, start the program that wrote this data folder"
+            ),
             Self::Recover(error) => error.fmt(f),
             Self::NotJoined => f.write_str(
                 "the node is not among the members of its configuration file and has not joined yet; \

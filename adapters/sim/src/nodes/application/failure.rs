@@ -52,8 +52,8 @@ impl Mistake {
                  and for a `Serialize` that is written by hand."
             }
             Self::NotMergeable => {
-                "Let `class` call the command normal. A mergeable command may change only what `merge` takes over, and must keep \
-                 every invariant when several nodes apply it without knowing of each other."
+                "Let `class` call the command normal, or let `merge` take over the field that it changes. A mergeable command may \
+                 change only such fields, and must keep every invariant when several nodes apply it without knowing of each other."
             }
             Self::NotIdempotent => {
                 "Nodes merge a state more than once, so `merge` must not add or append. Take a maximum or a union, or use \
