@@ -265,14 +265,18 @@ fn a_founder_that_has_only_the_identity_of_a_lost_first_leader_forms_a_group_wit
     }
 }
 
-/// Node 2 votes for node 1, loses its disk, and helps to elect another leader of that term. Node 3 has never met it. With these
-/// computers the two leaders have different identities.
+/// Node 2 votes for node 1, loses its disk, and helps to elect another leader of that term. Node 3 has never met it.
 #[test]
 fn the_follower_of_a_first_leader_stays_out_of_a_group_with_other_entries_of_that_term() {
+    // With some of these computers, the founders of both leaders propose the same identity.
+    [0, 20, 30, 40].into_iter().for_each(elect_two_leaders_of_one_term);
+}
+
+fn elect_two_leaders_of_one_term(seed: u8) {
     let (kind, mut world) = (Of::Raft(5), World::new(Elsewhere::Refuses));
     link_only(&mut world, &[(1, 2), (1, 3), (2, 5), (3, 4)]);
     for id in 1..=5 {
-        let (mut config, computer) = (raft_config(&raft_file(id, 5)), Computer::new(id + 20));
+        let (mut config, computer) = (raft_config(&raft_file(id, 5)), Computer::new(id + seed));
         config.group.heartbeat_timeout_ms = Some(if id == 1 { 150 } else { 1_000 });
         let builder = Builder::raft(config, Settings::default(), lease::table());
         world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);

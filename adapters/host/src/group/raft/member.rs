@@ -34,6 +34,10 @@ pub(crate) trait Host: Io {
     fn inquire(&mut self, book: &Book);
     /// Connects anew to all members, because this node has something else to say about itself.
     fn reconnect(&mut self, book: &Book);
+    /// Drops the frames for members that this turn has output. Returns false if they have left already.
+    fn recall(&mut self) -> bool {
+        false
+    }
 }
 
 /// What has happened since the last turn.
@@ -265,6 +269,10 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
     /// Tells the record whether the group exists, and introduces this node again if its identity has changed.
     fn follow_identity(&mut self, now: Instant) {
         let raft = self.driver.replica().raft();
+        // A first leader's entries must not leave on a connection that it has introduced with the founders' proposal.
+        if raft.leads() && !self.host.record().me().is_founded && self.host.recall() {
+            self.host.record().lead_first();
+        }
         let mut record = self.host.record();
         if raft.log().last() > EntryId::ZERO {
             record.log_has_entries(|| {

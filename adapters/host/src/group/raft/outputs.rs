@@ -90,4 +90,9 @@ impl Host for Outputs {
         self.network.push(Output::Disconnect);
         self.members(book);
     }
+
+    fn recall(&mut self) -> bool {
+        self.network.retain(|it| !matches!(it, Output::Send(..)));
+        true
+    }
 }

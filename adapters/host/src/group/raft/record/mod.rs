@@ -4,8 +4,8 @@
 //! **The identity of a group** is a random number. It tells groups apart that have the same number.
 //!
 //! 1. A founder whose log is empty takes the identity of the first member of an existing group that accepts
-//!    it. Until then founders take the smallest of the random numbers that they hear from each other, and with
-//!    the first entry that a founder receives from a leader, that leader's identity.
+//!    it. Until then founders take the smallest of the random numbers that they hear from each other. The first
+//!    leader takes a number of its own, and with its first entry a founder takes that leader's identity.
 //! 2. Two members with different identities belong to one group only if each knows the incarnation of the
 //!    other. Then both take the smaller identity. Otherwise they refuse each other.
 //! 3. A node that has joined takes the identity of the first member that accepts it. A group that version 0.1
@@ -46,6 +46,7 @@ use crate::wire::address_book::{Book, Entry};
 use crate::wire::introduction::{Answer, Description, Refusal, Run};
 use crate::wire::protocol::{Hello, Welcome};
 use away::Away;
+use quorate::codec::digest;
 use quorate::id::{EntryId, Index, Members, NodeId, Slot};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
@@ -290,6 +291,12 @@ impl GroupRecord {
         if !self.answered.contains(&by) && self.answered.len() < Members::MOST {
             self.answered.push(by);
         }
+    }
+
+    /// Gives the group of a first leader an identity that no other first leader has. A founder that has lost its disk can elect two
+    /// leaders of one term, and their logs must never meet.
+    pub(crate) fn lead_first(&mut self) {
+        self.me.identity = self.number.map(|own| digest(&own.to_le_bytes()));
     }
 
     /// Gives the group an identity if it has none: it was founded by a program that knew no identities. Only the
