@@ -3,6 +3,8 @@
 //! The files are those of `quorate-host`. Only what stands here in place of its `RealDisk`, `config`, `Service` and
 //! `store` is written again, without files, sockets and TLS. The test compares the runs of both builds.
 
+#[path = "../../../host/src/legacy/app.rs"]
+pub mod app;
 pub mod disk;
 pub mod service;
 pub mod storage;

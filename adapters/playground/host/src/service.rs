@@ -1,7 +1,5 @@
 //! What a state machine answers.
 
-#[path = "../../../host/src/service/app.rs"]
-pub mod app;
 #[path = "../../../host/src/service/codec.rs"]
 pub mod codec;
 
