@@ -125,7 +125,8 @@ async fn every_state_machine_is_read_at_once_while_other_requests_wait() {
     third.shutdown().await.unwrap();
     let lost = Instant::now();
     first.shutdown().await.unwrap();
-    // The leader has closed the connection, so no node can have received this.
+    // The leader has closed the connection. Once the handle has seen that, it knows that no node has received this.
+    tokio::time::sleep(Duration::from_millis(500)).await;
     let brief = group.within(Duration::from_millis(300));
     assert!(matches!(brief.propose(8).await, Err(Failure::NoAnswer { .. })));
 
