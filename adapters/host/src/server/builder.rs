@@ -138,7 +138,7 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
         }
     }
 
-    /// Says that a hybrid node founds no group. Until it is a member it serves nobody, and asks the node at this address and those in
+    /// Says that a hybrid node founds no group. Until it is a member it serves no client, and asks the node at this address and those in
     /// its configuration whether the operator has added it. From then on this has no effect.
     ///
     /// The configuration lists the node itself, and the founders or the present members. The node trusts their keys, and not the

@@ -36,7 +36,7 @@ pub(crate) enum Record {
     Evidence(Box<Evidence>, String),
     /// How far the group's time is behind this node's civil clock.
     HeldBack(Span),
-    /// For how long after a start the node must vote for nobody, because a leader may read by its lease.
+    /// For how long after a start the node must grant no vote, because a leader may read by its lease.
     Promised(Span),
     /// The generation of the members with this number.
     Generation(u32, Vec<u8>),

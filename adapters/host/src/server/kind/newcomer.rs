@@ -1,4 +1,4 @@
-//! A hybrid node that is no member yet. It serves nobody, and asks the members until one proves that the operator has added it.
+//! A hybrid node that is no member yet. It serves no client, and asks the members until one proves that the operator has added it.
 //!
 //! It tells the operator that it runs, because it counts for the quorum from the moment it is added.
 

@@ -1,7 +1,7 @@
 //! A member passes its signature of a council's last checkpoint on only when it holds the opening of the next epoch.
 //!
 //! With `f + 1` reports an entry is the base of that epoch, so a single correct member may have it. Members of different councils are
-//! not connected, and a member leaves its council only with the signatures of a quorum. So by this rule nobody leaves before enough
+//! not connected, and a member leaves its council only with the signatures of a quorum. So no member leaves before enough
 //! correct members hold the opening, and the [search](crate::group::hybrid::Search) of each other member finds `f + 1` of them.
 
 use super::{Effect, GroupHolder, Host, Member, Packet};

@@ -9,7 +9,7 @@
 //! 2. The node knows this founder, or one that this founder has met. Otherwise it may be of a foreign group. A founder that has never
 //!    had an entry asks no more than a new one: that the node knows no other incarnation of it.
 //! 3. No founder that this one has met has another incarnation now. Such a founder has forgotten its votes, so two leaders may have
-//!    written entries of one term. If nobody can tell about a founder, the two logs must have no term in common.
+//!    written entries of one term. If a founder is silent and the node does not know it, the two logs must have no term in common.
 //! 4. If the logs have a term in common, this founder has met all others, or all that it has met have that identity already. Otherwise
 //!    a founder that it has never met may have elected two leaders of that term.
 //! 5. This founder has kept the identity that it took last for long enough to elect a leader. Otherwise it would go back and forth
