@@ -99,6 +99,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
         effects: &mut Effects<S>,
     ) -> Result<bool, Stopped> {
         let mut inbox = self.0.node.host.sort(events);
-        self.0.turn(now, &mut inbox, effects)
+        let goes_on = self.0.turn(now, &mut inbox, effects);
+        self.0.node.host.release();
+        goes_on
     }
 }

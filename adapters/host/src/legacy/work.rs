@@ -84,6 +84,8 @@ pub(super) struct Out {
     clients: BTreeMap<u64, Put<Vec<u8>>>,
     /// Whether the disk thread has ended.
     disk_is_gone: bool,
+    /// The frames of this turn, until the group exists.
+    held: Option<Vec<(Slot, Arc<[u8]>)>>,
     /// When missing links are next started.
     relink_at: Instant,
 }
@@ -97,7 +99,9 @@ impl Drop for Out {
 
 impl Io for Out {
     fn send(&mut self, to: Slot, frame: &Arc<[u8]>) {
-        if let Some((_, link)) = self.links.get(&to) {
+        if let Some(held) = &mut self.held {
+            held.push((to, Arc::clone(frame)));
+        } else if let Some((_, link)) = self.links.get(&to) {
             link(Arc::clone(frame));
         }
     }
@@ -166,6 +170,10 @@ impl Host for Out {
         self.members(book);
     }
 
+    fn recall(&mut self) {
+        self.held.iter_mut().for_each(Vec::clear);
+    }
+
     fn inquire(&mut self, book: &Book) {
         let wanted = self.wires.house.book.record().inquiries(book);
         let mut open = std::mem::take(&mut self.inquiries);
@@ -180,6 +188,13 @@ impl Host for Out {
 }
 
 impl Out {
+    /// Sends the frames that were held. Call it after each turn.
+    pub(super) fn release(&mut self) {
+        let Some(held) = self.held.take() else { return };
+        held.iter().for_each(|(to, frame)| self.send(*to, frame));
+        self.held = (!self.wires.house.book.record().me().is_founded).then(Vec::new);
+    }
+
     /// Takes the events that are about channels, and returns the others.
     pub(super) fn sort<S: Service>(
         &mut self,
@@ -213,7 +228,9 @@ impl<S: Service, M: Core<S>> Work<S, M> {
     pub fn new(driver: Driver<S, M>, wires: Wires) -> Self {
         let (links, inquiries, clients) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let (lacks_links, disk_is_gone, relink_at) = (false, false, Instant::ORIGIN);
-        let out = Out { wires, links, inquiries, lacks_links, clients, disk_is_gone, relink_at };
+        let held = (!wires.house.book.record().me().is_founded).then(Vec::new);
+        let out =
+            Out { wires, links, inquiries, lacks_links, clients, disk_is_gone, held, relink_at };
         Self(Member::new(out.wires.house.group, driver, out))
     }
 
@@ -231,7 +248,9 @@ impl<S: Service, M: Core<S>> Work<S, M> {
 
     /// Lets the machine take a step of its own, and performs its outputs.
     pub fn step_core<T>(&mut self, step: impl FnOnce(&mut M, &mut Vec<Output>) -> T) -> T {
-        self.0.step_core(step)
+        let result = self.0.step_core(step);
+        self.0.host.release();
+        result
     }
 
     /// When to call [`turn`](Self::turn) even if nothing happens.
@@ -253,6 +272,7 @@ impl<S: Service, M: Core<S>> Work<S, M> {
         let mut inbox = self.0.host.sort(happened);
         let goes_on = self.0.turn(now, &mut inbox)?;
         let Member { host, driver, .. } = &mut self.0;
+        host.release();
         if goes_on && host.lacks_links && now.mono >= host.relink_at {
             host.relink_at = now.mono.after(RELINK);
             host.members(driver.book());
@@ -266,7 +286,7 @@ mod tests {
     use super::*;
     use crate::config::Config;
     use crate::storage::store;
-    use crate::wire::protocol::MemberMessage;
+    use crate::wire::protocol::{MemberMessage, Welcome};
     use quorate::id::Incarnation;
     use quorate::id::{GroupId, Slot, Term};
     use quorate::membership::roster::MemberId;
@@ -274,6 +294,7 @@ mod tests {
     use quorate::replica::Header;
     use quorate::time::Wall;
     use std::sync::atomic::{AtomicUsize, Ordering};
+    use std::sync::mpsc::channel;
 
     const CONFIG: &str = "[node]\nid = 1\nlisten = \"127.0.0.1:1\"\ndata = \"data\"\n\
         [[member]]\nid = 1\naddress = \"127.0.0.1:1\"\n[[member]]\nid = 2\naddress = \"127.0.0.1:2\"\n";
@@ -300,6 +321,48 @@ mod tests {
             calls.load(Ordering::Relaxed)
         });
         assert_eq!(made, [2, 2, 3, 3, 3, 3]);
+    }
+
+    #[test]
+    fn a_first_leader_sends_no_entry_on_a_link_that_has_the_proposed_identity() {
+        let folder = tempfile::tempdir().unwrap();
+        let config = Config::parse("test", CONFIG, folder.path()).unwrap();
+        let (replica, mut store) =
+            store::open(&config, crate::service::lease::table(), at(1)).unwrap();
+        let book = store.book().clone();
+        let house = ServerContext::of_node(&config, &replica, book.clone());
+        let proposed = house.book.record().me().identity;
+        let ((task, tasks), (frame, frames), context) = (channel(), channel(), house.clone());
+        let link = move |ends: Ends| {
+            context.welcomed(&ends, &Welcome::Here { node: ends.to }).unwrap();
+            let (identity, frame) = (context.book.record().me().identity, frame.clone());
+            Some(Box::new(move |it: Arc<[u8]>| frame.send((identity, it)).is_ok()) as Link)
+        };
+        let tasks_to = Box::new(move |it| task.send(it).is_ok());
+        let wires = Wires { tasks: tasks_to, link: Box::new(link), house };
+        let mut work = Work::new(Driver::new(&config, replica, book), wires);
+        let (mut events, mut appends) = (Vec::new(), Vec::new());
+        for millis in (10..3_000).step_by(10) {
+            work.turn(at(millis), events.drain(..)).unwrap();
+            let done = store.perform(tasks.try_iter()).unwrap();
+            events.extend(done.into_iter().map(|it| Event::of_disk(Ok(it))));
+            for (identity, frame) in frames.try_iter() {
+                let mut it = MemberMessage::of_frame(&frame, GroupId::new(1)).unwrap();
+                it.header.message = match it.header.message {
+                    Message::PreVote { term: proposed, .. } => {
+                        Message::PreVoteReply { term: Term::ZERO, proposed, granted: true }
+                    }
+                    Message::Vote { term, .. } => Message::VoteReply { term, granted: true },
+                    Message::Append { .. } => {
+                        appends.push(identity);
+                        continue;
+                    }
+                    _ => continue,
+                };
+                events.push(Event::Driver(driver::Event::Member(Slot::new(1), it)));
+            }
+        }
+        assert!(!appends.is_empty() && !appends.contains(&proposed), "{appends:?}");
     }
 
     fn at(millis: u64) -> Now {

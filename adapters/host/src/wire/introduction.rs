@@ -8,6 +8,7 @@
 #[doc(hidden)]
 pub use crate::legacy::exports::introduction::*;
 
+use super::first_terms::FirstTerms;
 use super::protocol::{Hello, Welcome};
 use quorate::id::{EntryId, Incarnation, Index, Members, NodeId, Slot, Term};
 use quorate::membership::Address;
@@ -114,7 +115,7 @@ pub enum Refusal {
     /// The other node has introduced itself as no member, to learn how the group stands, and which members this node knows. No other
     /// node gets this answer.
     #[doc(hidden)]
-    OnlyAsked(Standing, Vec<MemberId>),
+    OnlyAsked(Box<Standing>, Vec<MemberId>),
 }
 
 /// How a node's group stands, for the decisions which of two groups goes on, and when a copy may vote.
@@ -137,10 +138,7 @@ pub struct Standing {
     pub(crate) newest: Option<(Slot, Index)>,
     /// Whether the node has applied an entry.
     pub(crate) has_applied: bool,
-    /// The term of the first entry in the node's log, or zero if that is unknown.
-    pub(crate) first_term: Term,
-    /// A bit for that term, and for each term in the node's log.
-    pub(crate) terms: u64,
+    pub(crate) first_terms: FirstTerms,
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 pub mod address_book;
 pub mod degraded;
 pub mod diagnostics;
+pub(crate) mod first_terms;
 pub mod frame;
 pub(crate) mod generation;
 pub mod inbox;

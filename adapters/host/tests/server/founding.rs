@@ -272,8 +272,9 @@ fn the_follower_of_a_first_leader_stays_out_of_a_group_with_other_entries_of_tha
     [0, 20, 30, 40].into_iter().for_each(elect_two_leaders_of_one_term);
 }
 
-fn elect_two_leaders_of_one_term(seed: u8) {
-    let (kind, mut world) = (Of::Raft(5), World::new(Elsewhere::Refuses));
+/// Five founders, of which nodes 2 and 3 have elected node 1. They have not met each other, and no entry has left node 1.
+fn elected_over_few_links(seed: u8) -> World {
+    let mut world = World::new(Elsewhere::Refuses);
     link_only(&mut world, &[(1, 2), (1, 3), (2, 5), (3, 4)]);
     for id in 1..=5 {
         let (mut config, computer) = (raft_config(&raft_file(id, 5)), Computer::new(id + seed));
@@ -282,6 +283,11 @@ fn elect_two_leaders_of_one_term(seed: u8) {
         world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
     }
     assert_eq!(cut_off_first_leader(&mut world, &[1, 2, 3, 4, 5]), 1);
+    world
+}
+
+fn elect_two_leaders_of_one_term(seed: u8) {
+    let (kind, mut world) = (Of::Raft(5), elected_over_few_links(seed));
     link_only(&mut world, &[(1, 3)]);
     assert!(!world.grants(1, 7, 1));
     world.pass(1_000);
@@ -297,4 +303,35 @@ fn elect_two_leaders_of_one_term(seed: u8) {
     world.pass(8_000);
     assert!(world[3].said("belongs to another group") > 0);
     assert_eq!(world[3].server.raft().unwrap().commit().number(), 0);
+}
+
+/// Node 1 leads first, and its entry reaches only node 2. Node 1 then goes over to the identity of the other three, leads them, and is
+/// lost. Node 2 has not met all of these three, and one of them stays away.
+#[test]
+fn the_follower_of_a_first_leader_takes_part_in_a_group_that_has_the_entries_of_that_leader() {
+    let (kind, mut world) = (Of::Raft(5), elected_over_few_links(0));
+    link_only(&mut world, &[(1, 2)]);
+    assert!(!world.grants(1, 7, 1));
+    world.pass(1_000);
+    assert!(world[2].server.raft().unwrap().log().last().index.number() > 0);
+
+    link_only(&mut world, &[(3, 4), (3, 5), (4, 5)]);
+    let second = overtake_in_vain(&mut world, kind, &[3, 4, 5]);
+    world.pass(1_000);
+    link_only(&mut world, &[(1, second)]);
+    world.pass(2_000);
+    assert_eq!(world[1].said("so it takes their identity"), 1);
+    world.crash(second);
+
+    let rest = Vec::from_iter((3..=5).filter(|it| *it != second));
+    link_only(&mut world, &[(1, rest[0]), (1, rest[1])]);
+    world.pass(5_000);
+    assert!(world.grants(1, 8, 9));
+    world.pass(200);
+    world.crash(1);
+    world.cuts.clear();
+    world.pass(8_000);
+    assert_eq!(world[2].said("so it takes their identity"), 1, "{:#?}", world[2].log);
+    let leader = world.leader();
+    assert!(world.grants(leader, 6, 2) && !world.grants(leader, 8, 3));
 }

@@ -34,10 +34,8 @@ pub(crate) trait Host: Io {
     fn inquire(&mut self, book: &Book);
     /// Connects anew to all members, because this node has something else to say about itself.
     fn reconnect(&mut self, book: &Book);
-    /// Drops the frames for members that this turn has output. Returns false if they have left already.
-    fn recall(&mut self) -> bool {
-        false
-    }
+    /// Drops the frames for members that this turn has output. Until the group exists, a host sends them only after the turn.
+    fn recall(&mut self);
 }
 
 /// What has happened since the last turn.
@@ -270,7 +268,8 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
     fn follow_identity(&mut self, now: Instant) {
         let raft = self.driver.replica().raft();
         // A first leader's entries must not leave on a connection that it has introduced with the founders' proposal.
-        if raft.leads() && !self.host.record().me().is_founded && self.host.recall() {
+        if raft.leads() && !self.host.record().me().is_founded {
+            self.host.recall();
             self.host.record().lead_first();
         }
         let mut record = self.host.record();
@@ -284,7 +283,7 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
             record.lead();
         }
         record.follow(raft.log().last(), raft.leader().is_some());
-        record.note_terms(now, raft);
+        record.note_terms(now, self.driver.replica());
         let (has_changed, newer) = (record.take_change(), record.take_newer());
         let asks_others = record.take_change_of_inquiries();
         drop(record);

@@ -91,8 +91,7 @@ impl Host for Outputs {
         self.members(book);
     }
 
-    fn recall(&mut self) -> bool {
+    fn recall(&mut self) {
         self.network.retain(|it| !matches!(it, Output::Send(..)));
-        true
     }
 }

@@ -35,7 +35,7 @@ impl GroupRecord {
             self.log(node, format!("node {node} is refused: it {RUNS_WITH_OLDER}"));
             return Refusal::Outdated;
         }
-        Refusal::OnlyAsked(self.standing(book), self.known_members(book))
+        Refusal::OnlyAsked(Box::new(self.standing(book)), self.known_members(book))
     }
 
     /// What the answer to an inquiry means. The connection is of no further use.
@@ -46,7 +46,7 @@ impl GroupRecord {
                 if peer.node.node == ends.to {
                     self.follow_founders(book, (peer, standing), known);
                 }
-                Some(*standing)
+                Some(**standing)
             }
             _ => None,
         };

@@ -8,19 +8,21 @@
 //!    its identity is smaller. So two nodes never exchange their identities.
 //! 2. The node knows this founder, or one that this founder has met. Otherwise it may be of a foreign group. A founder that has never
 //!    had an entry asks no more than a new one: that the node knows no other incarnation of it.
-//! 3. No founder that this one has met has another incarnation now. Such a founder has forgotten its votes, so two leaders may have
-//!    written entries of one term. If a founder is silent and the node does not know it, the two logs must have no term in common.
-//! 4. If the logs have a term in common, this founder has met all others, or all that it has met have that identity already. Otherwise
-//!    a founder that it has never met may have elected two leaders of that term.
+//! 3. No founder that this one has met has another incarnation now. Such a founder has forgotten its votes.
+//! 4. One leader has written each term that both logs have ([`FirstTerms`]). If the node cannot tell that any more, no founder may
+//!    have voted twice: all that this founder has met are known to be the same still, and either it has met all others, or all
+//!    that it has met have that identity already.
 //! 5. This founder has kept the identity that it took last for long enough to elect a leader. Otherwise it would go back and forth
 //!    between two first leaders that cannot reach each other. That time doubles with each change.
 
 use super::{GroupRecord, written};
 use crate::wire::address_book::Book;
+use crate::wire::first_terms::{FirstTerms, Fit};
 use crate::wire::introduction::{Description, Standing};
+use quorate::StateMachine;
 use quorate::id::{Index, NodeId, Term};
 use quorate::membership::roster::MemberId;
-use quorate::raft::Raft;
+use quorate::replica::Replica;
 use quorate::time::{Instant, Span};
 
 /// How often the time doubles for which a founder keeps an identity.
@@ -29,10 +31,7 @@ const DOUBLINGS: u32 = 6;
 /// How a node's log begins, and when the node may take another identity.
 #[derive(Default, Debug)]
 pub(super) struct Beginning {
-    /// The term of the log's first entry, or zero if that is unknown.
-    pub(super) first_term: Term,
-    /// A [bit](bit_of) for that term, and for each term in the log.
-    pub(super) terms: u64,
+    pub(super) terms: FirstTerms,
     last_term: Term,
     now: Instant,
     election_timeout: Span,
@@ -41,23 +40,22 @@ pub(super) struct Beginning {
     keeps_until: Instant,
 }
 
-/// Terms from 64 on share the last bit.
-fn bit_of(term: Term) -> u64 {
-    term.number().min(64).checked_sub(1).map_or(0, |it| 1 << it)
-}
-
 impl GroupRecord {
     /// Records the time, and the terms in the node's log.
     #[inline]
-    pub(crate) fn note_terms(&mut self, now: Instant, raft: &Raft) {
-        let (it, log) = (&mut self.beginning, raft.log());
-        (it.now, it.election_timeout) = (now, raft.config().election_timeout);
-        if it.last_term != log.last().term {
-            it.last_term = log.last().term;
-            it.first_term = log.term_at(Index::new(1)).unwrap_or(it.first_term);
-            let terms = log.runs().iter().map(|run| bit_of(run.term));
-            it.terms = terms.fold(bit_of(it.first_term), |all, bit| all | bit);
+    pub(crate) fn note_terms<S: StateMachine>(&mut self, now: Instant, replica: &Replica<S>) {
+        let (it, log) = (&mut self.beginning, replica.raft().log());
+        (it.now, it.election_timeout) = (now, replica.raft().config().election_timeout);
+        it.terms.applied = replica.applied().entry.index;
+        if it.last_term == log.last().term {
+            return;
         }
+        it.last_term = log.last().term;
+        if log.start().index > Index::ZERO {
+            return it.terms.close();
+        }
+        let stamp = |at| replica.entries(at, at).next().map(|it| it.stamp).unwrap_or_default();
+        it.terms.list(log.runs().iter().map(|run| (run.term, stamp(run.first))));
     }
 
     /// The members in this node's roster, and the other founders that it has met.
@@ -119,23 +117,28 @@ impl GroupRecord {
         let is_related = known.contains(&me)
             || met().any(|it| known.contains(&it))
             || (is_blank && known.iter().all(|it| it.node != me.node));
-        let shares_no_term = is_blank || standing.first_term > self.last.term;
         let has_met_all = book.others().all(|(_, it)| self.kept.peers.contains_key(&it.node));
         let has_gone_over = |id: MemberId| {
             self.founders_said.get(&id.node).is_some_and(|it| it.identity == by.identity)
         };
-        let logs_fit =
-            standing.terms & self.beginning.terms == 0 || has_met_all || met().all(has_gone_over);
+        // `None` for a founder that is silent, and that the node does not know.
         let is_the_same = |id: MemberId| {
             let says = self.founders_said.get(&id.node).map(|it| &it.node);
-            let now = known.iter().find(|it| it.node == id.node).or(says);
-            now.map_or(shares_no_term, |it| *it == id)
+            known.iter().find(|it| it.node == id.node).or(says).map(|it| *it == id)
+        };
+        let logs_fit = match self.beginning.terms.fit(self.last.index, &standing.first_terms) {
+            Fit::Fits => true,
+            Fit::Unknown => {
+                met().all(|it| is_the_same(it).is_some())
+                    && (has_met_all || met().all(has_gone_over))
+            }
+            Fit::Conflicts => false,
         };
         if self.may_be_overtaken(book)
             && self.has_other_identity(by)
             && is_ahead
             && is_related
-            && met().all(is_the_same)
+            && met().all(|it| is_the_same(it) != Some(false))
             && logs_fit
             && self.beginning.now >= self.beginning.keeps_until
         {

@@ -198,8 +198,7 @@ impl GroupRecord {
             others: book.others().fold(Members::default(), |all, (slot, _)| all.with(slot)),
             newest: book.others().map(|(slot, it)| (slot, it.since)).max_by_key(|it| it.1),
             has_applied: book.page().as_of > Index::ZERO,
-            first_term: self.beginning.first_term,
-            terms: self.beginning.terms,
+            first_terms: self.beginning.terms,
         }
     }
 
