@@ -54,8 +54,8 @@ struct Pending {
     numbered_at: Option<Instant>,
     /// The signed request, and the name in its answers.
     signed: Option<(Arc<Request>, Digest)>,
-    /// The name that it had under the same number in the council before.
-    former_name: Option<Digest>,
+    /// The names that it had under the same number in earlier councils, one for each change of the members.
+    former_names: Vec<Digest>,
     refusals: BTreeMap<Slot, Refusal>,
     /// How often it was sent with a new number.
     attempts: u32,
@@ -205,9 +205,11 @@ impl Caller {
         let Some(pending) = &mut self.pending else { return Ok(()) };
         pending.refusals.clear();
         if let Some((signed, name)) = pending.signed.take() {
+            let mut names = std::mem::take(&mut pending.former_names);
+            names.push(name);
             self.number = signed.sequence.saturating_sub(1);
             self.send_anew(now, out);
-            self.pending.iter_mut().for_each(|it| it.former_name = Some(name));
+            self.pending.iter_mut().for_each(|it| it.former_names.clone_from(&names));
         }
         Ok(())
     }
@@ -250,7 +252,7 @@ impl Caller {
             give_up_at: now.mono.after(self.group.give_up),
             numbered_at: (!is_known).then(|| now.mono.after(self.group.resend.divided(4))),
             signed: None,
-            former_name: None,
+            former_names: Vec::new(),
             refusals: BTreeMap::new(),
             attempts: 0,
             hurried_at: now.mono,
@@ -344,7 +346,7 @@ impl Caller {
             }
             return None;
         };
-        let (sequence, name, former_name) = (signed.sequence, *name, pending.former_name);
+        let (sequence, name) = (signed.sequence, *name);
         if reply.sequence != sequence {
             if reply.sequence > sequence && !reply.is_stale {
                 self.hurry(now, out);
@@ -360,7 +362,9 @@ impl Caller {
             let split =
                 postcard::take_from_bytes::<Answered<S::Response, S::Answer>>(&reply.result);
             let (_, rest) = split.ok()?;
-            if rest.is_empty() || [name].iter().chain(&former_name).any(|it| rest == it.bytes()) {
+            if rest.is_empty()
+                || [name].iter().chain(&pending.former_names).any(|it| rest == it.bytes())
+            {
                 return Some(reply.result.len().saturating_sub(rest.len()));
             }
             self.hurry(now, out);
@@ -447,7 +451,8 @@ impl Caller {
     /// Sends the request with the next number.
     fn send_anew(&mut self, now: Now, out: &mut Vec<Call>) {
         let Some(pending) = &mut self.pending else { return };
-        (pending.numbered_at, pending.signed, pending.former_name) = (None, None, None);
+        (pending.numbered_at, pending.signed) = (None, None);
+        pending.former_names.clear();
         pending.refusals.clear();
         let (kind, give_up) = (pending.kind, pending.give_up_at.since(now.mono));
         let (members, resend) = (self.group.members, self.group.resend);

@@ -382,6 +382,30 @@ fn a_command_that_is_ordered_behind_a_change_is_answered_by_the_next_members_and
 }
 
 #[test]
+fn a_command_whose_answers_are_lost_during_two_changes_is_answered_and_applied_once() {
+    for follows_each in [false, true] {
+        let mut world = founded();
+        let mut client = Client::new(&mut world, &config(1).council, ClientId::new(11), 11);
+        client.begin(&world, &addition(1));
+        // First it asks for its number. It never reads the answers to the command.
+        for _ in 0..2 {
+            assert_eq!(client.turn(&world), None);
+            world.settle();
+        }
+        world.pass(1_000);
+        join(&mut world, 5);
+        if follows_each {
+            client.follow(&mut world);
+            client.calls.clear();
+        }
+        remove(&mut world, 2).unwrap();
+        client.follow(&mut world);
+        assert_eq!(sum_in(&client.finish(&mut world)), 1);
+        assert_eq!(add(&mut world, 10), 11);
+    }
+}
+
+#[test]
 fn a_client_that_has_missed_a_change_and_the_numbers_of_another_program_is_answered() {
     let mut world = founded();
     let mut idle = Client::new(&mut world, &config(1).council, ClientId::new(11), 11);

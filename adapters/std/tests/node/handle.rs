@@ -203,8 +203,8 @@ fn a_fifth_node_joins_a_hybrid_group_and_a_founder_leaves_under_load() {
     let load = [(); 2].map(|()| {
         let (shop, is_over) = (shop.clone(), Arc::clone(&is_over));
         let runs = move |_: &_| !is_over.load(Ordering::Relaxed);
-        let deliver = move |_| shop.propose(Deliver(tea(), 1));
-        thread::spawn(move || Vec::from_iter((0_u64..).take_while(runs).map(deliver)))
+        let deliver = move |_| i64::from(shop.propose(Deliver(tea(), 1)).unwrap());
+        thread::spawn(move || (0_u64..).take_while(runs).map(deliver).sum::<i64>())
     });
     shop.add_member(new).unwrap();
     has_members(&shop, &[1, 2, 3, 4, 5]);
@@ -212,12 +212,7 @@ fn a_fifth_node_joins_a_hybrid_group_and_a_founder_leaves_under_load() {
     nodes.remove(&2).unwrap()();
     has_members(&shop, &[1, 3, 4, 5]);
     is_over.store(true, Ordering::Relaxed);
-    let outcomes = load.map(|it| it.join().unwrap()).concat();
-    // Each thread may have one command under way during both changes, whose answer the third council does not know.
-    let unknown = outcomes.iter().filter(|it| matches!(it, Err(Failure::Unknown { .. }))).count();
-    let (answered, delivered) = (outcomes.iter().flatten().count(), state(&shop).0);
-    assert!(unknown <= 2 && answered + unknown == outcomes.len(), "{outcomes:?}");
-    assert!((answered..=outcomes.len()).contains(&(delivered as usize)), "{delivered}");
+    let delivered: i64 = load.map(|it| it.join().unwrap()).iter().sum();
 
     // Every quorum needs the fifth node now.
     nodes.remove(&3).unwrap()();

@@ -133,19 +133,10 @@ async fn a_fifth_node_joins_a_hybrid_group_with_tls_and_a_founder_leaves_under_l
 
     let is_over = AtomicBool::new(false);
     let load = async {
-        let (mut count, mut is_first_loss) = (0, true);
+        let mut count = 0;
         while !is_over.load(Ordering::Relaxed) {
             count += 1;
-            let outcome = group.propose(true).await;
-            // One command may be under way during both changes. The third council does not know its answer.
-            if matches!(outcome, Err(Failure::Unknown { .. })) && std::mem::take(&mut is_first_loss)
-            {
-                let found = group.read((), Guarantee::Linearizable).await.unwrap().answer;
-                assert!(found == count || found == count - 1, "{found} of {count}");
-                count = found;
-            } else {
-                assert_eq!(outcome, Ok(count));
-            }
+            assert_eq!(group.propose(true).await, Ok(count));
         }
         count
     };

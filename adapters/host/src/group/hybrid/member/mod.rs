@@ -29,6 +29,7 @@ use quorate::time::{Instant, Now, Span};
 use quorate::{Event, pbft};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::sync::Arc;
 
 /// A packet between members. The sender is known by its connection.
@@ -101,6 +102,15 @@ pub(crate) struct Accepted {
 /// Such commands, by their client and their position in the council.
 pub(crate) type AllAccepted = BTreeMap<(ClientId, Index), Accepted>;
 
+/// Adds a command, and drops the oldest one of its client if that has too many.
+fn keep(all: &mut AllAccepted, (client, index): (ClientId, Index), accepted: Accepted) {
+    all.insert((client, index), accepted);
+    let own = (client, Index::ZERO)..=(client, Index::new(u64::MAX));
+    if let Some((&oldest, _)) = all.range(own).nth_back(ACCEPTED) {
+        all.remove(&oldest);
+    }
+}
+
 /// A member, without its sockets and threads.
 pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     me: Slot,
@@ -109,7 +119,9 @@ pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     pub(crate) council: council::Member<Rules<S>>,
     pub(crate) node: raft::Member<S, M, H>,
     accepted: AllAccepted,
-    /// Those that the council before has accepted. They are answered when their clients ask this one.
+    /// The last one of each client that was answered. That answer may be lost when the members change.
+    answered: BTreeMap<ClientId, (Index, Accepted)>,
+    /// Those that earlier councils have accepted. They are answered when their clients ask this one.
     inherited: AllAccepted,
     /// The last position of the council that the group knows.
     followed: Option<Index>,
@@ -140,6 +152,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             council,
             node,
             accepted: BTreeMap::new(),
+            answered: BTreeMap::new(),
             inherited: BTreeMap::new(),
             followed: None,
             segments: Pauses::new(BETWEEN_SEGMENTS),
@@ -157,9 +170,14 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         Self { inherited, ..self }
     }
 
-    /// The commands that a council which has ended has accepted, and that take effect only with the next members.
+    /// The commands whose clients may ask the next council for their responses.
     pub(crate) fn take_accepted(&mut self) -> AllAccepted {
-        std::mem::take(&mut self.accepted)
+        let (mut all, answered) = (take(&mut self.inherited), take(&mut self.answered));
+        let answered = answered.into_iter().map(|(client, (index, it))| ((client, index), it));
+        for (place, it) in answered.chain(take(&mut self.accepted)) {
+            keep(&mut all, place, it);
+        }
+        all
     }
 
     /// The group.
@@ -510,12 +528,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             postcard::take_from_bytes::<Answered<Decided<S::Response>, Epoch>>(&reply.result);
         match decoded {
             Ok((Answered::Done(Decided::Said(Answer::Accepted)), name)) if !reply.is_stale => {
-                let (client, name) = (reply.client, name.to_vec());
-                self.accepted.insert((client, reply.entry.index), Accepted { reply, name });
-                let own = (client, Index::ZERO)..=(client, Index::new(u64::MAX));
-                if let Some((&oldest, _)) = self.accepted.range(own).nth_back(ACCEPTED) {
-                    self.accepted.remove(&oldest);
-                }
+                let (place, name) = ((reply.client, reply.entry.index), name.to_vec());
+                keep(&mut self.accepted, place, Accepted { reply, name });
                 None
             }
             _ => Some(Effect::Reply(reply)),
@@ -541,6 +555,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
                         signer.reply(*client, reply.sequence, at, &bytes, false)
                     });
                     effects.extend(signed.map(Arc::new).map(Effect::Reply));
+                    self.answered.insert(*client, (*index, accepted.clone()));
                     false
                 }
                 // Many later commands of this client have taken effect since, so the response is lost.
