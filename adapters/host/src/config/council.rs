@@ -65,55 +65,55 @@ pub struct Client {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct File {
-    node: Node,
+pub(super) struct File {
+    pub(super) node: Node,
     #[serde(default)]
-    group: Group,
-    member: Vec<Spanned<MemberTable>>,
+    pub(super) group: Group,
+    pub(super) member: Vec<Spanned<MemberTable>>,
     #[serde(default)]
-    client: Vec<Spanned<ClientTable>>,
+    pub(super) client: Vec<Spanned<ClientTable>>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Node {
+pub(super) struct Node {
     #[serde(deserialize_with = "values::placed")]
-    slot: Spanned<u8>,
-    listen: String,
-    data: Spanned<PathBuf>,
+    pub(super) slot: Spanned<u8>,
+    pub(super) listen: String,
+    pub(super) data: Spanned<PathBuf>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct MemberTable {
+pub(super) struct MemberTable {
     #[serde(deserialize_with = "values::number")]
-    slot: u8,
-    address: Spanned<String>,
-    key: String,
+    pub(super) slot: u8,
+    pub(super) address: Spanned<String>,
+    pub(super) key: String,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct ClientTable {
+pub(super) struct ClientTable {
     #[serde(deserialize_with = "values::number")]
-    id: u64,
-    key: String,
+    pub(super) id: u64,
+    pub(super) key: String,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, default)]
-struct Group {
+pub(super) struct Group {
     #[serde(deserialize_with = "values::number")]
-    id: u64,
+    pub(super) id: u64,
     #[serde(deserialize_with = "values::number")]
-    request_timeout_ms: u64,
+    pub(super) request_timeout_ms: u64,
     /// The default is 60 times the request timeout. Zero means without end.
     #[serde(deserialize_with = "values::optional")]
-    primary_turn_ms: Option<Spanned<u64>>,
+    pub(super) primary_turn_ms: Option<Spanned<u64>>,
     #[serde(deserialize_with = "values::number")]
-    depth: u32,
+    pub(super) depth: u32,
     #[serde(deserialize_with = "values::number")]
-    window: u32,
+    pub(super) window: u32,
 }
 
 impl Default for Group {
@@ -284,7 +284,11 @@ enum Part {
 }
 
 fn read(text: &str, folder: &Path) -> Result<Config, Wrong> {
-    let file: File = toml::from_str(text).map_err(|error| refused(text, &error))?;
+    of_tables(&toml::from_str(text).map_err(|error| refused(text, &error))?, folder)
+}
+
+/// Checks the tables, which come from a file or from code.
+pub(super) fn of_tables(file: &File, folder: &Path) -> Result<Config, Wrong> {
     let Node { slot, listen, data } = &file.node;
     let timeout = Span::millis(file.group.request_timeout_ms);
     let member = |it: &Spanned<MemberTable>| {
@@ -304,7 +308,7 @@ fn read(text: &str, folder: &Path) -> Result<Config, Wrong> {
         members: file.member.iter().map(member).collect::<Result<_, _>>()?,
         clients: file.client.iter().map(client).collect(),
         timeout,
-        turn: match file.group.primary_turn_ms.map(Spanned::into_inner) {
+        turn: match file.group.primary_turn_ms.clone().map(Spanned::into_inner) {
             None => Some(timeout.times(60)),
             Some(0) => None,
             Some(millis) => Some(Span::millis(millis)),

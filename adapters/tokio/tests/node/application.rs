@@ -6,8 +6,8 @@ use quorate_host::config::settings::Settings;
 use quorate_host::signing::Keys;
 use quorate_tokio::application::{self, Counter, Hosted, MERGEABLE_BYTES, Set};
 use quorate_tokio::{
-    Application, Builder, Change, Class, Failure, Group, Guarantee, Mode, Node, Position,
-    ServerConfig,
+    Application, Builder, Change, Class, Failure, Group, GroupSetup, Guarantee, Mode, Node,
+    Position, ServerConfig,
 };
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
@@ -186,6 +186,26 @@ async fn a_hybrid_group_applies_a_critical_command_only_if_pbft_has_ordered_it()
 /// The files of the nodes that were stopped.
 fn hybrid_again(folder: &std::path::Path) -> [ServerConfig; 2] {
     [3, 4].map(|id| ServerConfig::load(&folder.join(format!("{id}.toml"))).unwrap())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_council_and_its_client_need_no_file() {
+    let (folder, mut nodes) = (tempfile::tempdir().unwrap(), Vec::new());
+    let keys = |seed| Keys::from_seed(&[seed; 32]);
+    let mut setup = GroupSetup::new().client(1, keys(9).public());
+    for (slot, address) in (0..).zip(crate::ports::free_addresses(4)) {
+        setup = setup.council_member(slot, address, keys(slot).public());
+    }
+    for slot in 0..4_u8 {
+        let node = setup.node(slot.into(), folder.path().join(slot.to_string()));
+        nodes.push(start(node.keys(keys(slot)).build().unwrap()).await);
+    }
+    let group = Group::<Shop>::connect(&setup, None).unwrap().signed_by(keys(9)).unwrap();
+    assert_eq!(group.propose(Command::Deliver(5)).await, Ok(5));
+    becomes(&group, (5, 0, 0)).await;
+    for node in nodes {
+        node.shutdown().await.unwrap();
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,7 +2,7 @@
 
 use crate::client::session::KnownGroup;
 use crate::config::council::ConfigError;
-use crate::config::{self, GroupSetup};
+use crate::config::{self, GroupSetup, ServerConfig};
 use crate::tls::Identity;
 use crate::wire::address_book::{Book, written};
 use quorate::id::GroupId;
@@ -42,12 +42,13 @@ impl Contact {
     /// # Errors
     /// [`ConfigError`], if no node could start with these settings.
     pub fn of_group(group: &GroupSetup, identity: Option<Identity>) -> Result<Self, ConfigError> {
-        let (nodes, id, hybrid) = group.for_clients()?;
-        Ok(Self {
-            hybrid,
-            is_cluster: group.has_many(),
-            has_node: false,
-            ..Self::new(nodes, id, identity)
+        let (nodes, id, config) = group.for_clients()?;
+        let it = Self { has_node: false, ..Self::new(nodes, id, identity) };
+        Ok(match config {
+            ServerConfig::Raft(..) => it,
+            ServerConfig::Hybrid(config, _) => Self { hybrid: Some(*config), ..it },
+            ServerConfig::Council(config, _) => Self { council: Some(config), ..it },
+            ServerConfig::Cluster(_) => Self { is_cluster: true, ..it },
         })
     }
 

@@ -1,5 +1,7 @@
 //! The configuration of a node in code. It fills the tables of a file, so both are checked by the same rules.
 
+mod council;
+
 use super::council::ConfigError;
 use super::settings::Settings;
 use super::{
@@ -35,6 +37,7 @@ pub struct GroupSetup {
     members: Vec<MemberTable>,
     clients: Vec<ClientTable>,
     has_many: bool,
+    council: council::Council,
 }
 
 /// One node of a group. [`GroupSetup::node`] makes it.
@@ -195,23 +198,16 @@ impl GroupSetup {
         NodeSetup { group, id, data, listen: None, advertise: None, settings }
     }
 
-    pub(crate) const fn has_many(&self) -> bool {
-        self.has_many
-    }
-
-    /// The addresses of the members, the number of the group, and its configuration if it has Raft and PBFT.
-    pub(crate) fn for_clients(
-        &self,
-    ) -> Result<(Vec<String>, GroupId, Option<hybrid::Config>), ConfigError> {
+    /// The addresses of the members, the number of the group, and the configuration of its first member.
+    pub(crate) fn for_clients(&self) -> Result<(Vec<String>, GroupId, ServerConfig), ConfigError> {
+        let members = self.members.iter().map(|it| (*it.id.get_ref(), it.address.get_ref()));
+        let members = members.chain(self.council.members.iter().map(|it| (it.0.into(), &it.1)));
         let lacking = || ConfigError("the group has no member; add one".to_owned());
-        let first = self.members.first().ok_or_else(lacking)?;
+        let (first, _) = members.clone().next().ok_or_else(lacking)?;
         // A client has no folder, and nothing is written to this one.
-        let hybrid = match self.node(*first.id.get_ref(), "client").check()? {
-            ServerConfig::Hybrid(config, _) => Some(*config),
-            _ => None,
-        };
+        let config = self.node(first, "client").check()?;
         let id = GroupId::new(self.group.id.as_ref().map_or(1, |it| *it.get_ref()));
-        Ok((self.members.iter().map(|it| it.address.get_ref().clone()).collect(), id, hybrid))
+        Ok((members.map(|it| it.1.clone()).collect(), id, config))
     }
 }
 
@@ -228,7 +224,7 @@ impl NodeSetup {
         self
     }
 
-    /// The private key of a [signing member](GroupSetup::signing_member).
+    /// The private key of a [signing member](GroupSetup::signing_member), or of a [council's](GroupSetup::council_member).
     pub fn keys(mut self, keys: Keys) -> Self {
         self.settings.keys = Some(keys);
         self
@@ -254,10 +250,12 @@ impl NodeSetup {
         let (id, given) = (self.id, self.settings.keys.as_ref().map(|it| it.public().to_string()));
         let own = self.group.members.iter().find(|it| *it.id.get_ref() == id);
         let listed = own.and_then(|it| it.key.clone()).map(Spanned::into_inner);
+        let seated = self.group.council.members.iter().find(|it| u64::from(it.0) == id);
+        let listed = listed.or(seated.map(|it| it.2.to_string()));
         let config = self.check()?;
         if listed.is_some() && given != listed {
             return Err(ConfigError(format!(
-                "the setup of node {id}: give `keys` the private key whose public key `signing_member` has for this node"
+                "the setup of node {id}: give `keys` the private key whose public key the group has for this member"
             )));
         }
         if let ServerConfig::Raft(config, _) = &config {
@@ -273,6 +271,9 @@ impl NodeSetup {
     }
 
     fn read(self) -> Result<ServerConfig, Wrong> {
+        if let Some(config) = self.in_council()? {
+            return Ok(ServerConfig::Council(config, self.settings));
+        }
         let (file, mut settings) = (self.tables()?, self.settings);
         let config = read(&file, Path::new(""))?;
         if self.group.has_many {
@@ -303,7 +304,7 @@ impl NodeSetup {
     }
 
     fn tables(&self) -> Result<File, Wrong> {
-        let GroupSetup { mut group, members, clients, has_many } = self.group.clone();
+        let GroupSetup { mut group, members, clients, has_many, .. } = self.group.clone();
         let own = members.iter().find(|it| *it.id.get_ref() == self.id);
         let listen = self.listen.clone().map(given).or_else(|| own.map(|it| it.address.clone()));
         let node = NodeTable {
