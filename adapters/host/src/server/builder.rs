@@ -372,9 +372,9 @@ fn raft<S: Service, P: Platform>(
     state: S,
 ) -> Opened {
     choices.check(true, true)?;
-    let settings = settings.complete(config).map_err(StartError::Settings)?;
+    let mut settings = settings.complete(config).map_err(StartError::Settings)?;
     start::raft::check_read_lease(platform, &settings)?;
-    let commands = command_limit(settings.max_command_bytes)?;
+    let commands = command_limit(settings.max_command_bytes.take())?;
     let settings =
         if choices.merge.is_some() { settings } else { settings.without_merging(config) };
     let (data, group, identity) =

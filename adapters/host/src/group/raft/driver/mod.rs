@@ -66,6 +66,9 @@ const READS: usize = 65_536;
 const NO_JOINING: &str = "a group with `sessions` or `leases` in its configuration keeps the members that it was founded with";
 /// Why a command is refused that boards do not know.
 const NOT_FOR_BOARDS: &str = "a group with `sessions` or `leases` in its configuration keeps only leases, because of its boards";
+/// What a driver says whose host has not taken that setting for itself.
+const NO_COMMAND_LIMIT: &str =
+    "`max_command_bytes` has no effect: this host steps a `Driver` itself; it must run a `Server`";
 /// What a node without a quorum says whose machine has nothing to add.
 const OLD_STATE: &str = "has no quorum: answers reads from an old state, and takes no changes";
 /// How many election timeouts a node that is to stop, and leads no more, waits until another one leads: an election takes
@@ -442,6 +445,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         if settings.read_lease_drift_ppm.is_some() && !self.read_lease.is_on() {
             unused.push(read_lease::NO_SERVER.to_owned());
         }
+        unused.extend(settings.max_command_bytes.map(|_| NO_COMMAND_LIMIT.to_owned()));
         self.observer.note_unused(&unused);
         self.alone.after = settings.degraded.after;
         self.saving_commits()
