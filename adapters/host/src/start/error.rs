@@ -5,7 +5,6 @@ use crate::storage::store::OpenError;
 use std::fmt;
 
 /// Why a node did not start, in one line.
-#[derive(Debug)]
 #[non_exhaustive]
 pub enum StartError {
     /// The replica could not be recovered.
@@ -62,6 +61,13 @@ impl fmt::Display for StartError {
             }
             Self::Threads(error) => write!(f, "cannot start a thread: {error}"),
         }
+    }
+}
+
+/// The same line, because `unwrap` and a `main` that returns the error print this form.
+impl fmt::Debug for StartError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 
