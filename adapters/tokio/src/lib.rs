@@ -46,7 +46,7 @@
 //! | to | use |
 //! |---|---|
 //! | protect a command against lying members, or take it without a quorum | [`Class`], and the fields in [`application`] |
-//! | encrypt and sign | [`Identity`], [`Keys`] |
+//! | encrypt and sign | [`Identity`], [`Keys`]. With the feature `authority`, the type `Authority` makes certificates in memory |
 //! | choose what a read promises | [`Guarantee`] |
 //! | change the members, and follow the leader | [`Group::add_member`], [`Node::join`], [`Group::changes`] |
 //! | send requests from a program without a node | [`Group::connect`] |
