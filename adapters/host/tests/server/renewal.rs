@@ -405,6 +405,42 @@ fn a_command_whose_answers_are_lost_during_two_changes_is_answered_and_applied_o
     }
 }
 
+/// The answers to a command are lost. Another program with the same key sends a command before the change, or after it.
+fn is_answered_beside_another_program(is_before: bool) {
+    let mut world = founded();
+    let mut client = Client::new(&mut world, &config(1).council, ClientId::new(11), 11);
+    client.begin(&world, &addition(1));
+    for _ in 0..2 {
+        assert_eq!(client.turn(&world), None);
+        world.settle();
+    }
+    client.ends.clear();
+    world.pass(500);
+    if is_before {
+        assert_eq!(add(&mut world, 10), 11);
+    }
+    join(&mut world, 5);
+    if !is_before {
+        assert_eq!(add(&mut world, 10), 11);
+    }
+    client.follow(&mut world);
+    let answer = (0..20).find_map(|_| {
+        world.pass(250);
+        client.turn(&world)
+    });
+    assert_eq!(answer.as_deref().map(sum_in), Some(1));
+}
+
+#[test]
+fn a_lost_answer_is_repeated_although_another_program_has_used_the_key_before_the_change() {
+    is_answered_beside_another_program(true);
+}
+
+#[test]
+fn a_lost_answer_is_repeated_although_another_program_has_used_the_key_after_the_change() {
+    is_answered_beside_another_program(false);
+}
+
 #[test]
 fn a_client_that_has_missed_a_change_and_the_numbers_of_another_program_is_answered() {
     let mut world = founded();

@@ -119,8 +119,8 @@ pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     pub(crate) council: council::Member<Rules<S>>,
     pub(crate) node: raft::Member<S, M, H>,
     accepted: AllAccepted,
-    /// The last one of each client that was answered. That answer may be lost when the members change.
-    answered: BTreeMap<ClientId, (Index, Accepted)>,
+    /// The last ones that were answered. These answers may be lost when the members change.
+    answered: AllAccepted,
     /// Those that earlier councils have accepted. They are answered when their clients ask this one.
     inherited: AllAccepted,
     /// The last position of the council that the group knows.
@@ -173,8 +173,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     /// The commands whose clients may ask the next council for their responses.
     pub(crate) fn take_accepted(&mut self) -> AllAccepted {
         let (mut all, answered) = (take(&mut self.inherited), take(&mut self.answered));
-        let answered = answered.into_iter().map(|(client, (index, it))| ((client, index), it));
-        for (place, it) in answered.chain(take(&mut self.accepted)) {
+        for (place, it) in answered.into_iter().chain(take(&mut self.accepted)) {
             keep(&mut all, place, it);
         }
         all
@@ -555,7 +554,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
                         signer.reply(*client, reply.sequence, at, &bytes, false)
                     });
                     effects.extend(signed.map(Arc::new).map(Effect::Reply));
-                    self.answered.insert(*client, (*index, accepted.clone()));
+                    keep(&mut self.answered, (*client, *index), accepted.clone());
                     false
                 }
                 // Many later commands of this client have taken effect since, so the response is lost.
