@@ -225,12 +225,21 @@ impl Generation {
                 && link.is_signed_by::<S>(group, &keys, liars)
         };
         let mut all = BTreeMap::from_iter(self.earlier.iter().map(|it| (it.number, it.clone())));
-        for link in other.earlier.into_iter().filter(|it| it.number < self.number) {
-            let is_held = all.get(&link.number).is_some_and(|it| *it == link || is_genuine(it));
-            if !is_held && is_genuine(&link) {
-                all.insert(link.number, link);
-            }
+        // A small council has fewer signers than a later one has liars. Then the members with which it has ended must vouch for it.
+        let mut next = self;
+        let mut good = Vec::new();
+        for link in other.earlier.iter().rev().filter(|it| it.number < self.number) {
+            let members = Vec::from_iter(next.end.iter().flat_map(|it| &it.members).map(|it| it.1));
+            let is_vouched = |it: &Self| {
+                it.number.checked_add(1) == Some(next.number)
+                    && it.is_signed_by::<S>(group, &members, quorum::liars(members.len()))
+            };
+            let held = self.earlier.iter().find(|it| it.number == link.number);
+            let found = held.into_iter().chain([link]).find(|it| is_genuine(it) || is_vouched(it));
+            next = found.unwrap_or(next);
+            good.extend(found);
         }
+        all.extend(good.into_iter().map(|it| (it.number, it.clone())));
         Some(self.clone().keeping(all.into_values().collect())).filter(|it| it != self)
     }
 

@@ -55,7 +55,7 @@ fn of_two_changes_at_once_the_second_is_checked_against_the_result_of_the_first(
 }
 
 /// The founders, and a node with an id of two digits. Clients have the keys with the low numbers.
-fn late(id: u8) -> hybrid::Config {
+pub(super) fn late(id: u8) -> hybrid::Config {
     let (port, key) = (7_000 + u16::from(id), keys(id + 100).public());
     let file = hybrid_file(id, 4).replace(&format!(":700{id}'"), &format!(":{port}'"));
     parse_hybrid(&format!(

@@ -1,8 +1,12 @@
 //! The proofs of earlier changes that a node keeps.
 
+use super::limits::late;
 use super::{State, adding, ask, change, config, founded, generation, join, of, remove, start};
+use crate::harness::computer::keys;
 use crate::harness::{Computer, Elsewhere, GROUP, World};
 use quorate::id::NodeId;
+use quorate_host::client::members::{MemberChange, NewMember};
+use quorate_host::config::{ServerConfig, settings::Settings};
 use quorate_host::group::hybrid::Generation;
 use quorate_host::server::Builder;
 use quorate_host::start::hybrid::{enter, has_entered};
@@ -13,7 +17,7 @@ use std::fmt::Write as _;
 
 /// The generation of a node, and the earlier ones.
 fn chain(world: &mut World, id: u8) -> (Generation, Vec<Generation>) {
-    let text = ask(world, &format!(":700{id}"), GENERATION - 1).unwrap();
+    let text = ask(world, &format!(":70{id:02}"), GENERATION - 1).unwrap();
     let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).unwrap();
     let bytes = Vec::from_iter((0..text.len()).step_by(2).map(byte));
     let (present, rest) = postcard::take_from_bytes(&bytes).unwrap();
@@ -78,4 +82,40 @@ fn a_node_has_entered_whose_slot_is_not_its_place_in_its_file() {
     assert!(!has_entered(&sixth).unwrap());
     enter(&sixth, &chain(&mut world, 1).0).unwrap();
     assert!(has_entered(&sixth).unwrap());
+}
+
+#[test]
+fn the_tenth_member_repairs_the_proof_that_the_four_founders_have_signed() {
+    let mut world = founded();
+    (5..=7).for_each(|id| join(&mut world, id));
+    (8..=9).for_each(|id| change(&mut world, adding(id)).unwrap());
+    let mut settings = Settings::default();
+    settings.keys = Some(keys(110));
+    let tenth = ServerConfig::Hybrid(Box::new(late(10)), settings);
+    change(&mut world, MemberChange::add(NewMember::of(&tenth).unwrap())).unwrap();
+    // The node that it asks leaves out all earlier proofs.
+    let (present, _) = chain(&mut world, 1);
+    let (bytes, mut text) = (postcard::to_stdvec(&present).unwrap(), String::new());
+    bytes.iter().for_each(|it| write!(text, "{it:02x}").unwrap());
+
+    world.elsewhere = Elsewhere::Answers;
+    let (builder, computer) = (Builder::<State, _>::application(tenth), Computer::new(10));
+    let opened = builder.joining("127.0.0.1:7020").open_on(&computer, world.now());
+    world.add(10, opened.unwrap(), computer);
+    world.pass(100);
+    let first = format!("6 {} {}", present.members().bits(), bytes.len());
+    for (number, answer) in [(GENERATION, first), (GENERATION - 1, text)] {
+        let liar = world.answer(7_020);
+        liar.send(Kind::Hello, GROUP, &Welcome::Here { node: NodeId::new(20) });
+        world.settle();
+        liar.send(Kind::Reply, GROUP, &Reply::<(), ()> { number, body: ReplyBody::Busy(answer) });
+        world.settle();
+    }
+    world.elsewhere = Elsewhere::Refuses;
+    world.pass(2_000);
+    assert_eq!(links(&mut world, 10), []);
+
+    world.pass(20_000);
+    let numbers = Vec::from_iter(links(&mut world, 10).into_iter().map(|it| it.0));
+    assert_eq!(numbers, [1, 2, 3, 4, 5]);
 }
