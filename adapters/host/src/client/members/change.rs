@@ -44,8 +44,8 @@ pub struct MemberChange {
 enum Newcomer {
     Unknown,
     Asked,
-    /// It waits to be added, with this id and key.
-    Waits(NodeId, PublicKey),
+    /// It waits to be added, with this id and key. It trusts the members with the other keys.
+    Waits(NodeId, PublicKey, Vec<PublicKey>),
 }
 
 /// What the runtime does before the next round.
@@ -187,15 +187,25 @@ impl MemberChange {
         let (node, mut stay) = (self.node, known.members(None));
         stay.retain(|it| it.node != node.number());
         let may_fail = quorum::liars(stay.len().saturating_add(self.new.iter().len()));
-        let mut silent = Vec::from_iter(
-            stay.into_iter().filter(|it| !known.has_confirmed(it)).map(|it| it.address),
-        );
+        let (running, silent): (Vec<_>, Vec<_>) =
+            stay.into_iter().partition(|it| known.has_confirmed(it));
+        let mut silent = Vec::from_iter(silent.into_iter().map(|it| it.address));
         let mut step = Step::Wait;
         if let Some(NewMember(Applicant::Hybrid { address, key, .. })) = &self.new {
             let address = config::address(address).map_err(Failure::Refused)?;
             match newcomer {
-                Newcomer::Waits(id, has) if (*id, has) == (node, key) => {}
-                Newcomer::Waits(id, has) => {
+                Newcomer::Waits(id, has, trusted) if (*id, has) == (node, key) => {
+                    let keys = running.iter().map(|it| key_at(known.config(), Slot::new(it.slot)));
+                    let signers = keys.flatten().filter(|it| trusted.contains(it)).count();
+                    let may_lie = quorum::liars(trusted.len().saturating_add(1));
+                    if signers <= may_lie && silent.len() == may_fail {
+                        return refused(format!(
+                            "the group would need node {node} at once, and that node trusts too few of the members that run; give \
+                             its configuration the keys of the present members"
+                        ));
+                    }
+                }
+                Newcomer::Waits(id, has, _) => {
                     return refused(format!(
                         "node {id} with the key {has} waits at {address}, and not node {node} with the key {key}; add what \
                          `NewMember::of` returns for its configuration"
@@ -228,8 +238,9 @@ impl MemberChange {
     pub fn hear_figures(&mut self, answer: Option<&str>) {
         if matches!(self.newcomer, Newcomer::Asked) {
             let said = answer.and_then(|it| it.split_once(' '));
-            let waits = said.and_then(|(id, key)| {
-                Some(Newcomer::Waits(NodeId::new(id.parse().ok()?), key.parse().ok()?))
+            let waits = said.and_then(|(id, keys)| {
+                let mut keys = keys.split(' ').take(Members::MOST).map_while(|it| it.parse().ok());
+                Some(Newcomer::Waits(NodeId::new(id.parse().ok()?), keys.next()?, keys.collect()))
             });
             self.newcomer = waits.unwrap_or(Newcomer::Unknown);
             return;

@@ -31,7 +31,7 @@ const TELLS: Span = Span::secs(30);
 pub(in crate::server) struct Newcomer<S: Service> {
     id: u64,
     group: GroupId,
-    /// The answer under [`WAITING`].
+    /// The answer under [`WAITING`]: its id, its key, and the keys of the members that it trusts.
     name: String,
     searching: Searching,
     tell_at: Instant,
@@ -47,8 +47,9 @@ impl<S: Service<Command: Codec>> Newcomer<S> {
         left: Left<S>,
     ) -> Self {
         let (id, group) = (config.node.node.id, GroupId::new(config.node.group.id));
-        let own = config.council.members.iter().find(|it| it.slot == config.council.me.number());
-        let name = format!("{id} {}", own.map_or("", |it| &it.key));
+        let mut members = Vec::from_iter(&config.council.members);
+        members.sort_by_key(|it| it.slot != config.council.me.number());
+        let name = members.iter().fold(id.to_string(), |all, it| format!("{all} {}", it.key));
         let searching = Searching::every(BETWEEN, now, config, search);
         Self {
             id,

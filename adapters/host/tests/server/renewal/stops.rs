@@ -1,16 +1,17 @@
 //! Changes of the members that could stop the group.
 
 use super::{
-    Client, State, add, adding, change, config, founded, generation, join, of, prepare, present,
-    remove, request, start,
+    Client, State, add, adding, addition, change, config, founded, generation, join, of, prepare,
+    present, remove, request, start,
 };
 use crate::harness::computer::keys;
 use crate::harness::files::{hybrid_file, parse_hybrid};
 use crate::harness::peers::open_and;
 use crate::harness::{Computer, Elsewhere, GROUP, World};
 use quorate::group::OPERATOR;
-use quorate::id::{Members, NodeId, Slot};
+use quorate::id::{ClientId, Members, NodeId, Slot};
 use quorate_host::client::members::{KnownMembers, MemberChange, NewMember};
+use quorate_host::config::{ServerConfig, settings::Settings};
 use quorate_host::group::council;
 use quorate_host::group::hybrid::Packet;
 use quorate_host::server::Builder;
@@ -69,6 +70,31 @@ fn a_member_that_is_down_is_replaced_only_by_a_node_that_runs_with_the_named_key
     change(&mut world, adding(5)).unwrap();
     remove(&mut world, 4).unwrap();
     assert_eq!(add(&mut world, 1), 1);
+}
+
+#[test]
+fn a_member_that_is_down_is_not_replaced_by_a_node_with_wrong_keys_of_the_members() {
+    let mut world = founded();
+    world.crash(4);
+    let other = |file: String, id| {
+        file.replace(&keys(id).public().to_string(), &keys(id + 100).public().to_string())
+    };
+    let file = parse_hybrid(&(1..=4).fold(hybrid_file(5, 5), other));
+    let fifth = ServerConfig::Hybrid(Box::new(file), Settings::default());
+    let (builder, computer) = (Builder::<State, _>::application(fifth), Computer::new(5));
+    let opened = builder.joining("127.0.0.1:7001").open_on(&computer, world.now());
+    world.add(5, opened.unwrap(), computer);
+    let outcome = change(&mut world, adding(5));
+    world.pass(3_000);
+
+    let council = present(&mut world).config().council.clone();
+    let mut client = Client::new(&mut world, &council, ClientId::new(11), 11);
+    client.begin(&world, &addition(1));
+    let is_answered = (0..20).any(|_| {
+        world.pass(250);
+        client.turn(&world).is_some()
+    });
+    assert!(is_answered, "the group has stopped after a change that ended with {outcome:?}");
 }
 
 #[test]
