@@ -84,7 +84,7 @@ pub(super) struct Out {
     clients: BTreeMap<u64, Put<Vec<u8>>>,
     /// Whether the disk thread has ended.
     disk_is_gone: bool,
-    /// The frames of this turn, until the group exists.
+    /// The frames of this turn, while the log is empty.
     held: Option<Vec<(Slot, Arc<[u8]>)>>,
     /// When missing links are next started.
     relink_at: Instant,
@@ -192,7 +192,7 @@ impl Out {
     pub(super) fn release(&mut self) {
         let Some(held) = self.held.take() else { return };
         held.iter().for_each(|(to, frame)| self.send(*to, frame));
-        self.held = (!self.wires.house.book.record().me().is_founded).then(Vec::new);
+        self.held = self.wires.house.book.record().is_blank().then(Vec::new);
     }
 
     /// Takes the events that are about channels, and returns the others.
@@ -228,7 +228,7 @@ impl<S: Service, M: Core<S>> Work<S, M> {
     pub fn new(driver: Driver<S, M>, wires: Wires) -> Self {
         let (links, inquiries, clients) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let (lacks_links, disk_is_gone, relink_at) = (false, false, Instant::ORIGIN);
-        let held = (!wires.house.book.record().me().is_founded).then(Vec::new);
+        let held = wires.house.book.record().is_blank().then(Vec::new);
         let out =
             Out { wires, links, inquiries, lacks_links, clients, disk_is_gone, held, relink_at };
         Self(Member::new(out.wires.house.group, driver, out))

@@ -36,8 +36,8 @@ pub const VERSION: u8 = 1;
 /// The most bytes in a body of any kind.
 pub const MOST: usize = 16 << 20;
 
-/// The most bytes in a client's request, unless it has a [long command](MOST_LONG_REQUEST). A batch of such requests, with up to a
-/// hundred bytes of overhead each, fits into one message to a member, whatever the state machine says that they weigh.
+/// The most bytes in a client's request, unless it has a [long command](MOST_LONG_REQUEST). A message to a member has room for such
+/// requests, with up to a hundred bytes of overhead each, whatever the state machine says that they weigh.
 pub const MOST_REQUEST: usize = 16_000;
 
 /// The most bytes in a request with an unsigned command. Only a `Server` reads such a frame, and only a few at a time. The functions of
@@ -47,7 +47,12 @@ pub const MOST_LONG_REQUEST: usize = limits::SERVER.batch_bytes as usize + 100;
 /// The most bytes in a hello.
 const MOST_HELLO: usize = 1_024;
 
-const _: () = assert!((MOST_REQUEST + 100) * (limits::SERVER.batch + 1) <= MOST);
+/// The most entries in a message. A longer batch is sent in two messages, so that its long commands fit too: they may have twice the
+/// bytes that they weigh.
+pub(crate) const MOST_ENTRIES: usize = 896;
+
+const _: () = assert!((MOST_REQUEST + 100) * MOST_ENTRIES + 2 * MOST_LONG_REQUEST <= MOST);
+const _: () = assert!(limits::SERVER.batch <= 2 * MOST_ENTRIES);
 
 /// The bytes before the body.
 pub const HEAD: usize = 16;

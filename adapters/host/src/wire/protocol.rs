@@ -7,10 +7,10 @@
 use super::address_book::Page;
 use super::{frame, short};
 use quorate::StateMachine;
-use quorate::id::{ClientId, GroupId, Incarnation, Index, Members, NodeId, Slot};
+use quorate::id::{ClientId, EntryId, GroupId, Incarnation, Index, Members, NodeId, Slot};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
-use quorate::raft::Write;
+use quorate::raft::{Message, Write};
 use quorate::replica::{Entry, Header, Replica};
 use serde::de::DeserializeOwned;
 use serde::ser::{SerializeSeq, SerializeStruct, Serializer};
@@ -105,6 +105,22 @@ pub struct MemberMessage<C> {
     /// The part of a snapshot that the message contains.
     #[serde(with = "bytes")]
     pub chunk: Vec<u8>,
+}
+
+/// A message, or its two parts if it has more entries than a frame takes.
+#[inline]
+pub(crate) fn parts_of(header: Header) -> impl Iterator<Item = Header> {
+    const MOST: u32 = frame::MOST_ENTRIES as u32;
+    let (mut first, mut second) = (header, None);
+    if let Message::Append { term, prev, entries, count, commit, round } = header.message
+        && count > MOST
+    {
+        let part = |prev, count| Message::Append { term, prev, entries, count, commit, round };
+        let between = EntryId::new(entries, prev.index.plus(MOST.into()));
+        first.message = part(prev, MOST);
+        second = Some(Header { message: part(between, count - MOST), ..header });
+    }
+    std::iter::once(first).chain(second)
 }
 
 impl<C: DeserializeOwned> MemberMessage<C> {

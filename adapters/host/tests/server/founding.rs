@@ -1,7 +1,10 @@
 //! A first leader whose entries have reached no other founder.
 
 use crate::harness::files::{raft_config, raft_file};
-use crate::harness::{Computer, Elsewhere, Of, World};
+use crate::harness::peers::open_and;
+use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
+use quorate::id::Index;
+use quorate::lease::Table;
 use quorate_host::config::settings::Settings;
 use quorate_host::server::Builder;
 use quorate_host::service::lease;
@@ -334,4 +337,131 @@ fn the_follower_of_a_first_leader_takes_part_in_a_group_that_has_the_entries_of_
     assert_eq!(world[2].said("so it takes their identity"), 1, "{:#?}", world[2].log);
     let leader = world.leader();
     assert!(world.grants(leader, 6, 2) && !world.grants(leader, 8, 3));
+}
+
+#[test]
+fn a_founder_that_starts_between_two_first_leaders_does_not_end() {
+    let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+    let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
+    let rest = Vec::from_iter((1..=3).filter(|it| *it != first));
+    let second = overtake_in_vain(&mut world, KIND, &rest);
+    let between = 6 - first - second;
+    let computer = world.crash(between);
+    world.pass(1_000);
+    link_only(&mut world, &[(first, between), (second, between)]);
+    world.start(KIND, between, computer);
+    world.pass(3_000);
+    assert_eq!(world[between].stopped, None);
+    grant_once(&mut world, &[1, 2, 3]);
+}
+
+/// The first index at which two nodes have committed different entries.
+fn first_difference(world: &World, ids: [u8; 2]) -> Option<u64> {
+    let [one, other] = ids.map(|id| world[id].server.replica::<Table>().unwrap());
+    let last = one.raft().commit().min(other.raft().commit()).number();
+    (1..=last).find(|at| {
+        let at = Index::new(*at);
+        one.entries(at, at).next() != other.entries(at, at).next()
+    })
+}
+
+/// The voter of the first leader loses its disk. The third founder has only the identity of that leader, and leads the same term.
+#[test]
+fn a_founder_that_has_only_the_identity_of_a_first_leader_does_not_mix_their_entries() {
+    let mut world = World::new(Elsewhere::Refuses);
+    (1..=2).for_each(|id| world.start(KIND, id, Computer::new(id)));
+    let first = cut_off_first_leader(&mut world, &[1, 2]);
+    let voter = 3 - first;
+    assert!(!world.grants(first, 7, 1));
+    world.crash(voter);
+    world.pass(1_000);
+    // The first leader accepts node 3, and is cut off before it connects to that node.
+    world.cuts.remove(&(3, first));
+    world.start(KIND, 3, Computer::new(3));
+    world.settle();
+    world.cut(first, 1..=3);
+    // The voter campaigns later than node 3.
+    let (mut config, computer) = (raft_config(&raft_file(voter, 3)), Computer::new(9));
+    config.group.heartbeat_timeout_ms = Some(1_000);
+    let builder = Builder::raft(config, Settings::default(), lease::table());
+    world.add(voter, builder.open_on(&computer, world.now()).unwrap(), computer);
+    world.pass(3_000);
+    assert!(world.grants(3, 7, 2));
+    world.cuts.clear();
+    world.pass(3_000);
+    assert_eq!(first_difference(&world, [first, 3]), None);
+}
+
+/// Node 5 elects node 1, loses its disk, and elects node 4 in the same term. The log of node 2 lacks that term, so it fits both.
+#[test]
+fn two_leaders_of_one_term_that_take_the_identity_of_a_third_do_not_mix_their_entries() {
+    let (kind, mut world) = (Of::Raft(5), World::new(Elsewhere::Refuses));
+    for (leader, voter) in [(1, 2), (4, 3)] {
+        link_only(&mut world, &[(leader, voter), (leader, 5), (voter, 5)]);
+        for id in [leader, voter, 5] {
+            world.start(kind, id, Computer::new(10 * leader + id));
+        }
+        world.pass(100);
+        world.cut(voter, [5]);
+        cut_off_first_leader(&mut world, &[leader, voter, 5]);
+        assert!(!world.grants(leader, 7, leader.into()));
+    }
+
+    let computer = world.crash(3);
+    world.start(kind, 3, computer);
+    link_only(&mut world, &[(2, 3), (3, 5)]);
+    assert_eq!(cut_off_first_leader(&mut world, &[2, 3, 5]), 3);
+    for id in [3, 1, 4] {
+        link_only(&mut world, &[(2, id)]);
+        world.pass(1_000);
+    }
+    link_only(&mut world, &[(1, 4), (4, 5)]);
+    world.pass(3_000);
+    assert_eq!(first_difference(&world, [1, 4]), None);
+    assert!([1, 4].iter().any(|id| world[*id].said("two leaders have written term 1") > 0));
+}
+
+#[test]
+fn the_only_follower_of_a_lost_first_leader_takes_part_after_three_others_have_founded_the_group() {
+    let kind = Of::Raft(5);
+    let mut world = World::of(kind, 1..=5, Elsewhere::Refuses);
+    let first = cut_off_first_leader(&mut world, &[1, 2, 3, 4, 5]);
+    let follower = first % 5 + 1;
+    let mut rest = Vec::from_iter((1..=5).filter(|it| ![first, follower].contains(it)));
+    world.cuts.clear();
+    [first, follower].into_iter().for_each(|id| world.cut(id, rest.clone()));
+    world.pass(120);
+    assert!(world[follower].server.raft().unwrap().log().last().index.number() > 0);
+    world.crash(first);
+    for (id, computer) in Vec::from_iter(rest.iter().map(|id| (*id, world.crash(*id)))) {
+        world.start(kind, id, computer);
+    }
+    world.pass(5_000);
+    world.cuts.clear();
+    world.pass(3_000);
+    world.crash(rest.pop().unwrap());
+    grant_once(&mut world, &[follower, rest[0], rest[1]]);
+}
+
+#[test]
+fn a_first_leader_takes_part_in_a_group_that_has_started_from_a_snapshot() {
+    let mut world = World::new(Elsewhere::Refuses);
+    (1..=2).for_each(|id| world.start(KIND, id, Computer::new(id)));
+    let first = cut_off_first_leader(&mut world, &[1, 2]);
+    let voter = 3 - first;
+    world.start(KIND, 3, Computer::new(3));
+    world.pass(5_000);
+    let client = world.client(7_000 + u16::from(world.leader()));
+    let requests = open_and(GROUP, 5, ())[0].repeat(512);
+    for _ in 0..80 {
+        client.put(&requests);
+        world.pass(10);
+        client.arrived();
+    }
+    world.pass(1_000);
+    assert!(world[3].server.raft().unwrap().log().start().index > Index::ZERO);
+    world.crash(voter);
+    let computer = world.crash(3);
+    world.start(KIND, 3, computer);
+    grant_once(&mut world, &[first, 3]);
 }

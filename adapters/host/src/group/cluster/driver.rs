@@ -29,7 +29,7 @@ use crate::storage::files::record_of;
 use crate::storage::shared_log::Task;
 use crate::storage::store::{self, Done};
 use crate::wire::frame::MOST_REQUEST;
-use crate::wire::protocol::{Ask, MemberMessage, Outgoing, ReplyBody};
+use crate::wire::protocol::{Ask, MemberMessage, Outgoing, ReplyBody, parts_of};
 use quorate::Machine as _;
 use quorate::id::{GroupId, Incarnation, NodeId, Slot};
 use quorate::membership::detector::{self, Verdict};
@@ -451,15 +451,17 @@ impl<S: Service> Driver<S> {
                 if holds_back(me, &header, alive, &mut it.holds_back, time) {
                     return;
                 }
-                let entries = replica.entries_of(&header);
-                let message = Outgoing { header, entries, chunk: replica.chunk_of(&header) };
-                if encode_message(group, &message, &mut self.item).is_err() {
-                    return;
-                }
-                for slot in to.iter() {
-                    let node = self.settings.place(slot).map(|it| it.node);
-                    if let Some(frames) = node.and_then(|node| self.frames.get_mut(&node)) {
-                        frames.push(&self.item);
+                for header in parts_of(header) {
+                    let entries = replica.entries_of(&header);
+                    let message = Outgoing { header, entries, chunk: replica.chunk_of(&header) };
+                    if encode_message(group, &message, &mut self.item).is_err() {
+                        return;
+                    }
+                    for slot in to.iter() {
+                        let node = self.settings.place(slot).map(|it| it.node);
+                        if let Some(frames) = node.and_then(|node| self.frames.get_mut(&node)) {
+                            frames.push(&self.item);
+                        }
                     }
                 }
             }

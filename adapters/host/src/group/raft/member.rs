@@ -34,7 +34,7 @@ pub(crate) trait Host: Io {
     fn inquire(&mut self, book: &Book);
     /// Connects anew to all members, because this node has something else to say about itself.
     fn reconnect(&mut self, book: &Book);
-    /// Drops the frames for members that this turn has output. Until the group exists, a host sends them only after the turn.
+    /// Drops the frames for members that this turn has output. While the log is empty, a host sends them only after the turn.
     fn recall(&mut self);
 }
 
@@ -84,7 +84,10 @@ pub(crate) struct Member<S: Service, M, H> {
 
 impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
     /// The member of a node that starts.
-    pub(crate) fn new(group: GroupId, driver: Driver<S, M>, mut host: H) -> Self {
+    pub(crate) fn new(group: GroupId, mut driver: Driver<S, M>, mut host: H) -> Self {
+        if host.record().is_used() {
+            driver.compare_first_entries();
+        }
         host.members(driver.book());
         let asks = host.record().asks().then_some(Instant::ORIGIN);
         let (follows, introduces, record_at) = (None, Some(None), Instant::ORIGIN);
@@ -267,8 +270,8 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
     /// Tells the record whether the group exists, and introduces this node again if its identity has changed.
     fn follow_identity(&mut self, now: Instant) {
         let raft = self.driver.replica().raft();
-        // A first leader's entries must not leave on a connection that it has introduced with the founders' proposal.
-        if raft.leads() && !self.host.record().me().is_founded {
+        // A first leader's entries must not leave on a connection that it has introduced with another identity.
+        if raft.leads() && self.host.record().is_blank() {
             self.host.recall();
             self.host.record().lead_first();
         }

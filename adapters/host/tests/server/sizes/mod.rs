@@ -104,6 +104,25 @@ fn a_long_command_with_a_wrong_weight_is_refused() {
 }
 
 #[test]
+fn a_long_command_among_many_short_ones_that_weigh_little_reaches_a_follower_that_was_away() {
+    let mut nodes = Nodes::new(Of::Raft(3), None);
+    let (leader, away) = (nodes.leader(), nodes.follower());
+    let short = nodes.prepare(Put::Weighing(32, "x".repeat(15_970)));
+    let computer = nodes.crash(away);
+    nodes.world.pass(1_000);
+    assert_eq!(nodes.submit(text(600_000)), DONE);
+    let end = nodes.client(leader);
+    for _ in 0..1_030 {
+        end.put(&short);
+        nodes.world.settle();
+    }
+    nodes.world.pass(100);
+    assert!(nodes.status(leader).applied > 1_030);
+    nodes.start(away, None, computer);
+    nodes.has_caught_up(away);
+}
+
+#[test]
 fn a_query_an_answer_and_a_response_have_limits_of_their_own() {
     for kind in [Of::Raft(1), Of::Cluster(1)] {
         let mut nodes = Nodes::new(kind, None);

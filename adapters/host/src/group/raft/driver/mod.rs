@@ -15,6 +15,7 @@
 
 mod age;
 mod alone;
+mod first_entries;
 mod forward;
 mod health;
 mod read_lease;
@@ -40,15 +41,16 @@ use crate::wire::address_book::{self, Book};
 use crate::wire::diagnostics::{self, part_asked};
 use crate::wire::frame::{self, Kind};
 use crate::wire::protocol::{
-    Ask, Member, MemberMessage, Outgoing, Reply, ReplyBody, Request, Status, session_of,
+    Ask, Member, MemberMessage, Outgoing, Reply, ReplyBody, Request, Status, parts_of, session_of,
 };
 use crate::wire::read_lease::is_marked;
 use crate::wire::short::{self, Readers};
 use crate::wire::transfer::Transfer;
 use alone::Alone;
+use first_entries::Compared;
 use forward::Forwarded;
 use health::Health;
-use quorate::id::{ClientId, EntryId, GroupId, Incarnation, Index, NodeId, Slot, Term};
+use quorate::id::{ClientId, EntryId, GroupId, Incarnation, Index, Members, NodeId, Slot, Term};
 use quorate::limits::Limit;
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
@@ -374,6 +376,8 @@ pub struct Driver<S: Service, M = Replica<S>> {
     health: Health,
     read_lease: ReadLease,
     forwarded: Forwarded,
+    /// `None` if the driver does not [compare](first_entries) its first entries with those of a leader.
+    compared: Option<Compared>,
     observer: Observer,
 }
 
@@ -394,6 +398,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             health: Health::new(config.node.data.clone()),
             read_lease: ReadLease::OFF,
             forwarded: Forwarded::default(),
+            compared: None,
             observer: Observer::new(&book),
             book,
             outbox: Vec::new(),
@@ -684,7 +689,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 if let Some(question) = self.readers.heard(from, now.mono) {
                     self.send_beside(from, &question, io);
                 }
-                if self.read_lease.abstains(now.mono, &header.message) {
+                if self.read_lease.abstains(now.mono, &header.message)
+                    || (self.compared.is_some() && !self.fits(from, &header, &entries, io))
+                {
                     return;
                 }
                 if self.read_lease.is_on() {
@@ -1023,14 +1030,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                     });
                 }
                 Output::Send { to, header } => {
-                    let is_read = self.readers.include(to);
-                    let encode = if is_read { short::encode_into } else { short::encode_long };
-                    let mut frame = Vec::with_capacity(frame::USUAL);
-                    // A message that is too large to be sent counts as lost.
-                    if encode(self.group, &header, self.core.replica(), &mut frame).is_ok() {
-                        let frame = frame.into();
-                        to.iter().for_each(|slot| io.send(slot, &frame));
-                    }
+                    parts_of(header).for_each(|it| self.send(to, &it, io));
                 }
                 Output::Store { snapshot } => {
                     let bytes = self.core.replica().bytes_of(&snapshot).to_vec();
@@ -1057,6 +1057,18 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             }
         }
         self.outbox = outbox;
+    }
+
+    #[inline]
+    fn send(&self, to: Members, header: &Header, io: &mut impl Io) {
+        let is_read = self.readers.include(to);
+        let encode = if is_read { short::encode_into } else { short::encode_long };
+        let mut frame = Vec::with_capacity(frame::USUAL);
+        // A message that is too large to be sent counts as lost.
+        if encode(self.group, header, self.core.replica(), &mut frame).is_ok() {
+            let frame = frame.into();
+            to.iter().for_each(|slot| io.send(slot, &frame));
+        }
     }
 
     /// Gives a member time to win its election, if this node hands leadership over and that member has begun a new term.

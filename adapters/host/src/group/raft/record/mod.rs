@@ -4,8 +4,8 @@
 //! **The identity of a group** is a random number. It tells groups apart that have the same number.
 //!
 //! 1. A founder whose log is empty takes the identity of the first member of an existing group that accepts
-//!    it. Until then founders take the smallest of the random numbers that they hear from each other. The first
-//!    leader takes a number of its own, and with its first entry a founder takes that leader's identity.
+//!    it. Until then founders take the smallest of the random numbers that they hear from each other. A leader
+//!    with an empty log takes a number of its own, and with its first entry a founder takes that leader's identity.
 //! 2. Two members with different identities belong to one group only if each knows the incarnation of the
 //!    other. Then both take the smaller identity. Otherwise they refuse each other.
 //! 3. A node that has joined takes the identity of the first member that accepts it. A group that version 0.1
@@ -297,6 +297,18 @@ impl GroupRecord {
     /// leaders of one term, and their logs must never meet.
     pub(crate) fn lead_first(&mut self) {
         self.me.identity = self.number.map(|own| digest(&own.to_le_bytes()));
+        (self.has_changed, self.asks_others) = (true, true);
+        self.keep_identity();
+    }
+
+    /// Whether this node is a founder that has no entry yet.
+    pub(crate) fn is_blank(&self) -> bool {
+        self.is_used && self.reached == Index::ZERO
+    }
+
+    /// Whether this node has an identity to keep. Members of hybrid groups have their keys.
+    pub(crate) const fn is_used(&self) -> bool {
+        self.is_used
     }
 
     /// Gives the group an identity if it has none: it was founded by a program that knew no identities. Only the
@@ -589,7 +601,10 @@ impl GroupRecord {
             return Err(NoLink::Silent);
         }
         if self.asks.is_some() {
-            if by.is_none_or(|by| by.is_founded) && !is_elsewhere {
+            // This node has just taken the identity of one first leader, and there is another one.
+            let is_rival = *refusal == Refusal::OtherGroup
+                && by.is_some_and(|by| by.founders == self.me.founders);
+            if by.is_none_or(|by| by.is_founded) && !is_elsewhere && !is_rival {
                 self.refuse_to_found(format!("node {} at {}: {why}", ends.to, ends.address));
             }
             return Err(NoLink::Misfit(why));

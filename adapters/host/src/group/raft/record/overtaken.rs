@@ -6,18 +6,17 @@
 //!
 //! 1. The node has the same founders and is ahead: it has applied an entry, or its log ends in a later term, or in the same term and
 //!    its identity is smaller. So two nodes never exchange their identities.
-//! 2. The node knows this founder, or one that this founder has met. Otherwise it may be of a foreign group. A founder that has never
-//!    had an entry asks no more than a new one: that the node knows no other incarnation of it.
+//! 2. The node knows this founder or one that this founder has met, or their logs share a term. Otherwise it may be of a foreign
+//!    group. Then it must know no other incarnation of this founder, and this founder's log must be empty or end in an earlier term.
 //! 3. No founder that this one has met has another incarnation now. Such a founder has forgotten its votes.
-//! 4. One leader has written each term that both logs have ([`FirstTerms`]). If the node cannot tell that any more, no founder may
-//!    have voted twice: all that this founder has met are known to be the same still, and either it has met all others, or all
-//!    that it has met have that identity already.
+//! 4. One leader has written each term that both logs have, as far as their [`FirstTerms`] tell. The driver compares the entries with
+//!    those of each later leader (`driver/first_entries.rs`).
 //! 5. This founder has kept the identity that it took last for long enough to elect a leader. Otherwise it would go back and forth
 //!    between two first leaders that cannot reach each other. That time doubles with each change.
 
 use super::{GroupRecord, written};
 use crate::wire::address_book::Book;
-use crate::wire::first_terms::{FirstTerms, Fit};
+use crate::wire::first_terms::FirstTerms;
 use crate::wire::introduction::{Description, Standing};
 use quorate::StateMachine;
 use quorate::id::{Index, NodeId, Term};
@@ -46,16 +45,11 @@ impl GroupRecord {
     pub(crate) fn note_terms<S: StateMachine>(&mut self, now: Instant, replica: &Replica<S>) {
         let (it, log) = (&mut self.beginning, replica.raft().log());
         (it.now, it.election_timeout) = (now, replica.raft().config().election_timeout);
-        it.terms.applied = replica.applied().entry.index;
-        if it.last_term == log.last().term {
-            return;
+        if it.last_term != log.last().term && log.start().index == Index::ZERO {
+            it.last_term = log.last().term;
+            let stamp = |at| replica.entries(at, at).next().map(|it| it.stamp).unwrap_or_default();
+            it.terms = FirstTerms::of(log.runs().iter().map(|run| (run.term, stamp(run.first))));
         }
-        it.last_term = log.last().term;
-        if log.start().index > Index::ZERO {
-            return it.terms.close();
-        }
-        let stamp = |at| replica.entries(at, at).next().map(|it| it.stamp).unwrap_or_default();
-        it.terms.list(log.runs().iter().map(|run| (run.term, stamp(run.first))));
     }
 
     /// The members in this node's roster, and the other founders that it has met.
@@ -113,33 +107,22 @@ impl GroupRecord {
         };
         let is_ahead = standing.has_applied
             || (standing.last.term, self.me.identity) > (self.last.term, by.identity);
-        let (me, is_blank) = (self.me.node, self.reached == Index::ZERO);
+        let (me, terms) = (self.me.node, self.beginning.terms);
+        let is_behind = self.is_blank() || self.last.term < standing.last.term;
         let is_related = known.contains(&me)
             || met().any(|it| known.contains(&it))
-            || (is_blank && known.iter().all(|it| it.node != me.node));
-        let has_met_all = book.others().all(|(_, it)| self.kept.peers.contains_key(&it.node));
-        let has_gone_over = |id: MemberId| {
-            self.founders_said.get(&id.node).is_some_and(|it| it.identity == by.identity)
-        };
-        // `None` for a founder that is silent, and that the node does not know.
+            || terms.agreement(&standing.first_terms).next().is_some()
+            || (is_behind && known.iter().all(|it| it.node != me.node));
         let is_the_same = |id: MemberId| {
             let says = self.founders_said.get(&id.node).map(|it| &it.node);
-            known.iter().find(|it| it.node == id.node).or(says).map(|it| *it == id)
-        };
-        let logs_fit = match self.beginning.terms.fit(self.last.index, &standing.first_terms) {
-            Fit::Fits => true,
-            Fit::Unknown => {
-                met().all(|it| is_the_same(it).is_some())
-                    && (has_met_all || met().all(has_gone_over))
-            }
-            Fit::Conflicts => false,
+            known.iter().find(|it| it.node == id.node).or(says).is_none_or(|it| *it == id)
         };
         if self.may_be_overtaken(book)
             && self.has_other_identity(by)
             && is_ahead
             && is_related
-            && met().all(|it| is_the_same(it) != Some(false))
-            && logs_fit
+            && met().all(is_the_same)
+            && terms.agreement(&standing.first_terms).all(|it| it)
             && self.beginning.now >= self.beginning.keeps_until
         {
             let it = &mut self.beginning;
