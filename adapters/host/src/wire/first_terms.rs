@@ -16,6 +16,11 @@ impl FirstTerms {
         Self(std::array::from_fn(|_| terms.next().unwrap_or_default()))
     }
 
+    /// The term of the log's first entry, or zero if that is unknown.
+    pub(crate) const fn first(&self) -> Term {
+        self.0[0].0
+    }
+
     /// For each term in both lists, whether one leader has written it.
     pub(crate) fn agreement(&self, other: &Self) -> impl Iterator<Item = bool> {
         let own = self.0.iter().filter(|it| it.0 > Term::ZERO);

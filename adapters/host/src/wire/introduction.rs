@@ -138,6 +138,8 @@ pub struct Standing {
     pub(crate) newest: Option<(Slot, Index)>,
     /// Whether the node has applied an entry.
     pub(crate) has_applied: bool,
+    /// The term of the last entry that it has applied.
+    pub(crate) applied_term: Term,
     pub(crate) first_terms: FirstTerms,
 }
 

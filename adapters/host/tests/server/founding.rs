@@ -3,11 +3,14 @@
 use crate::harness::files::{raft_config, raft_file};
 use crate::harness::peers::open_and;
 use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
-use quorate::id::Index;
+use quorate::id::{Index, Slot};
 use quorate::lease::Table;
+use quorate::raft::Raft;
+use quorate::rng::Rng;
 use quorate_host::config::settings::Settings;
 use quorate_host::server::Builder;
 use quorate_host::service::lease;
+use std::collections::BTreeMap;
 
 const KIND: Of = Of::Raft(3);
 
@@ -393,8 +396,7 @@ fn a_founder_that_has_only_the_identity_of_a_first_leader_does_not_mix_their_ent
 }
 
 /// Node 5 elects node 1, loses its disk, and elects node 4 in the same term. The log of node 2 lacks that term, so it fits both.
-#[test]
-fn two_leaders_of_one_term_that_take_the_identity_of_a_third_do_not_mix_their_entries() {
+fn two_leaders_of_one_term_with_the_identity_of_a_third() -> World {
     let (kind, mut world) = (Of::Raft(5), World::new(Elsewhere::Refuses));
     for (leader, voter) in [(1, 2), (4, 3)] {
         link_only(&mut world, &[(leader, voter), (leader, 5), (voter, 5)]);
@@ -415,6 +417,12 @@ fn two_leaders_of_one_term_that_take_the_identity_of_a_third_do_not_mix_their_en
         link_only(&mut world, &[(2, id)]);
         world.pass(1_000);
     }
+    world
+}
+
+#[test]
+fn two_leaders_of_one_term_that_take_the_identity_of_a_third_do_not_mix_their_entries() {
+    let mut world = two_leaders_of_one_term_with_the_identity_of_a_third();
     link_only(&mut world, &[(1, 4), (4, 5)]);
     world.pass(3_000);
     assert_eq!(first_difference(&world, [1, 4]), None);
@@ -464,4 +472,240 @@ fn a_first_leader_takes_part_in_a_group_that_has_started_from_a_snapshot() {
     let computer = world.crash(3);
     world.start(KIND, 3, computer);
     grant_once(&mut world, &[first, 3]);
+}
+
+/// Runs for at most this time, and stops right after the step that makes this true of a node. Returns that node.
+fn run_until(world: &mut World, ids: &[u8], millis: u64, is: impl Fn(&Raft) -> bool) -> Option<u8> {
+    for _ in 0..millis / 4 {
+        world.jump(4);
+        let mut has_moved = true;
+        while std::mem::take(&mut has_moved) {
+            for id in ids {
+                has_moved |= world.turn(*id);
+                if world[*id].server.raft().is_some_and(&is) {
+                    return Some(*id);
+                }
+            }
+        }
+    }
+    None
+}
+
+#[test]
+fn a_founder_whose_questions_do_not_reach_the_leader_commits_no_other_entries() {
+    let mut world = two_leaders_of_one_term_with_the_identity_of_a_third();
+    link_only(&mut world, &[(1, 4), (2, 4)]);
+    world.pass(2_000);
+    link_only(&mut world, &[(1, 4), (2, 4), (4, 5)]);
+    assert_eq!(run_until(&mut world, &[1, 2, 3, 4, 5], 8_000, Raft::leads), Some(4));
+    world.cut_one_way(1, 4);
+    world.pass(3_000);
+    assert!(world.grants(4, 8, 9));
+    assert_eq!(first_difference(&world, [1, 4]), None);
+}
+
+/// One founder has the identity of a lost first leader, and one that of the second. Both have no entry.
+#[test]
+fn two_founders_without_entries_do_not_pass_the_identity_of_a_lost_leader_back_and_forth() {
+    // With some of these computers, the lost leader has the smaller identity.
+    for seed in [10, 20, 50] {
+        let (kind, mut world) = (Of::Raft(5), World::new(Elsewhere::Refuses));
+        (1..=5).for_each(|id| world.start(kind, id, Computer::new(seed + id)));
+        let first = cut_off_first_leader(&mut world, &[1, 2, 3, 4, 5]);
+        let mut rest = Vec::from_iter((1..=5).filter(|it| *it != first));
+        world.crash(rest.pop().unwrap());
+        let second = overtake_in_vain(&mut world, kind, &rest);
+        rest.retain(|it| *it != second);
+        accept_without_entries(&mut world, first, &[rest[0]]);
+        accept_without_entries(&mut world, second, &[rest[1]]);
+        world.crash(first);
+        grant_once(&mut world, &[second, rest[0], rest[1]]);
+    }
+}
+
+/// Lets a node campaign in vain, and win the next term with these voters. Its entry of that term does not leave it.
+fn elect_at_second_attempt(world: &mut World, id: u8, voters: [u8; 2]) {
+    let (ids, links) = ([id, voters[0], voters[1]], voters.map(|it| (id, it)));
+    let term = world[id].server.raft().unwrap().term();
+    link_only(world, &links);
+    assert_eq!(run_until(world, &ids, 8_000, |it| it.term() > term), Some(id));
+    link_only(world, &[]);
+    world.pass(500);
+    link_only(world, &links);
+    assert_eq!(cut_off_first_leader(world, &ids), id);
+}
+
+/// The foreign node has an entry of term 2. The group has committed term 1, and only node 1 has an entry of term 3.
+#[test]
+fn a_foreign_founder_that_is_behind_only_an_uncommitted_entry_does_not_stop_the_group() {
+    let (kind, mut world) = (Of::Raft(5), World::new(Elsewhere::Refuses));
+    link_only(&mut world, &[(1, 3), (1, 5), (3, 5)]);
+    [1, 3, 4, 5].into_iter().for_each(|id| world.start(kind, id, Computer::new(10 + id)));
+    world.pass(100);
+    elect_at_second_attempt(&mut world, 5, [1, 3]);
+    link_only(&mut world, &[(4, 5)]);
+    world.pass(1_000);
+    assert_eq!(world[4].server.raft().unwrap().log().last().term.number(), 2);
+    world.crash(5);
+
+    link_only(&mut world, &[(1, 2), (1, 3), (2, 3)]);
+    (1..=3).for_each(|id| world.start(kind, id, Computer::new(id)));
+    world.pass(100);
+    world.cut(2, [3]);
+    world.pass(5_000);
+    assert!(world.grants(1, 7, 1));
+    world.pass(200);
+    link_only(&mut world, &[]);
+    world.pass(1_000);
+    elect_at_second_attempt(&mut world, 1, [2, 3]);
+    world.pass(1_000);
+
+    link_only(&mut world, &[(1, 4)]);
+    world.pass(3_000);
+    link_only(&mut world, &[(2, 4), (3, 4)]);
+    world.pass(3_000);
+    assert_eq!([2, 3].map(|id| world[id].stopped.clone()), [None, None], "{:#?}", world[4].log);
+}
+
+/// Founders that crash, start late and lose connections at random. No disk is lost.
+struct Trouble {
+    world: World,
+    rng: Rng,
+    count: u8,
+    down: BTreeMap<u8, Computer>,
+    grants: usize,
+}
+
+impl Trouble {
+    fn new(seed: u64) -> Self {
+        let (world, mut rng) = (World::new(Elsewhere::Refuses), Rng::new(seed));
+        let (count, base) = (if seed.is_multiple_of(3) { 3 } else { 5 }, rng.below(250) as u8);
+        let down = (1..=count).map(|id| (id, Computer::new(base + id))).collect();
+        let mut it = Self { world, rng, count, down, grants: 0 };
+        (0..2 * count).for_each(|_| it.start_any());
+        it
+    }
+
+    fn running(&self) -> Vec<u8> {
+        (1..=self.count).filter(|it| !self.down.contains_key(it)).collect()
+    }
+
+    fn any(&mut self) -> u8 {
+        1 + self.rng.below(self.count.into()) as u8
+    }
+
+    fn start(&mut self, id: u8) {
+        if let Some(computer) = self.down.remove(&id) {
+            self.world.start(Of::Raft(self.count), id, computer);
+        }
+    }
+
+    fn start_any(&mut self) {
+        let id = self.any();
+        self.start(id);
+    }
+
+    fn crash(&mut self, id: u8) {
+        if !self.down.contains_key(&id) {
+            assert_eq!(self.world[id].stopped, None);
+            self.down.insert(id, self.world.crash(id));
+        }
+    }
+
+    /// Runs for a while. A new leader is cut off at once, or a few steps later.
+    fn run(&mut self, millis: u64) {
+        let ids = self.running();
+        let terms = ids.iter().map(|id| self.world[*id].server.raft().unwrap());
+        let led = terms.filter(|it| it.leads()).map(Raft::term).max();
+        let is_new = |it: &Raft| it.leads() && Some(it.term()) > led;
+        let Some(leader) = run_until(&mut self.world, &ids, millis, is_new) else { return };
+        let turns = self.rng.below(16).saturating_sub(8) as usize;
+        ids.repeat(turns).into_iter().for_each(|id| _ = self.world.turn(id));
+        let spared = self.rng.below(2 * u64::from(self.count)) as u8;
+        self.world.cut(leader, (1..=self.count).filter(|it| *it != spared));
+        self.world.settle();
+        for id in ids {
+            if self.rng.below(3) > 0 && id != leader {
+                self.crash(id);
+                self.start(id);
+            }
+        }
+    }
+
+    fn step(&mut self, client: u64) {
+        let (one, other) = (self.any(), self.any());
+        match self.rng.below(10) {
+            0 => self.crash(one),
+            1 | 2 => (0..3).for_each(|_| self.start_any()),
+            3 => self.world.cuts.retain(|it| ![(one, other), (other, one)].contains(it)),
+            4 => self.world.cuts.retain(|it| it.0 != one),
+            5 => self.world.cut_one_way(one, other),
+            6 | 7 => {
+                self.world.cuts.clear();
+                for _ in 0..self.count {
+                    let (one, other) = (self.any(), self.any());
+                    self.world.cut(one, [other]);
+                    let third = self.any();
+                    self.world.cut_one_way(other, third);
+                }
+            }
+            8 if !self.down.contains_key(&one) => {
+                self.grants += usize::from(self.world.grants(one, 7, client));
+            }
+            _ => {}
+        }
+        let millis = [20, 400, 1_200, 3_600][self.rng.below(4) as usize];
+        self.run(millis);
+    }
+
+    /// The leader, if all running nodes have acknowledged and committed all its entries.
+    fn followed_leader(&self) -> Option<u8> {
+        let (ids, raft) = (self.running(), |id| self.world[id].server.raft().unwrap());
+        let leader = ids.iter().copied().find(|id| raft(*id).leads())?;
+        let last = raft(leader).log().last().index;
+        let has_acknowledged = |id: u8| {
+            raft(leader).peers().any(|(slot, it)| slot == Slot::new(id - 1) && it.matched == last)
+        };
+        let follows =
+            |id: &u8| raft(*id).commit() == last && (*id == leader || has_acknowledged(*id));
+        ids.iter().all(follows).then_some(leader)
+    }
+
+    /// Heals the network, and keeps any majority running. All of it must take part.
+    fn recover(&mut self) -> Result<(), String> {
+        (1..=self.count).for_each(|id| self.start(id));
+        for _ in 0..self.count / 2 {
+            let id = self.any();
+            self.crash(id);
+        }
+        self.world.cuts.clear();
+        let leader = (0..60).find_map(|_| {
+            self.world.pass(500);
+            self.followed_leader()
+        });
+        let ids = self.running();
+        let Some(leader) = leader else {
+            let told = |id: &u8| {
+                let (node, raft) = (&self.world[*id], self.world[*id].server.raft().unwrap());
+                let lines = node.log.iter().filter(|it| it.contains("identity")).rev().take(3);
+                let lines = Vec::from_iter(lines.map(|it| &it[..it.len().min(140)]));
+                let state = (raft.role(), raft.log().last(), raft.commit(), &node.stopped);
+                format!("node {id}: {state:?} {lines:?}\n")
+            };
+            return Err(ids.iter().map(told).collect());
+        };
+        assert!(self.world.grants(leader, 8, 100));
+        assert!(self.grants + usize::from(self.world.grants(leader, 7, 101)) <= 1);
+        assert!(ids.iter().all(|id| first_difference(&self.world, [leader, *id]).is_none()));
+        Ok(())
+    }
+}
+
+#[test]
+fn any_majority_of_founders_forms_one_group_after_random_crashes_and_partitions() {
+    for seed in 0..12 {
+        let mut it = Trouble::new(seed);
+        (1..=6 + seed % 12).for_each(|client| it.step(client));
+        it.recover().unwrap_or_else(|why| panic!("seed {seed}:\n{why}"));
+    }
 }

@@ -9,13 +9,15 @@ use quorate::id::{EntryId, Index, Members, Slot, Term};
 use quorate::raft::Message;
 use quorate::replica::{Entry, Header};
 
-/// How often a follower asks one leader for an earlier entry. A leader sends no entry again that the follower has acknowledged, and
-/// after a restart the follower does not know that it has.
+/// How often a follower asks for an earlier entry if its leader has led since before the follower's start. That leader sends no entry
+/// again that the follower has acknowledged in its former run.
 const QUESTIONS: u32 = 16;
 
 /// What a follower knows about the log of one leader.
 #[derive(Debug, Default)]
 pub(super) struct Compared {
+    /// The follower's term when it started.
+    started_in: Term,
     leader: Option<(Slot, Term)>,
     /// Up to this index, entries with the same term are the same in both logs.
     up_to: Index,
@@ -26,7 +28,8 @@ pub(super) struct Compared {
 impl<S: Service, M: Core<S>> Driver<S, M> {
     /// Makes the driver compare, until the node applies an entry.
     pub(crate) fn compare_first_entries(&mut self) {
-        self.compared = Some(Compared::default());
+        self.compared =
+            Some(Compared { started_in: self.core.replica().raft().term(), ..Compared::default() });
     }
 
     /// Whether the replica may take this message. If only an earlier entry can tell, asks the leader for that.
@@ -49,7 +52,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         };
         let Some(it) = self.compared.as_mut().filter(|_| term >= raft.term()) else { return true };
         if it.leader != Some((from, term)) {
-            *it = Compared { leader: Some((from, term)), ..Compared::default() };
+            *it = Compared {
+                started_in: it.started_in,
+                leader: Some((from, term)),
+                ..Compared::default()
+            };
         }
         let first = prev.index.next();
         let has_first = raft.log().contains(EntryId::new(of, first));
@@ -67,9 +74,10 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             Some(_) => {}
             // Raft rejects the message.
             None if !raft.log().contains(prev) => return true,
-            None if prev.index <= it.up_to || prev.term == term || it.questions >= QUESTIONS => {}
+            None if prev.index <= it.up_to || prev.term == term => {}
+            None if it.questions >= QUESTIONS && term <= it.started_in => {}
             None => {
-                it.questions += 1;
+                it.questions = it.questions.saturating_add(1);
                 let (rejected, hint) = (prev.index, prev);
                 let message = Message::Conflict { term, rejected, hint, round: 0 };
                 self.send(Members::only(from), &Header { message, early: false, bare: false }, io);

@@ -7,12 +7,14 @@
 //! 1. The node has the same founders and is ahead: it has applied an entry, or its log ends in a later term, or in the same term and
 //!    its identity is smaller. So two nodes never exchange their identities.
 //! 2. The node knows this founder or one that this founder has met, or their logs share a term. Otherwise it may be of a foreign
-//!    group. Then it must know no other incarnation of this founder, and this founder's log must be empty or end in an earlier term.
+//!    group. Then it must know no other incarnation of this founder, and this founder must be unable to replace a committed
+//!    entry there: its log is empty, or ends before the term of the node's first entry or of one that the node has applied.
 //! 3. No founder that this one has met has another incarnation now. Such a founder has forgotten its votes.
 //! 4. One leader has written each term that both logs have, as far as their [`FirstTerms`] tell. The driver compares the entries with
 //!    those of each later leader (`driver/first_entries.rs`).
 //! 5. This founder has kept the identity that it took last for long enough to elect a leader. Otherwise it would go back and forth
-//!    between two first leaders that cannot reach each other. That time doubles with each change.
+//!    between two first leaders that cannot reach each other. That time doubles with each change. It is twice as long if the node
+//!    has no entry, so that two founders without entries do not keep exchanging their identities.
 
 use super::{GroupRecord, written};
 use crate::wire::address_book::Book;
@@ -31,6 +33,7 @@ const DOUBLINGS: u32 = 6;
 #[derive(Default, Debug)]
 pub(super) struct Beginning {
     pub(super) terms: FirstTerms,
+    pub(super) applied_term: Term,
     last_term: Term,
     now: Instant,
     election_timeout: Span,
@@ -45,6 +48,7 @@ impl GroupRecord {
     pub(crate) fn note_terms<S: StateMachine>(&mut self, now: Instant, replica: &Replica<S>) {
         let (it, log) = (&mut self.beginning, replica.raft().log());
         (it.now, it.election_timeout) = (now, replica.raft().config().election_timeout);
+        it.applied_term = replica.applied().entry.term;
         if it.last_term != log.last().term && log.start().index == Index::ZERO {
             it.last_term = log.last().term;
             let stamp = |at| replica.entries(at, at).next().map(|it| it.stamp).unwrap_or_default();
@@ -108,7 +112,10 @@ impl GroupRecord {
         let is_ahead = standing.has_applied
             || (standing.last.term, self.me.identity) > (self.last.term, by.identity);
         let (me, terms) = (self.me.node, self.beginning.terms);
-        let is_behind = self.is_blank() || self.last.term < standing.last.term;
+        let is_behind = self.is_blank()
+            || self.last.term < standing.applied_term.max(standing.first_terms.first());
+        let Beginning { keeps_until, election_timeout, changes, .. } = self.beginning;
+        let longer = if standing.last.term == Term::ZERO { 1 << changes } else { 0 };
         let is_related = known.contains(&me)
             || met().any(|it| known.contains(&it))
             || terms.agreement(&standing.first_terms).next().is_some()
@@ -123,7 +130,7 @@ impl GroupRecord {
             && is_related
             && met().all(is_the_same)
             && terms.agreement(&standing.first_terms).all(|it| it)
-            && self.beginning.now >= self.beginning.keeps_until
+            && self.beginning.now >= keeps_until.after(election_timeout.times(longer))
         {
             let it = &mut self.beginning;
             it.changes = DOUBLINGS.min(it.changes + 1);

@@ -198,6 +198,7 @@ impl GroupRecord {
             others: book.others().fold(Members::default(), |all, (slot, _)| all.with(slot)),
             newest: book.others().map(|(slot, it)| (slot, it.since)).max_by_key(|it| it.1),
             has_applied: book.page().as_of > Index::ZERO,
+            applied_term: self.beginning.applied_term,
             first_terms: self.beginning.terms,
         }
     }
