@@ -194,7 +194,7 @@ async fn a_council_and_its_client_need_no_file() {
     let keys = |seed| Keys::from_seed(&[seed; 32]);
     let mut setup = GroupSetup::new().client(1, keys(9).public());
     for (slot, address) in (0..).zip(crate::ports::free_addresses(4)) {
-        setup = setup.council_member(slot, address, keys(slot).public());
+        setup = setup.council_member(slot, address.to_string(), keys(slot).public());
     }
     for slot in 0..4_u8 {
         let node = setup.node(slot.into(), folder.path().join(slot.to_string()));
