@@ -45,7 +45,7 @@ pub const COUNCIL: u64 = u64::MAX - 1_002;
 /// The number of the request for the keys of a node's file that have no effect. The answer has a line for each reason.
 pub const UNUSED: u64 = u64::MAX - 1_003;
 
-/// The number of the request for the id, the key and the trusted keys of a hybrid node that waits to be added. No other node answers it.
+/// The number of the request for the id and the key of a hybrid node that waits to be added, and whom it believes. No other node answers it.
 pub(crate) const WAITING: u64 = u64::MAX - 1_004;
 
 /// The number of the request whether the node is ready. [`Readiness::read`](crate::observer::health::Readiness::read) reads the answer.

@@ -10,6 +10,7 @@ use crate::group::hybrid::{Decided, Epoch};
 use crate::signing::words::Names;
 use crate::signing::{LogHash, MOST_COMMAND, PublicKey};
 use crate::wire::diagnostics::{FIGURES, WAITING};
+use crate::wire::protocol::Member;
 use quorate::StateMachine as _;
 use quorate::group::{Answer, Charter, Decree, OPERATOR, Seat, Seats};
 use quorate::id::{Members, NodeId, Slot};
@@ -44,8 +45,27 @@ pub struct MemberChange {
 enum Newcomer {
     Unknown,
     Asked,
-    /// It waits to be added, with this id and key. It trusts the members with the other keys.
-    Waits(NodeId, PublicKey, Vec<PublicKey>),
+    /// It waits to be added, with this id and key.
+    Waits(NodeId, PublicKey, Trust),
+}
+
+/// Whom a new node believes.
+#[derive(Debug)]
+struct Trust {
+    /// The newest generation whose proof it has checked, or zero.
+    proved: u32,
+    /// The keys of the other members in its configuration.
+    keys: Vec<PublicKey>,
+}
+
+impl Trust {
+    /// Whether the node will believe the change that these members sign.
+    fn covers(&self, known: &KnownMembers, signers: &[Member]) -> bool {
+        let keys = signers.iter().filter_map(|it| key_at(known.config(), Slot::new(it.slot)));
+        let may_lie = quorum::liars(self.keys.len().saturating_add(1));
+        (self.proved > 0 && self.proved == known.generation())
+            || keys.filter(|it| self.keys.contains(it)).count() > may_lie
+    }
 }
 
 /// What the runtime does before the next round.
@@ -194,15 +214,18 @@ impl MemberChange {
         if let Some(NewMember(Applicant::Hybrid { address, key, .. })) = &self.new {
             let address = config::address(address).map_err(Failure::Refused)?;
             match newcomer {
-                Newcomer::Waits(id, has, trusted) if (*id, has) == (node, key) => {
-                    let keys = running.iter().map(|it| key_at(known.config(), Slot::new(it.slot)));
-                    let signers = keys.flatten().filter(|it| trusted.contains(it)).count();
-                    let may_lie = quorum::liars(trusted.len().saturating_add(1));
-                    if signers <= may_lie && silent.len() == may_fail {
-                        return refused(format!(
+                Newcomer::Waits(id, has, trust) if (*id, has) == (node, key) => {
+                    if silent.len() == may_fail && !trust.covers(known, &running) {
+                        let why = format!(
                             "the group would need node {node} at once, and that node trusts too few of the members that run; give \
                              its configuration the keys of the present members"
-                        ));
+                        );
+                        if known.generation() == 0 {
+                            return refused(why);
+                        }
+                        // It may still be checking the proofs of the earlier changes.
+                        (self.newcomer, self.lack) = (Newcomer::Asked, Some(why));
+                        return Ok(Some(Step::Ask(address, WAITING)));
                     }
                 }
                 Newcomer::Waits(id, has, _) => {
@@ -237,10 +260,11 @@ impl MemberChange {
     /// Takes the answer to [`Step::Ask`].
     pub fn hear_figures(&mut self, answer: Option<&str>) {
         if matches!(self.newcomer, Newcomer::Asked) {
-            let said = answer.and_then(|it| it.split_once(' '));
-            let waits = said.and_then(|(id, keys)| {
-                let mut keys = keys.split(' ').take(Members::MOST).map_while(|it| it.parse().ok());
-                Some(Newcomer::Waits(NodeId::new(id.parse().ok()?), keys.next()?, keys.collect()))
+            let waits = answer.map(|it| it.split(' ')).and_then(|mut words| {
+                let (proved, id) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+                let mut keys = words.take(Members::MOST).map_while(|it| it.parse().ok());
+                let key = keys.next()?;
+                Some(Newcomer::Waits(NodeId::new(id), key, Trust { proved, keys: keys.collect() }))
             });
             self.newcomer = waits.unwrap_or(Newcomer::Unknown);
             return;

@@ -31,7 +31,8 @@ const TELLS: Span = Span::secs(30);
 pub(in crate::server) struct Newcomer<S: Service> {
     id: u64,
     group: GroupId,
-    /// The answer under [`WAITING`]: its id, its key, and the keys of the members that it trusts.
+    /// The answer under [`WAITING`]: the newest generation that it believes; then its id, its key, and the keys that it trusts.
+    proved: u32,
     name: String,
     searching: Searching,
     tell_at: Instant,
@@ -54,6 +55,7 @@ impl<S: Service<Command: Codec>> Newcomer<S> {
         Self {
             id,
             group,
+            proved: 0,
             name,
             searching,
             tell_at: now.after(TELLS),
@@ -75,7 +77,9 @@ impl<S: Service<Command: Codec>> Newcomer<S> {
         }
         let Request::<S::Command, S::Query> { number, ask } = frame::decode(body).ok()?;
         let body = match ask {
-            Ask::Status if number == WAITING => ReplyBody::<(), ()>::Busy(self.name.clone()),
+            Ask::Status if number == WAITING => {
+                ReplyBody::<(), ()>::Busy(format!("{} {}", self.proved, self.name))
+            }
             // Clients ask for the group's identity first, and so take this node for one that is down.
             Ask::Status => return None,
             _ => ReplyBody::NotLeader { leader: None },
@@ -105,6 +109,9 @@ impl<S: Service<Command: Codec>> Node for Newcomer<S> {
         if let Some(generation) = self.searching.follow::<S>(io) {
             io.disks.records.waiting.push(generation.record());
             return Err(Stopped(MEMBERS_CHANGED.to_owned()));
+        }
+        if let Some(passed) = self.searching.take_passed() {
+            self.proved = self.proved.max(passed.number());
         }
         if io.now.mono >= self.tell_at {
             self.tell_at = io.now.mono.after(TELLS);

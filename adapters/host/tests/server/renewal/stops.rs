@@ -74,17 +74,25 @@ fn a_member_that_is_down_is_replaced_only_by_a_node_that_runs_with_the_named_key
 
 #[test]
 fn a_member_that_is_down_is_not_replaced_by_a_node_with_wrong_keys_of_the_members() {
+    refuses_wrong_keys(founded(), 5);
     let mut world = founded();
+    join(&mut world, 5);
+    remove(&mut world, 5).unwrap();
+    refuses_wrong_keys(world, 6);
+}
+
+fn refuses_wrong_keys(mut world: World, id: u8) {
     world.crash(4);
     let other = |file: String, id| {
         file.replace(&keys(id).public().to_string(), &keys(id + 100).public().to_string())
     };
-    let file = parse_hybrid(&(1..=4).fold(hybrid_file(5, 5), other));
-    let fifth = ServerConfig::Hybrid(Box::new(file), Settings::default());
-    let (builder, computer) = (Builder::<State, _>::application(fifth), Computer::new(5));
+    let file = parse_hybrid(&(1..=4).fold(hybrid_file(id, id), other));
+    let new = ServerConfig::Hybrid(Box::new(file), Settings::default());
+    let (builder, computer) = (Builder::<State, _>::application(new), Computer::new(id));
     let opened = builder.joining("127.0.0.1:7001").open_on(&computer, world.now());
-    world.add(5, opened.unwrap(), computer);
-    let outcome = change(&mut world, adding(5));
+    world.add(id, opened.unwrap(), computer);
+    let outcome = change(&mut world, adding(id));
+    assert!(outcome.as_ref().is_err_and(|it| it.contains("trusts too few")), "{outcome:?}");
     world.pass(3_000);
 
     let council = present(&mut world).config().council.clone();
