@@ -145,7 +145,7 @@ fn inject_faults(site: &mut Site) -> Verdict {
         } else if happens(rates[5]) {
             site.delays.jitter = 1 << site.rng.below(17);
         } else if happens(rates[6]) {
-            site.all[any].offset = site.rng.below(100_000) as i64 - 50_000;
+            site.adjust_clock(any);
         } else if happens(critical) {
             let client = site.rng.below(2) as usize;
             site.call_critical(client);

@@ -177,6 +177,20 @@ impl Site {
         Now::both(Instant::from_micros(self.now), Wall::from_micros(wall))
     }
 
+    /// Sets one civil clock to another time near the true one. A stopped member that holds the time back cannot notice that, and
+    /// then counts among the faulty ones. So it happens only to the first member, and only if nobody lies.
+    pub(super) fn adjust_clock(&mut self, at: usize) {
+        let offset = self.rng.below(100_000) as i64 - 50_000;
+        let member = &mut self.all[at];
+        let is_misled = member.process.is_none() && member.disk.held_back > Span::ZERO;
+        if is_misled && (at > 0 || !self.liars.is_empty()) {
+            return;
+        }
+        let (slot, by) = (member.slot, offset - member.offset);
+        member.offset = offset;
+        self.log(|| format!("the clock of n{slot} is set by {by} microseconds"));
+    }
+
     /// Sets all civil clocks forward by five seconds or an hour, unless more members would take that for the time than may be faulty: those that
     /// are down, or have appended nothing since they started.
     pub(super) fn set_clocks_forward(&mut self) {
