@@ -2,7 +2,8 @@
 //! `quorate sim run`. It is a program of its own so that it compiles quickly after each change of
 //! the code.
 //!
-//! `hunt raft|replica|node|group|partition|pbft|council|sense FIRST END` runs the seeds from FIRST to END, without END.
+//! `hunt raft|replica|node|raft-node|group|partition|pbft|council|sense FIRST END` runs the seeds from FIRST to END, without END.
+//! `raft-node` is `--machine node --kind raft`.
 //! With a folder as a fourth argument, it writes the event log of the failing run there. Runs of
 //! `raft` and `replica` are reduced to a short failing run first.
 
@@ -16,7 +17,7 @@ use std::process::ExitCode;
 #[derive(Clone, Copy)]
 enum Simulator {
     Swarm(Plan),
-    Nodes,
+    Nodes(fn(u64, bool) -> nodes::Report),
     Hybrid,
     Partition,
     Byzantine(fn(u64, Option<usize>, bool) -> byzantine::Report),
@@ -31,7 +32,10 @@ impl Simulator {
         match machine {
             "raft" => Some(swarm(Machine::Raft)),
             "replica" => Some(swarm(Machine::Replica)),
-            "node" => Some(Self::Nodes),
+            "node" => Some(Self::Nodes(nodes::run)),
+            "raft-node" => {
+                Some(Self::Nodes(|seed, story| nodes::run_kind(seed, nodes::Kind::Raft, story)))
+            }
             "group" => Some(Self::Hybrid),
             "partition" => Some(Self::Partition),
             "pbft" => Some(Self::Byzantine(byzantine::run)),
@@ -46,7 +50,7 @@ impl Simulator {
         let violation = |oracle, what| Violation { oracle, what };
         match self {
             Self::Swarm(plan) => run(seed, plan).violation,
-            Self::Nodes => nodes::run(seed, false).violation,
+            Self::Nodes(run) => run(seed, false).violation,
             Self::Hybrid => hybrid::run(seed, None, false).violation,
             Self::Partition => partition::run(seed, false).violation,
             Self::Byzantine(run) => {
@@ -68,7 +72,7 @@ impl Simulator {
                 println!("sim: shrunk events={} actions={}", shrunk.events, shrunk.actions.len());
                 shrunk.trace.to_string()
             }
-            Self::Nodes => nodes::run(seed, true).story.unwrap_or_default(),
+            Self::Nodes(run) => run(seed, true).story.unwrap_or_default(),
             Self::Hybrid => hybrid::run(seed, None, true).story.unwrap_or_default(),
             Self::Partition => partition::run(seed, true).story.unwrap_or_default(),
             Self::Byzantine(run) => run(seed, None, true).story.unwrap_or_default(),
@@ -109,7 +113,7 @@ fn main() -> ExitCode {
 
 fn usage() -> ExitCode {
     eprintln!(
-        "usage: hunt raft|replica|node|group|partition|pbft|council|sense FIRST END [FOLDER]"
+        "usage: hunt raft|replica|node|raft-node|group|partition|pbft|council|sense FIRST END [FOLDER]"
     );
     ExitCode::from(2)
 }

@@ -70,11 +70,9 @@ impl Patch {
         if name != file {
             return Err(format!("it is named `{name}`; name it as its file"));
         }
-        if !["raft", "replica", "node", "group", "partition", "pbft", "council", "sense"]
-            .contains(&machine.as_str())
-        {
-            let known = "raft, replica, node, group, partition, pbft, council or sense";
-            return Err(format!("`{machine}` is no machine; write {known}"));
+        let known = "raft, replica, node, raft-node, group, partition, pbft, council, sense";
+        if known.split(", ").all(|it| it != machine) {
+            return Err(format!("`{machine}` is no machine; write one of {known}"));
         }
         let files = files_of(diff)?;
         Ok(Self { name, machine, oracle, files })
