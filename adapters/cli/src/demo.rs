@@ -18,6 +18,7 @@ pub(crate) mod torture;
 mod writers;
 
 use crate::arguments::Runtime;
+use crate::output::report;
 use clients::{Clients, kept_leases};
 use ledger::Ledger;
 use network::Network;
@@ -45,11 +46,11 @@ pub(crate) fn run(kills: u32, runtime: Runtime) -> ExitCode {
 fn conclude(outcome: Result<(), String>) -> ExitCode {
     match outcome {
         Ok(()) => {
-            println!("demo: ok");
+            report!("demo: ok");
             ExitCode::SUCCESS
         }
         Err(why) => {
-            println!("demo: failed: {why}");
+            report!("demo: failed: {why}");
             ExitCode::FAILURE
         }
     }
@@ -223,7 +224,7 @@ fn report(ledger: &Ledger, gaps: &mut [Duration], term: u64, start: Instant) {
         ("time", format!("{:.1} s", start.elapsed().as_secs_f64())),
     ];
     for (name, value) in rows {
-        println!("{name:<32} {value:>10}");
+        report!("{name:<32} {value:>10}");
     }
 }
 
@@ -236,7 +237,7 @@ fn judge(ledger: &Ledger, listed: &[(String, u64)]) -> Result<(), String> {
         ("acknowledged leases missing from a read", ledger.lost.clone()),
     ];
     for (what, found) in &checks {
-        println!("{what:<44} {:>10}", found.len());
+        report!("{what:<44} {:>10}", found.len());
     }
     if ledger.held.is_empty() || ledger.kept.is_empty() || ledger.renewals == 0 {
         return Err(

@@ -18,6 +18,20 @@ pub(crate) fn show(line: &str) -> Verdict {
     out.flush().map_err(not_written)
 }
 
+/// Like `println!`, for a command whose exit code is its verdict. If the reader has closed the pipe, the command goes on.
+macro_rules! report {
+    ($($line:tt)*) => {
+        $crate::output::report_line(&format!($($line)*))
+    };
+}
+pub(crate) use report;
+
+pub(crate) fn report_line(line: &str) {
+    if let Err(Failure::Refused(why)) = show(line) {
+        tell(&why);
+    }
+}
+
 /// Lets `result` write to standard output through a buffer.
 pub(crate) fn write(result: impl FnOnce(&mut dyn io::Write) -> io::Result<()>) -> Verdict {
     let mut out = io::BufWriter::new(io::stdout().lock());

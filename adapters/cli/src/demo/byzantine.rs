@@ -8,6 +8,7 @@
 
 use super::{conclude, say, wait_until};
 use crate::council::asking::connect;
+use crate::output::report;
 use quorate::lease::{Command, Name, Response, Table, Token};
 use quorate::time::Span;
 use quorate_host::config::council::Config;
@@ -240,7 +241,7 @@ fn judge(members: &Members, seen: &Observed, start: Instant) -> Result<(), Strin
         ("time", format!("{:.1} s", start.elapsed().as_secs_f64())),
     ];
     for (name, value) in rows {
-        println!("{name:<40} {value:>10}");
+        report!("{name:<40} {value:>10}");
     }
     let wrong = seen.wrong.lock().unwrap_or_else(PoisonError::into_inner).pop();
     match (wrong, framed.first()) {

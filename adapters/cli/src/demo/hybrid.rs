@@ -7,6 +7,7 @@
 
 use super::{conclude, say, wait_until};
 use crate::council::asking::{connect, decide};
+use crate::output::report;
 use quorate::id::GroupId;
 use quorate::lease::{self, Name, Table, custody};
 use quorate::time::Span;
@@ -330,7 +331,7 @@ fn judge(nodes: &Nodes, seen: &Observed, start: Instant) -> Result<(), String> {
         ("time", format!("{:.1} s", start.elapsed().as_secs_f64())),
     ];
     for (name, value) in rows {
-        println!("{name:<36} {value:>10}");
+        report!("{name:<36} {value:>10}");
     }
     if !tokens.is_sorted_by(|one, next| one < next) || tokens.last().is_some_and(|it| *it > last) {
         return Err(format!("the fencing tokens do not rise: {tokens:?}, then {last}"));

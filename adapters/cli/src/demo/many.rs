@@ -5,6 +5,7 @@ mod load;
 mod processes;
 
 use super::{conclude, say};
+use crate::output::report;
 use load::Load;
 use processes::{COUNT, Processes};
 use quorate::id::GroupId;
@@ -100,7 +101,7 @@ fn play(groups: u64) -> Result<(), String> {
         ("groups with a wrong counter", wrong.len().to_string()),
     ];
     for (name, value) in rows {
-        println!("{name:<42} {value:>10}");
+        report!("{name:<42} {value:>10}");
     }
     let targets = [
         (wrong.is_empty(), "a command was lost, or took effect twice"),

@@ -11,6 +11,7 @@ use super::nodes::{COUNT, GROUP, Nodes};
 use super::writers::{Record, SHARED, Writers, Written, name};
 use super::{await_agreement, await_leader, conclude, judge, say, wait_until};
 use crate::arguments::Runtime;
+use crate::output::report;
 use crate::threads::at_once;
 use quorate::lease::{Name, Table};
 use quorate::time::Span;
@@ -172,7 +173,7 @@ impl Demo {
             ("time", format!("{:.1} s", self.start.elapsed().as_secs_f64())),
         ];
         for (name, value) in rows {
-            println!("{name:<44} {value:>10}");
+            report!("{name:<44} {value:>10}");
         }
         judge(&ledger, &leases)?;
         self.nodes.end_well();

@@ -3,6 +3,7 @@
 
 use super::byzantine::{Cast, Members};
 use super::conclude;
+use crate::output::report;
 use crate::threads::at_once;
 use quorate::id::ClientId;
 use quorate::lease::{Command, Name, Response, Table, Token};
@@ -86,7 +87,7 @@ fn measure(clients: u32) -> Result<(), String> {
     drop(members);
     let line = |name: &str, values: Vec<String>| {
         let values: String = values.iter().map(|value| format!(" {value:>10}")).collect();
-        println!("{name:<45}{values}");
+        report!("{name:<45}{values}");
     };
     let of_ways = |value: fn(&Way) -> &str| WAYS.iter().map(|it| value(it).to_owned()).collect();
     let row =

@@ -12,6 +12,7 @@ use super::registers::Registers;
 use super::relay::Relays;
 use super::{await_agreement, await_leader, judge, say, wait_until};
 use crate::arguments::Runtime;
+use crate::output::report;
 use quorate::rng::Rng;
 use std::fs;
 use std::io;
@@ -50,11 +51,11 @@ pub(crate) fn run(cycles: u32, seed: u64, runtime: Runtime, place: Place) -> Exi
     };
     match outcome {
         Ok(()) => {
-            println!("torture: ok cycles={cycles} seed={seed}");
+            report!("torture: ok cycles={cycles} seed={seed}");
             ExitCode::SUCCESS
         }
         Err(why) => {
-            println!("torture: failed: {why} seed={seed}");
+            report!("torture: failed: {why} seed={seed}");
             ExitCode::FAILURE
         }
     }

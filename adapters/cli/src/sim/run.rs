@@ -1,5 +1,6 @@
 //! `quorate sim run`: runs groups from seeds, with all checks on.
 
+use crate::output::report;
 use crate::threads::boxed;
 use crate::verdict::{Failure, conclude};
 use clap::{Args, ValueEnum};
@@ -213,7 +214,7 @@ impl Run {
         }
         self.tell_totals(machine, &totals, seconds);
         let Totals { seeds, counts, hash, .. } = totals;
-        println!("sim: ok seeds={seeds} events={} hash={hash:016x}", counts.events);
+        report!("sim: ok seeds={seeds} events={} hash={hash:016x}", counts.events);
         ExitCode::SUCCESS
     }
 
@@ -240,7 +241,7 @@ impl Run {
             for report in reports {
                 totals.add(&report);
                 if let Some(trace) = &report.trace {
-                    println!("{trace}");
+                    report!("{trace}");
                 }
                 let is_first = failed.as_ref().is_none_or(|first| report.seed < first.seed);
                 if report.violation.is_some() && is_first {
@@ -255,34 +256,30 @@ impl Run {
     fn tell_totals(&self, machine: run::Machine, totals: &Totals, seconds: f64) {
         let Totals { counts, span, marks, .. } = totals;
         let cpu = cpu_seconds().unwrap_or(seconds);
-        println!("machine     {}", self.machine.name());
-        println!("simulated   {:.1} hours", *span as f64 / 3.6e9);
-        println!(
-            "events      {} ({:.0} per CPU-second)",
-            counts.events,
-            counts.events as f64 / cpu
-        );
-        println!("elections   {}", counts.elections);
-        println!("crashes     {}", counts.crashes);
-        println!("commits     {}", counts.commits);
-        println!("syncs       {}", counts.syncs);
-        println!("messages    {}", counts.messages);
-        println!("answers     {}", counts.answered + counts.ended);
-        println!("cpu={cpu:.2} seconds, {seconds:.2} by the clock");
+        report!("machine     {}", self.machine.name());
+        report!("simulated   {:.1} hours", *span as f64 / 3.6e9);
+        report!("events      {} ({:.0} per CPU-second)", counts.events, counts.events as f64 / cpu);
+        report!("elections   {}", counts.elections);
+        report!("crashes     {}", counts.crashes);
+        report!("commits     {}", counts.commits);
+        report!("syncs       {}", counts.syncs);
+        report!("messages    {}", counts.messages);
+        report!("answers     {}", counts.answered + counts.ended);
+        report!("cpu={cpu:.2} seconds, {seconds:.2} by the clock");
         let (all, unhit) = (Mark::of(machine).count(), marks.unhit(machine).count());
-        println!("marks       {} hit of {all}", all - unhit);
+        report!("marks       {} hit of {all}", all - unhit);
         for mark in Mark::of(machine) {
-            println!("  {:>10}  {}", marks.count(mark), mark.words());
+            report!("  {:>10}  {}", marks.count(mark), mark.words());
         }
     }
 
     fn tell_failure(&self, plan: &Plan, report: &Report) -> ExitCode {
         let Some(violation) = &report.violation else { return ExitCode::SUCCESS };
         let (seed, machine) = (report.seed, self.machine.name());
-        println!("seed {seed}: {violation}");
-        println!("options     {}", report.options);
+        report!("seed {seed}: {violation}");
+        report!("options     {}", report.options);
         if let Some(cpu) = cpu_seconds() {
-            println!("cpu={cpu:.2} seconds");
+            report!("cpu={cpu:.2} seconds");
         }
         // Without faults there is nothing to leave out.
         if !self.no_shrink && !plan.calm {
@@ -298,11 +295,11 @@ impl Run {
         // The playground shows no hour without faults, which has too many events.
         if !plan.calm {
             let options = options.replace(" --", "&").replace(' ', "=");
-            println!("playground  playground.html#seed={seed}&machine={machine}{options}");
+            report!("playground  playground.html#seed={seed}&machine={machine}{options}");
         }
         let end = seed + 1;
         let replay = format!("quorate sim run --machine {machine} --seeds {seed}..{end}{options}");
-        println!("sim: failed seed={seed} oracle={} replay: {replay}", violation.oracle);
+        report!("sim: failed seed={seed} oracle={} replay: {replay}", violation.oracle);
         ExitCode::from(1)
     }
 }
@@ -317,10 +314,10 @@ impl Run {
             .and_then(|()| std::fs::write(&story, shrunk.trace.to_string()))
             .and_then(|()| std::fs::write(&picture, quorate_sim::picture::draw(&shrunk.trace)));
         match written {
-            Ok(()) => println!("written     {} and {}", story.display(), picture.display()),
+            Ok(()) => report!("written     {} and {}", story.display(), picture.display()),
             Err(error) => crate::output::tell(&format!("cannot write the event log: {error}")),
         }
-        println!("sim: shrunk events={} actions={}", shrunk.events, shrunk.actions.len());
+        report!("sim: shrunk events={} actions={}", shrunk.events, shrunk.actions.len());
     }
 }
 

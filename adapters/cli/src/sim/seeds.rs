@@ -2,6 +2,7 @@
 //! `council`.
 
 use super::run::{Machine, Run, cpu_seconds};
+use crate::output::report;
 use crate::threads::at_once;
 use quorate_sim::byzantine::hosted;
 use quorate_sim::{byzantine, hybrid, nodes, partition};
@@ -157,38 +158,38 @@ fn run_with<R: Report>(asked: &Run, run: impl Fn(u64, bool) -> R + Sync) -> Exit
     }
     let (mut events, mut hash, mut span, mut marks) = (0, 0_u64, 0, R::Marks::default());
     for report in &all {
-        report.story().into_iter().for_each(|it| println!("{it}"));
+        report.story().into_iter().for_each(|it| report!("{it}"));
         let sums = report.sums();
         (events, hash, span) = (events + sums.0, hash.wrapping_add(sums.1), span + sums.2);
         report.add_marks(&mut marks);
     }
     let seconds = start.elapsed().as_secs_f64();
     let cpu = cpu_seconds().unwrap_or(seconds);
-    println!("machine     {}", asked.machine.name());
-    println!("simulated   {:.1} hours", span as f64 / 3.6e9);
-    println!("events      {events} ({:.0} per CPU-second)", events as f64 / cpu);
-    println!("cpu={cpu:.2} seconds, {seconds:.2} by the clock");
-    println!("{}", R::lines(&marks, asked.machine));
-    println!("sim: ok seeds={} events={events} hash={hash:016x}{}", all.len(), R::kinds(&all));
+    report!("machine     {}", asked.machine.name());
+    report!("simulated   {:.1} hours", span as f64 / 3.6e9);
+    report!("events      {events} ({:.0} per CPU-second)", events as f64 / cpu);
+    report!("cpu={cpu:.2} seconds, {seconds:.2} by the clock");
+    report!("{}", R::lines(&marks, asked.machine));
+    report!("sim: ok seeds={} events={events} hash={hash:016x}{}", all.len(), R::kinds(&all));
     ExitCode::SUCCESS
 }
 
 /// Reports a violated guarantee, and writes the event log of that run.
 fn tell_failure(asked: &Run, seed: u64, oracle: &str, what: &str, story: &str) {
     let machine = asked.machine.name();
-    println!("seed {seed}: {what}");
+    report!("seed {seed}: {what}");
     let path = asked.out.join(format!("{machine}-{seed}.txt"));
     let written = std::fs::create_dir_all(&asked.out).and_then(|()| std::fs::write(&path, story));
     match written {
-        Ok(()) => println!("written     {}", path.display()),
-        Err(error) => println!("the event log could not be written: {error}"),
+        Ok(()) => report!("written     {}", path.display()),
+        Err(error) => report!("the event log could not be written: {error}"),
     }
     let flag = asked.liars.map_or(String::new(), |liars| format!(" --liars {liars}"));
     let flag = flag + &asked.members.map_or(String::new(), |it| format!(" --members {it}"));
     let flag = flag + &asked.kind.map_or(String::new(), |it| format!(" --kind {it}"));
     let end = seed + 1;
     let replay = format!("quorate sim run --machine {machine} --seeds {seed}..{end}{flag}");
-    println!("sim: failed seed={seed} oracle={oracle} replay: {replay}");
+    report!("sim: failed seed={seed} oracle={oracle} replay: {replay}");
 }
 
 /// Runs the seeds on several threads, until one fails. The reports are in the order of their seeds.
