@@ -58,7 +58,7 @@ pub(crate) fn run(
         }
         config.rules = rules;
         config.accept_copy = accept_copy;
-        return on_groups(&config, runtime);
+        return on_groups(config, runtime);
     }
     let asker = Asker::new(settings.identity.clone());
     let pulse = Pulse::default();
@@ -159,7 +159,7 @@ pub(crate) type State = Beside<Custody>;
 
 /// Runs a node with many groups. One that takes the place of a node that lost its data starts twice.
 fn on_groups(
-    config: &quorate_host::config::cluster::Config,
+    mut config: quorate_host::config::cluster::Config,
     runtime: Runtime,
 ) -> Result<(), Ended> {
     let id = config.node.id;
@@ -174,6 +174,8 @@ fn on_groups(
             Err(Stopped(why)) if why == cluster::HAS_MOVED => log::info(why),
             ended => break ended.map(drop).map_err(Ended::logged)?,
         }
+        // The operator's word is for one start.
+        config.accept_copy = false;
     }
     log::info(format!("node {id} has ended"));
     Ok(())

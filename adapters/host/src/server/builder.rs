@@ -132,8 +132,10 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
                 .mergeable()
             }
             ServerConfig::Council(it, settings) => Self::council(it, settings, Hosted::new(false)),
-            ServerConfig::Cluster(it) => Self::renewing(move |choices, platform, now| {
-                cluster(choices, platform, now, &it, || Hosted::new(false))
+            ServerConfig::Cluster(mut it) => Self::renewing(move |choices, platform, now| {
+                let opened = cluster(choices, platform, now, &it, || Hosted::new(false));
+                it.accept_copy = false;
+                opened
             }),
         }
     }
@@ -199,7 +201,8 @@ impl<S: Service, P: Platform> Builder<S, P> {
     }
 
     /// A node with many groups. `state` makes the state of each new group, and must be the same on all nodes. A node that takes the
-    /// place of one that lost its data first stops with `server::HAS_MOVED`, and must be started again.
+    /// place of one that lost its data stops with `server::HAS_MOVED`, and must be started again. So does one whose data folder another
+    /// node calls an older copy.
     #[must_use]
     pub fn cluster(
         config: config::cluster::Config,

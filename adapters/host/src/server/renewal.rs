@@ -1,5 +1,5 @@
 //! Lets a node go on by itself when it must be recovered anew: a hybrid node whose members have changed, and a node with many groups
-//! that takes the place of another one.
+//! that takes the place of another one or must be checked by the others.
 //!
 //! The node ends as it would for good: it completes its writes, closes its connections and frees its data folder. Then a job recovers
 //! it. The runtime keeps its listeners, and the server counts its connections on. So the runtime notices nothing.
@@ -44,8 +44,12 @@ impl Server {
         if self.renewal.is_stopped {
             return out.push(Output::Stopped(Ok(())));
         }
-        let line =
-            "the members of the group have changed; this node recovers itself with the new ones";
+        let line = match &how {
+            Err(why) if why.0 == HAS_MOVED => HAS_MOVED,
+            _ => {
+                "the members of the group have changed; this node recovers itself with the new ones"
+            }
+        };
         out.push(Output::Log(Line::new(Level::Info, line)));
         let (now, leftover) = (self.io.now, self.node.leftover());
         self.phase = Phase::Recovers;

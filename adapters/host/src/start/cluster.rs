@@ -87,12 +87,21 @@ pub(crate) fn open_in<S: Service, P: Platform>(
     let disks = (folder, disk, Options { segment_bytes, salt: platform.random() });
     let chosen = (platform.limits(LIMITS), [platform.random(), platform.random()]);
     let mut opened = recover(config, disks, chosen, now, state)?;
-    if platform.check_copy(data, config.accept_copy) {
-        let line = format!(
-            "{} is a copy, so this node takes part only after every other node has accepted it; {IF_NEWEST}",
-            data.display()
-        );
-        warn(&line);
+    let (is_copy, name) = (platform.check_copy(data, config.accept_copy), data.display());
+    if opened.known.refused.take_if(|_| config.accept_copy).is_some() {
+        warn(&format!(
+            "another node has called {name} an older copy; it is used because of --accept-copy"
+        ));
+    }
+    if is_copy || opened.known.refused.is_some() {
+        let waits = "so this node takes part only after every other node has accepted it";
+        warn(&match is_copy {
+            true => format!("{name} is a copy, {waits}; {IF_NEWEST}"),
+            false => format!(
+                "another node has called {name} an older copy, {waits}; if that node belongs to a copy of this cluster, start this one \
+                 once with --accept-copy"
+            ),
+        });
         opened.known.copy = Some(data.clone());
         let others = opened.driver.frames.keys().copied();
         opened.driver.floors = Some(Floors::new(data.clone(), opened.life.run.number, others));
@@ -110,7 +119,9 @@ pub fn open_on<S: Service, D: Disk>(
     now: Now,
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S, D>, OpenError> {
-    recover(config, disks, (LIMITS, [random(), random()]), now, state)
+    let opened = recover(config, disks, (LIMITS, [random(), random()]), now, state)?;
+    // The caller runs no trial.
+    opened.known.refused.clone().map_or(Ok(opened), |why| Err(OpenError::Groups(why)))
 }
 
 fn recover<S: Service, D: Disk>(
@@ -137,10 +148,8 @@ fn recover<S: Service, D: Disk>(
     let known = contents.known.map(|bytes| postcard::from_bytes(&bytes));
     let mut known: Known = known.transpose().map_err(|_| OpenError::Record)?.unwrap_or_default();
     known.own = Some(Incarnation::new(folder.incarnation()));
-    if let Some(why) = &known.refused {
-        return Err(OpenError::Groups(why.clone()));
-    }
     let me = NodeId::new(config.node.id);
+    known.review(me).map_err(OpenError::Groups)?;
     if known.takes_part {
         // The slots and the votes of all groups follow from this list.
         let mut former: Vec<_> = known.nodes.keys().copied().chain([me]).collect();
@@ -178,7 +187,7 @@ fn recover<S: Service, D: Disk>(
     let mut groups = contents.groups;
     groups.entry(DIRECTORY).or_default();
     for (group, image) in groups {
-        settings.open(&mut node, group, Some(image))?;
+        settings.open(&mut node, group, image)?;
     }
     check_clock(&node, now)?;
     let driver = Driver::new(node, settings, life.last, Raising::new(slot, config.rules));

@@ -166,6 +166,13 @@ impl Site {
         let node = &mut self.nodes[at];
         node.ended = Some(why.clone());
         ensure(!why.contains("panicked"), "N4", || format!("{name} ends: {why}"))?;
+        let is_older =
+            node.damage == Some(Damage::RolledBack) && self.directory.replaced != Some(at);
+        if why == HAS_MOVED && is_older {
+            // Another node has called its data folder an older copy.
+            self.marks.hit(Mark::Refused);
+            return self.start(at);
+        }
         if why == HAS_MOVED {
             return self.took_place(at);
         }

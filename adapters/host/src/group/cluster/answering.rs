@@ -49,6 +49,10 @@ impl<S: Service> Driver<S> {
             Ask::Status if from.1 == diagnostics::UNUSED && !self.settings.unused.is_empty() => {
                 ReplyBody::Busy(self.settings.unused.join("\n"))
             }
+            Ask::Status if from.1 == diagnostics::NUMBER => {
+                let status = || ReplyBody::Status(self.status(group, replica));
+                self.clock_trouble().map_or_else(status, ReplyBody::Busy)
+            }
             Ask::Status => match Transfer::asked(from.1) {
                 Some(transfer) => self.transfer(group, transfer, io),
                 None => ReplyBody::Status(self.status(group, replica)),

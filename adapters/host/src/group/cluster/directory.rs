@@ -23,6 +23,9 @@ pub const HIGHEST: u64 = u64::MAX - 1;
 /// The most ranges of numbers of removed groups. Neighbours are one range.
 pub const REMOVED: usize = 65_536;
 
+/// The rules number from which on a new group is founded by the present nodes. Before, it was founded by those of the first start.
+const PRESENT_FOUNDERS: u8 = 5;
+
 /// A change of the directory.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -95,6 +98,8 @@ pub struct Directory {
     removed: BTreeMap<u64, u64>,
     /// The nodes that were replaced, in order. A node can be among them several times.
     replaced: Vec<NodeId>,
+    /// How many of these replacements count for the founders of a group, if any do.
+    founded_after: BTreeMap<u64, u32>,
     rules: RulesNumber,
 }
 
@@ -114,6 +119,17 @@ impl Directory {
     #[must_use]
     pub fn replaced(&self) -> &[NodeId] {
         &self.replaced
+    }
+
+    /// Whether a group that is created now is founded by the present nodes.
+    pub(super) const fn has_present_founders(&self) -> bool {
+        self.rules.number() >= PRESENT_FOUNDERS
+    }
+
+    /// The replacements from which the founders of a group follow.
+    pub(super) fn replaced_before(&self, group: GroupId) -> &[NodeId] {
+        let count = self.founded_after.get(&group.number());
+        count.and_then(|it| self.replaced.get(..*it as usize)).unwrap_or_default()
     }
 
     /// Whether a group was removed.
@@ -150,7 +166,12 @@ impl Directory {
         if let Some(removed) = numbers.clone().map(GroupId::new).find(|it| self.was_removed(*it)) {
             return Response::WasRemoved(removed);
         }
-        self.groups.extend(numbers.map(GroupId::new));
+        let replaced = if self.has_present_founders() { self.replaced.len() as u32 } else { 0 };
+        for number in numbers {
+            if self.groups.insert(GroupId::new(number)) && replaced > 0 {
+                self.founded_after.insert(number, replaced);
+            }
+        }
         Response::Done {
             changed: u32::try_from(count).unwrap_or(u32::MAX).saturating_sub(here as u32),
         }
@@ -164,7 +185,10 @@ impl Directory {
             return Response::TooScattered;
         }
         self.removed = removed;
-        self.groups.retain(|group| !gone.contains(group));
+        for group in &gone {
+            self.groups.remove(group);
+            self.founded_after.remove(&group.number());
+        }
         Response::Done { changed: u32::try_from(gone.len()).unwrap_or(u32::MAX) }
     }
 }
@@ -227,19 +251,28 @@ impl StateMachine for Directory {
         groups.encode(sink)?;
         self.removed.encode(sink)?;
         self.replaced.iter().map(|node| node.number()).collect::<Vec<_>>().encode(sink)?;
-        self.rules.encode_at_end(sink)
+        self.rules.encode_at_end(sink)?;
+        // Empty below rules 5, so an older program reads the same bytes as before.
+        if self.founded_after.is_empty() { Ok(()) } else { self.founded_after.encode(sink) }
     }
 
     fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
         let (groups, removed, replaced): (Vec<u64>, BTreeMap<u64, u64>, Vec<u64>) =
             Codec::decode(&mut bytes)?;
-        let rules = RulesNumber::decode_at_end(bytes)?;
-        if groups.len() > MOST || removed.len() > REMOVED || replaced.len() > REPLACEMENTS {
+        let (rules, mut rest) = bytes.split_at(bytes.len().min(1));
+        let rules = RulesNumber::decode_at_end(rules)?;
+        let has_founders = rules.number() >= PRESENT_FOUNDERS && !rest.is_empty();
+        let founded_after: BTreeMap<u64, u32> =
+            if has_founders { Codec::decode(&mut rest)? } else { BTreeMap::new() };
+        let is_too_long = groups.len().max(founded_after.len()) > MOST
+            || removed.len() > REMOVED
+            || replaced.len() > REPLACEMENTS;
+        if is_too_long || !rest.is_empty() {
             return Err(Malformed);
         }
         let groups = groups.into_iter().map(GroupId::new).collect();
         let replaced = replaced.into_iter().map(NodeId::new).collect();
-        *self = Self { groups, removed, replaced, rules };
+        *self = Self { groups, removed, replaced, founded_after, rules };
         Ok(())
     }
 }
@@ -311,6 +344,25 @@ mod tests {
         let mut restored = Directory::default();
         restored.restore(&bytes).unwrap();
         assert_eq!(restored, directory);
+    }
+
+    #[test]
+    fn only_with_rules_5_a_group_is_founded_by_the_present_nodes() {
+        let (mut directory, node) = (Directory::default(), NodeId::new(2));
+        let create = |(first, last)| Command::Create { first, last };
+        apply(&mut directory, Command::Replace(node));
+        apply(&mut directory, create(range(1, 1)));
+        apply(&mut directory, Command::RaiseRules(RulesNumber::NEWEST));
+        apply(&mut directory, create(range(1, 2)));
+        apply(&mut directory, Command::Replace(node));
+        apply(&mut directory, create(range(1, 3)));
+
+        let (mut bytes, mut restored) = (Vec::new(), Directory::default());
+        directory.snapshot(&mut bytes).unwrap();
+        restored.restore(&bytes).unwrap();
+        assert_eq!([1, 2, 3].map(|it| restored.replaced_before(GroupId::new(it)).len()), [0, 1, 2]);
+        bytes.push(0);
+        assert_eq!(restored.restore(&bytes), Err(Malformed));
     }
 
     #[test]

@@ -13,14 +13,15 @@
 
 use super::Io;
 use super::clients::{Clients, Reading, refusal, reply};
+use super::clocks::Clocks;
 use super::directory::DIRECTORY;
 use super::floors::Floors;
 use super::known::Life;
 use super::objections::Objection;
 use super::rules::Raising;
 use super::settings::Settings;
+use super::spreading::Spreading;
 use super::state::{CommandOf, RequestOf, State};
-use super::successor::holds_back;
 use super::wire::{Batch, Frames, Item, NODES, encode_item, encode_message};
 use crate::logging::{Level, Line};
 use crate::service::size::{WAITING_BYTES, weight_of};
@@ -83,7 +84,7 @@ pub(super) struct Group<S: Service> {
     pub(super) storing: u32,
     /// Whether the log needs the group to be written anew.
     pub(super) is_stale: bool,
-    /// Since when it [holds back](holds_back) its questions for votes.
+    /// Since when it [holds back](super::successor) its questions for votes.
     pub(super) holds_back: Option<Instant>,
 }
 
@@ -117,7 +118,7 @@ pub struct Driver<S: Service> {
     pub(super) changing: BTreeSet<GroupId>,
     pub(super) change_at: Instant,
     /// The nodes of which the log says that they do not answer.
-    silent: BTreeSet<NodeId>,
+    pub(super) silent: BTreeSet<NodeId>,
     /// Set once the node was asked to stop: until when it waits for others to lead.
     pub(super) leaving: Option<Instant>,
     pub(super) raising: Raising,
@@ -125,6 +126,8 @@ pub struct Driver<S: Service> {
     pub(crate) floors: Option<Floors>,
     /// The nodes that have started with a copy of their data folder, each with that start.
     pub(super) copies: BTreeMap<NodeId, Incarnation>,
+    pub(super) clocks: Clocks,
+    pub(super) spreading: Spreading,
     pub(super) now: Now,
 }
 
@@ -156,6 +159,8 @@ impl<S: Service> Driver<S> {
             raising,
             floors: None,
             copies: BTreeMap::new(),
+            clocks: Clocks::default(),
+            spreading: Spreading::default(),
             now: Now::mono(0),
         }
     }
@@ -177,7 +182,8 @@ impl<S: Service> Driver<S> {
         }
         let change_at = (!self.changing.is_empty()).then_some(self.change_at);
         let floors = self.floors.as_ref().map(Floors::deadline);
-        let others = [self.leaving, change_at, self.raising.deadline(), floors];
+        let others =
+            [self.leaving, change_at, self.raising.deadline(), floors, self.spreading.deadline()];
         self.node.deadline().into_iter().chain(others.into_iter().flatten()).min()
     }
 
@@ -204,6 +210,8 @@ impl<S: Service> Driver<S> {
         self.follow_floors(io);
         self.change_members(io);
         self.follow_rules(io);
+        self.follow_clocks(io);
+        self.spread(io);
         self.flush(io);
     }
 
@@ -220,6 +228,7 @@ impl<S: Service> Driver<S> {
                 if !self.settings.slots().any(|it| it == (life.slot, from)) => {}
             Event::Node(from, life, batch) => {
                 let incarnation = life.start();
+                self.hear_start(from, incarnation);
                 for item in batch {
                     match item {
                         Item::Detector(message) => {
@@ -228,6 +237,7 @@ impl<S: Service> Driver<S> {
                         Item::Group(NODES, message) => {
                             self.hear_rules((life.slot, from), &message.chunk);
                             self.hear_ends((from, incarnation), &message.chunk);
+                            self.hear_clock(from, &message.chunk);
                         }
                         Item::Group(group, message) => {
                             self.wait(group, Piece::Message(from, incarnation, message), io);
@@ -430,6 +440,10 @@ impl<S: Service> Driver<S> {
     }
 
     fn perform(&mut self, group: GroupId, output: replica::Output, io: &mut impl Io) {
+        if matches!(&output, replica::Output::Send { header, .. } if self.holds_back(group, header))
+        {
+            return;
+        }
         let Some(replica) = self.node.group(group) else { return };
         let Some(it) = self.groups.get_mut(&group) else { return };
         match output {
@@ -439,18 +453,6 @@ impl<S: Service> Driver<S> {
                 io.disk(Task::Group(group, store::Task::Write { receipt, record, rebase }));
             }
             replica::Output::Send { to, header } => {
-                let raft = replica.raft();
-                let me = (group, raft.config().me);
-                let time = (self.now.mono, raft.config().election_timeout);
-                let voters = raft.configuration().electorate();
-                let alive = self.settings.slots().filter(|(slot, node)| {
-                    let verdict = || self.node.detector().verdict(*node);
-                    voters.contains(*slot) && (*slot == me.1 || verdict() == Some(Verdict::Alive))
-                });
-                let alive = alive.map(|(slot, _)| slot);
-                if holds_back(me, &header, alive, &mut it.holds_back, time) {
-                    return;
-                }
                 for header in parts_of(header) {
                     let entries = replica.entries_of(&header);
                     let message = Outgoing { header, entries, chunk: replica.chunk_of(&header) };
@@ -509,6 +511,7 @@ impl<S: Service> Driver<S> {
             detector::Output::Verdict { peer, verdict, .. } => {
                 let line = match verdict {
                     Verdict::Alive if self.silent.remove(&peer) => {
+                        self.has_returned(peer);
                         Line::new(Level::Info, format!("node {peer} answers again"))
                     }
                     Verdict::Down if self.silent.insert(peer) => {

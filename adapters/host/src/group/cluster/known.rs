@@ -11,6 +11,7 @@
 //!   certain that none of them remembers an earlier incarnation. So the first start needs all nodes, once. So does
 //!   a start with a folder that is noticed to be a copy. Such a node has a trial first, and also asks the others where
 //!   their logs end.
+//! - A node that replaces another one needs only a majority, which [tells it](super::hearsay) the incarnations of the rest.
 //!
 //! After a later start, a node waits for the answers of all others, but only for a moment: some of them may be down.
 
@@ -29,8 +30,12 @@ pub const FORMAT: u32 = 1;
 pub(crate) const ON_TRIAL: u32 = 1 << 16 | FORMAT;
 
 /// What a node that may never take part again tells its operator.
-const REPLACED: &str = "this node was replaced, and its data folder is never accepted again; empty the folder to let the \
+pub(super) const REPLACED: &str = "this node was replaced, and its data folder is never accepted again; empty the folder to let the \
     node take part again";
+
+/// What a node that takes part says of one that knows it with another data folder. No node of its own cluster has accepted another.
+const FOREIGN: &str = "it knows another data folder under the number of this node, so it belongs to another cluster; stop it, or \
+    correct the address in the configuration file";
 
 /// A data folder, and how much of its log there is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -213,7 +218,7 @@ impl Refusal {
 pub struct Known {
     /// Whether the node takes part in its groups: all others have accepted this data folder.
     pub takes_part: bool,
-    /// Why it may never take part again, if another node has said so.
+    /// Why it may not take part: the directory has replaced it, or another node has called its data folder an older copy.
     pub refused: Option<String>,
     /// The nodes that were replaced, in order.
     pub replaced: Vec<NodeId>,
@@ -239,7 +244,8 @@ impl Known {
     /// # Errors
     /// [`Refusal::Lost`], [`Refusal::Outdated`] or [`Refusal::OtherSlot`].
     pub fn meet(&mut self, nodes: &[NodeId], node: NodeId, life: Life) -> Result<bool, Refusal> {
-        if slot_of(nodes, &self.replaced, node) != Some(life.slot) {
+        let has_successor = self.nodes.get(&node).is_some_and(|it| it.slot > life.slot);
+        if has_successor || slot_of(nodes, &self.replaced, node) != Some(life.slot) {
             return Err(Refusal::OtherSlot(self.replaced.clone()));
         }
         // What was known of a node that was replaced does not count any more.
@@ -276,9 +282,8 @@ impl Known {
                     Meaning::Moved
                 }
             }
-            Refusal::Lost(_) | Refusal::Outdated if self.takes_part => {
-                Meaning::Over(refusal.explain(me))
-            }
+            Refusal::Lost(_) if self.takes_part => Meaning::TryAgain(FOREIGN.to_owned()),
+            Refusal::Outdated if self.takes_part => Meaning::Over(refusal.explain(me)),
             _ => Meaning::TryAgain(refusal.explain(me)),
         }
     }

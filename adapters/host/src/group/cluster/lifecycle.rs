@@ -1,5 +1,5 @@
-//! How the groups of a node follow the directory: they are opened and closed, and change their members when a node is
-//! replaced. Also what a group does for the log, and when the node stops.
+//! How the groups of a node follow the directory: they are opened and closed.
+//! Also what a group does for the log, and when the node stops.
 
 use super::Io;
 use super::clients::reply;
@@ -9,17 +9,16 @@ use super::state::State;
 use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::storage::files::image_of;
-use crate::storage::shared_log::Task;
+use crate::storage::shared_log::{Image, Task};
+use crate::storage::store::OpenError;
 use crate::wire::protocol::ReplyBody;
-use quorate::id::{GroupId, Members, NodeId, Slot};
-use quorate::membership::detector::Verdict;
+use quorate::id::{GroupId, Members, Slot};
 use quorate::node::Input;
-use quorate::raft::{Change, Configuration, Message, Snapshot, Write};
+use quorate::raft::{Message, Snapshot, Write};
 use quorate::replica::{self, Header, Replica};
-use quorate::time::Span;
 
-/// The pause between two steps of a group from one set of members to another.
-const PAUSE: Span = Span::millis(50);
+/// A record without writes: the length of an empty list.
+const NO_WRITES: [u8; 1] = [0];
 
 impl<S: Service> Driver<S> {
     pub(super) fn directory(&self) -> Option<&Directory> {
@@ -63,7 +62,7 @@ impl<S: Service> Driver<S> {
             io.disk(Task::Remove(group));
         }
         for group in created {
-            match self.settings.open(&mut self.node, group, None) {
+            match self.found(group, io) {
                 Ok(()) => drop(self.groups.insert(group, Group::default())),
                 Err(error) => {
                     let line = format!("group {group} cannot be opened: {error}");
@@ -71,6 +70,19 @@ impl<S: Service> Driver<S> {
                 }
             }
         }
+    }
+
+    /// Opens a group that has no log on this node.
+    fn found(&mut self, group: GroupId, io: &mut impl Io) -> Result<(), OpenError> {
+        let replaced = self.directory().map(|it| it.replaced_before(group)).unwrap_or_default();
+        let founders = self.settings.members_after(replaced);
+        let record = self.settings.first_record(NO_WRITES.to_vec(), founders);
+        let image = Image { snapshot: None, records: vec![record.clone()] };
+        self.settings.open(&mut self.node, group, image)?;
+        if founders != Members::first(self.settings.nodes.len()) {
+            io.disk(Task::Rewrite(group, None, record));
+        }
+        Ok(())
     }
 
     /// Whether the directory has applied its whole log since this start, so that it does not list groups again that were removed.
@@ -98,55 +110,8 @@ impl<S: Service> Driver<S> {
             _ => None,
         });
         let snapshot = snapshot.map(|it| (it, snapshot_bytes(replica, it)));
-        io.disk(Task::Rewrite(group, snapshot, image_of(replica)));
-    }
-
-    /// Gives the nodes their slots after some were replaced.
-    fn replace(&mut self, replaced: &[NodeId], io: &mut impl Io) {
-        self.settings.replace(replaced);
-        for group in self.groups.keys() {
-            // Refused only if this node was replaced itself. Then it ends.
-            let _ = self.node.assign_slots(*group, self.settings.assignment());
-        }
-        self.changing.extend(self.groups.keys());
-        io.replaced(replaced);
-    }
-
-    /// This node leads a group, whose members an earlier leader may have begun to change.
-    pub(super) fn may_change(&mut self, group: GroupId) {
-        if !self.settings.replaced.is_empty() {
-            self.changing.insert(group);
-        }
-    }
-
-    /// Lets the groups that this node leads take the next step towards their members. A step that is refused, because the new
-    /// member lacks entries, is tried again.
-    pub(super) fn change_members(&mut self, io: &mut impl Io) {
-        if self.changing.is_empty() || self.now.mono < self.change_at {
-            return;
-        }
-        self.change_at = self.now.mono.after(PAUSE);
-        let members: Members = self.settings.slots().map(|it| it.0).collect();
-        for group in std::mem::take(&mut self.changing) {
-            let Some(raft) = self.node.group(group).map(Replica::raft) else { continue };
-            if !raft.leads() {
-                // The next leader goes on. A quiesced group that a replaced node has led must wake up to get one: the
-                // detector, which watches nodes and no slots, may hear the node again.
-                if let Some(gone) = raft.leader().filter(|slot| !members.contains(*slot)) {
-                    self.step(Input::Group { group, input: replica::Input::Suspect(gone) }, io);
-                }
-                continue;
-            }
-            let configuration = raft.configuration();
-            if *configuration == Configuration::of(members) {
-                continue;
-            }
-            self.changing.insert(group);
-            if let Some(next) = next_step(configuration, members) {
-                let input = replica::Input::Reconfigure(next);
-                self.step(Input::Group { group, input }, io);
-            }
-        }
+        let record = self.settings.first_record(image_of(replica), replica.raft().config().voters);
+        io.disk(Task::Rewrite(group, snapshot, record));
     }
 
     /// Hands the leadership of each group to the first member that can take it.
@@ -155,8 +120,8 @@ impl<S: Service> Driver<S> {
         let led: Vec<GroupId> = self.node.groups().filter(leads).collect();
         let timeout = self.settings.election_timeout;
         self.leaving = Some(self.now.mono.after(timeout.times(2)));
-        let runs = |node| self.node.detector().verdict(node) == Some(Verdict::Alive);
-        let others = self.settings.slots().filter(|it| runs(it.1)).map(|it| it.0);
+        let is_other = |node| node != self.settings.me && self.may_lead(node);
+        let others = self.settings.slots().filter(|it| is_other(it.1)).map(|it| it.0);
         let others: Vec<Slot> = others.collect();
         for group in led {
             // Spreads the groups over the others. A refused transfer changes nothing.
@@ -167,21 +132,6 @@ impl<S: Service> Driver<S> {
             }
         }
     }
-}
-
-/// The next configuration on the way to these voters. A new one first learns. Then it takes the place of the old one in one
-/// joint step, so that the group never depends on fewer members.
-fn next_step(now: &Configuration, members: Members) -> Option<Configuration> {
-    if now.is_joint() {
-        return None; // It ends by itself.
-    }
-    let new = members.minus(now.members());
-    if !new.is_empty() {
-        return now.simple(&new.iter().map(Change::AddLearner).collect::<Vec<_>>()).ok();
-    }
-    let gone = now.members().minus(members).iter().map(Change::Remove);
-    let changes = gone.chain(members.minus(now.voters()).iter().map(Change::AddVoter));
-    now.enter_joint(true, &changes.collect::<Vec<_>>()).ok()
 }
 
 /// The bytes of the snapshot at the log start of a replica.

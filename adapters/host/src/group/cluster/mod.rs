@@ -10,17 +10,22 @@
 pub mod admission;
 mod answering;
 mod clients;
+mod clocks;
 pub mod directory;
 pub mod driver;
 mod ends;
 pub(crate) mod floors;
+pub(crate) mod hearsay;
 mod identity;
 pub mod known;
 mod lifecycle;
+mod members;
 mod objections;
+pub(crate) mod refusals;
 mod report;
 pub(crate) mod rules;
 pub(crate) mod settings;
+mod spreading;
 pub mod state;
 mod successor;
 mod transfer;
@@ -28,15 +33,19 @@ pub mod wire;
 
 use quorate::id::{NodeId, Slot};
 
-/// Why `known::Known::refused` or the directory ends a node that has to be started again: it has got another slot.
-pub const HAS_MOVED: &str =
-    "the node has learned that it or another one was replaced, and starts again";
+/// Why a node ends that has to be started again: it has got another slot, or the others must check its data folder.
+pub const HAS_MOVED: &str = "the node starts again, because it or another one was replaced, or because its data folder is in doubt";
 
-/// The slots of the nodes, which are the same in every group: first those of all nodes in the order of the list, then one
-/// for each replacement. No node gets the former slots of a replaced one.
-pub(crate) fn slots(nodes: &[NodeId], replaced: &[NodeId]) -> Vec<Option<NodeId>> {
+/// The node that has or had each slot. Slots are the same in every group: first those of all nodes in the order of the list, then
+/// one for each replacement.
+pub(crate) fn owners(nodes: &[NodeId], replaced: &[NodeId]) -> Vec<NodeId> {
     let known = replaced.iter().filter(|node| nodes.contains(node));
-    let all: Vec<NodeId> = nodes.iter().chain(known).copied().collect();
+    nodes.iter().chain(known).copied().collect()
+}
+
+/// The node that has each slot now. No node gets the former slots of a replaced one.
+pub(crate) fn slots(nodes: &[NodeId], replaced: &[NodeId]) -> Vec<Option<NodeId>> {
+    let all = owners(nodes, replaced);
     let is_latest =
         |at: usize, node: &NodeId| !all.iter().skip(at.saturating_add(1)).any(|it| it == node);
     all.iter().enumerate().map(|(at, node)| is_latest(at, node).then_some(*node)).collect()

@@ -18,6 +18,12 @@ impl<S: Service> Driver<S> {
         };
         let led = self.node.groups().filter(|group| self.takes_commands(*group));
         text += &format!("groups_led {}\n", led.count());
+        let (ahead, behind) = self.clock_offsets();
+        text += &format!(
+            "clock_ahead_ms {}\nclock_behind_ms {}\n",
+            ahead.as_millis(),
+            behind.as_millis()
+        );
         let node = |slot| self.settings.place(slot).map_or(0, |it| it.node.number());
         let rules = replica.state().rules_number().map(|it| self.raising.agreement.standing(it));
         for (name, value) in rules.iter().flat_map(|it| it.figures(&node)) {

@@ -1,8 +1,8 @@
 //! What the groups of a node have in common, and how one of them is opened.
 
 use super::directory::{DIRECTORY, Directory};
-use super::slots;
 use super::state::{CommandOf, State};
+use super::{owners, slots};
 use crate::config::cluster::Place;
 use crate::service::{Service, rules};
 use crate::storage::shared_log::Image;
@@ -61,6 +61,35 @@ impl<S: Service> Settings<S> {
         (0..).map(Slot::new).zip(&self.slots).filter_map(|(slot, node)| Some((slot, (*node)?)))
     }
 
+    /// The same in the order of the nodes, which no replacement changes.
+    pub(super) fn slots_by_node(&self) -> impl Iterator<Item = (Slot, NodeId)> + Clone {
+        self.nodes.iter().filter_map(|place| self.slots().find(|it| it.1 == place.node))
+    }
+
+    /// The node that has or had each slot.
+    pub(super) fn owners(&self) -> Vec<NodeId> {
+        owners(&self.numbers(), &self.replaced)
+    }
+
+    fn numbers(&self) -> Vec<NodeId> {
+        self.nodes.iter().map(|it| it.node).collect()
+    }
+
+    /// The slots that the nodes had after these replacements.
+    pub(super) fn members_after(&self, replaced: &[NodeId]) -> Members {
+        let slots = (0..).map(Slot::new).zip(slots(&self.numbers(), replaced));
+        slots.filter_map(|(slot, node)| node.map(|_| slot)).collect()
+    }
+
+    /// The first record of a group's log: these writes, and then its founders unless they are those of the first start. A group needs
+    /// its founders when it is recovered, and the directory is not applied yet then.
+    pub(super) fn first_record(&self, mut writes: Vec<u8>, founders: Members) -> Vec<u8> {
+        if founders != Members::first(self.nodes.len()) {
+            writes.extend(founders.bits().to_le_bytes());
+        }
+        writes
+    }
+
     /// The slots for [`Node::open`] and [`Node::assign_slots`].
     pub(crate) fn assignment(&self) -> &[Option<NodeId>] {
         &self.slots
@@ -74,8 +103,7 @@ impl<S: Service> Settings<S> {
 
     /// Takes into account that nodes were replaced.
     pub(crate) fn replace(&mut self, replaced: &[NodeId]) {
-        let nodes: Vec<_> = self.nodes.iter().map(|it| it.node).collect();
-        self.slots = slots(&nodes, replaced);
+        self.slots = slots(&self.numbers(), replaced);
         self.replaced = replaced.to_vec();
     }
 
@@ -84,19 +112,31 @@ impl<S: Service> Settings<S> {
         &self,
         node: &mut Node<State<S>>,
         group: GroupId,
-        image: Option<Image>,
+        image: Image,
     ) -> Result<(), OpenError> {
-        let replica = self.recover(group, image.unwrap_or_default())?;
+        let replica = self.recover(group, image)?;
         node.open(group, replica, self.assignment())
             .map_err(|refused| OpenError::Groups(refused.to_string()))
     }
 
     fn recover(&self, group: GroupId, image: Image) -> Result<Replica<State<S>>, OpenError> {
         let me = self.slots().find(|it| it.1 == self.me).map_or(Slot::new(u8::MAX), |it| it.0);
+        let Image { snapshot, records } = image;
+        let mut records = records.iter().map(|record| {
+            let read = postcard::take_from_bytes::<Vec<LogWrite<CommandOf<S>>>>(record);
+            read.map_err(|_| OpenError::Record)
+        });
+        let (first, rest) = records.next().transpose()?.unwrap_or_default();
+        let voters = match rest {
+            [] => Members::first(self.nodes.len()),
+            bits => Members::from_bits(u32::from_le_bytes(
+                bits.try_into().map_err(|_| OpenError::Record)?,
+            )),
+        };
         let config = replica::Config {
             raft: raft::Config {
                 me,
-                voters: Members::first(self.nodes.len()),
+                voters,
                 since: Index::ZERO,
                 boot: self.boot,
                 seed: Rng::new(self.seed ^ group.number()).draw(),
@@ -115,13 +155,10 @@ impl<S: Service> Settings<S> {
             DIRECTORY => State::Directory(Directory::default()),
             _ => State::Service(rules::at_first((self.state)())),
         };
-        let Image { snapshot, records } = image;
         let snapshot = snapshot.as_ref().map(|(snapshot, bytes)| (*snapshot, &bytes[..]));
         let mut replica = Replica::recover(config, state, snapshot).map_err(OpenError::Recover)?;
-        for record in records {
-            let writes: Vec<LogWrite<CommandOf<S>>> =
-                postcard::from_bytes(&record).map_err(|_| OpenError::Record)?;
-            for (write, entries) in writes {
+        for writes in std::iter::once(Ok(first)).chain(records.map(|it| it.map(|it| it.0))) {
+            for (write, entries) in writes? {
                 replica.replay(&write, &entries).map_err(OpenError::Recover)?;
             }
         }

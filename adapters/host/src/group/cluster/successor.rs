@@ -2,30 +2,34 @@
 //!
 //! A thousand groups that lose their leader at once hold a thousand elections at once, and in some of them two
 //! members would split the votes and lose another election timeout. So one member goes first: among those whose nodes
-//! are alive, the group's number chooses it, which also spreads the leaders over all nodes. The others hold back their
+//! run with a right clock, the group's number chooses it, which also spreads the leaders over all nodes. The others hold back their
 //! questions for votes for a while. To Raft that is a lost message, which it tolerates.
 
-use quorate::id::{GroupId, Slot};
+use super::driver::Driver;
+use crate::service::Service;
+use quorate::id::GroupId;
 use quorate::raft::Message;
 use quorate::replica::Header;
-use quorate::time::{Instant, Span};
 
 /// How many election timeouts the others hold back. The first one campaigns after at most two.
 const PATIENCE: u64 = 3;
 
-/// Whether a member holds back a message.
-pub(super) fn holds_back(
-    (group, me): (GroupId, Slot),
-    header: &Header,
-    alive: impl Iterator<Item = Slot> + Clone,
-    since: &mut Option<Instant>,
-    (now, timeout): (Instant, Span),
-) -> bool {
-    if !matches!(header.message, Message::PreVote { .. }) {
-        return false;
+impl<S: Service> Driver<S> {
+    /// Whether a member holds back a message.
+    pub(super) fn holds_back(&mut self, group: GroupId, header: &Header) -> bool {
+        if !matches!(header.message, Message::PreVote { .. }) {
+            return false;
+        }
+        let Some(replica) = self.node.group(group) else { return false };
+        let voters = replica.raft().configuration().electorate();
+        let able =
+            self.settings.slots_by_node().filter(|it| voters.contains(it.0) && self.may_lead(it.1));
+        let able = Vec::from_iter(able.map(|it| it.1));
+        let first =
+            group.number().checked_rem(able.len() as u64).and_then(|it| able.get(it as usize));
+        let (now, Some(it)) = (self.now.mono, self.groups.get_mut(&group)) else { return false };
+        let waited = now.since(*it.holds_back.get_or_insert(now));
+        first.is_some_and(|it| *it != self.settings.me)
+            && waited < self.settings.election_timeout.times(PATIENCE)
     }
-    let count = alive.clone().count().max(1) as u64;
-    let first = alive.clone().nth((group.number() % count) as usize);
-    let since = *since.get_or_insert(now);
-    first.is_some_and(|first| first != me) && now.since(since) < timeout.times(PATIENCE)
 }

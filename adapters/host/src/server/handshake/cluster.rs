@@ -9,26 +9,30 @@ use crate::config::cluster::Config;
 use crate::disk::origin::IF_NEWEST;
 use crate::group::Stopped;
 use crate::group::cluster::HAS_MOVED;
+use crate::group::cluster::hearsay::{self, Hearsay, List};
 use crate::group::cluster::known::{
     Answer, FORMAT, Hello, Known, Life, Meaning, ON_TRIAL, Refusal,
 };
+use crate::group::cluster::refusals::{Check, Refusals};
 use crate::group::cluster::wire::{First, NODES};
 use crate::group::trial::{PASSED, Trial};
 use crate::server::Io;
 use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Failure, Greeting, LinkId, Miss, Target, Verdict};
-use crate::server::io::ConnectionId;
+use crate::server::io::{Bytes, ConnectionId, Lane};
 use crate::storage::shared_log::Task;
 use crate::tls::{Role, one_node};
 use crate::wire::frame::{self, Kind};
 use crate::wire::introduction::FirstFrame;
 use crate::wire::protocol::Welcome;
 use quorate::id::{GroupId, NodeId};
-use quorate::time::Span;
+use quorate::time::{Instant, Span};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The pause after another node has refused this one.
 const REFUSED: Span = Span::millis(250);
+/// How often a node tells the others which data folders it knows.
+const TELL: Span = Span::secs(1);
 
 /// A meeting that waits for the disk.
 #[derive(Clone, Copy)]
@@ -56,6 +60,11 @@ pub(in crate::server) struct Nodes {
     /// Set until a copy has passed it, and the nodes whose last hello from this one only asked.
     trial: Option<Trial>,
     asked: BTreeSet<NodeId>,
+    /// Whether the operator vouches for the data folder.
+    accept_copy: bool,
+    refusals: Refusals,
+    hearsay: Hearsay,
+    tell_at: Instant,
     /// The nodes that have accepted this one, until the node takes them.
     pub(in crate::server) accepted_by: Vec<NodeId>,
     /// Why the node must end.
@@ -80,6 +89,10 @@ impl Nodes {
             all,
             trial: known.copy.is_some().then(Trial::default),
             asked: BTreeSet::new(),
+            accept_copy: config.accept_copy,
+            refusals: Refusals::default(),
+            hearsay: Hearsay::default(),
+            tell_at: Instant::ORIGIN,
             known,
             links,
             written: 0,
@@ -133,11 +146,52 @@ impl Nodes {
                 Meeting::Dialed(attempt) if io.accept_link(attempt) => {
                     self.links.entry(node).and_modify(|it| it.1 = None);
                     self.accepted_by.push(node);
+                    self.tell_at = Instant::ORIGIN;
                 }
                 Meeting::Accepted(..) | Meeting::Dialed(_) => {}
             }
             false
         });
+    }
+
+    /// Tells the others which data folders this node knows, if that is due. Only for a node that takes part.
+    pub(in crate::server) fn tell(&mut self, io: &mut Io) {
+        if io.now.mono < self.tell_at {
+            return;
+        }
+        self.tell_at = io.now.mono.after(TELL);
+        let Some(frame) = hearsay::frame_of(&self.known) else { return };
+        for node in self.links.keys() {
+            io.send(LinkId::Node(*node), Bytes::Own(frame.clone()), Lane::Message);
+        }
+    }
+
+    /// Takes what another node knows.
+    pub(in crate::server) fn hear(&mut self, io: &mut Io, from: NodeId, list: List) {
+        if self.hearsay.hear(&mut self.known, (&self.all, self.me), (from, list)) {
+            self.save(io);
+            self.needed = self.written;
+        }
+    }
+
+    /// How many nodes list this one. `None` unless it replaces another one and has not taken part yet.
+    pub(in crate::server) fn witnesses(&self) -> Option<usize> {
+        let is_successor = self.life.slot.position() >= self.all.len();
+        let is_new = !self.known.takes_part && self.known.copy.is_none();
+        (is_successor && is_new).then(|| self.hearsay.witnesses(self.me, &self.life))
+    }
+
+    /// A node of another cluster may have connected to this one while its data folder was empty. The node at the address in the
+    /// file counts for more than such a meeting, unless a node that takes part knows the same folder.
+    fn forget_stranger(&mut self, node: NodeId, life: &Life) {
+        let is_stranger = |it: &Life| {
+            it.slot == life.slot
+                && !hearsay::is_same(it, life)
+                && self.hearsay.witnesses(node, it) == 0
+        };
+        if !self.known.takes_part && self.known.nodes.get(&node).is_some_and(is_stranger) {
+            self.known.nodes.remove(&node);
+        }
     }
 
     /// Answers the first frame of a connection.
@@ -203,10 +257,17 @@ impl Nodes {
             Greeting::Frame(body) => frame::decode(body),
             Greeting::Broke(error) => Err(error),
         };
-        if let Ok(Answer::Refused(Refusal::OtherSlot(theirs))) = &answer
-            && theirs.len() < self.known.replaced.len()
-        {
-            self.behind.insert(to);
+        match &answer {
+            Ok(Answer::Accepted(life)) => {
+                self.refusals.accepted_by(to);
+                self.forget_stranger(to, life);
+            }
+            Ok(Answer::Refused(Refusal::OtherSlot(theirs)))
+                if theirs.len() < self.known.replaced.len() =>
+            {
+                self.behind.insert(to);
+            }
+            _ => {}
         }
         Verdict::Next(match answer {
             // The consent of a node that the copy would refuse does not count: the copy would wait for it after the trial.
@@ -228,13 +289,16 @@ impl Nodes {
                 Ok(()) => return Verdict::Hold,
                 Err(refusal) => Failure::Refused(refusal.explain(to)),
             },
-            Ok(Answer::Refused(refusal)) => match self.refused_by(io, &refusal) {
+            Ok(Answer::Refused(refusal)) => match self.refused_by(io, to, &refusal) {
                 Meaning::TryAgain(why) => Failure::Refused(why),
                 Meaning::Moved => {
-                    self.end = Some(Stopped(HAS_MOVED.to_owned()));
+                    self.end.get_or_insert(Stopped(HAS_MOVED.to_owned()));
                     return Verdict::End;
                 }
-                Meaning::Over(_) => return Verdict::End,
+                Meaning::Over(why) => {
+                    self.end = Some(Stopped::for_good(why));
+                    return Verdict::End;
+                }
             },
             Err(error) => Failure::Broke(error),
         })
@@ -255,20 +319,34 @@ impl Nodes {
     }
 
     /// What it means that another node has refused this one. What must be remembered of it is on its way to the disk.
-    fn refused_by(&mut self, io: &mut Io, refusal: &Refusal) -> Meaning {
-        let meaning = self.known.refused_by(&self.all, self.me, refusal);
-        if let Meaning::Over(why) = &meaning {
-            (self.known.refused, self.end) = (Some(why.clone()), Some(Stopped::for_good(why)));
-        }
-        if !matches!(meaning, Meaning::TryAgain(_)) {
+    fn refused_by(&mut self, io: &mut Io, by: NodeId, refusal: &Refusal) -> Meaning {
+        let check = match self.trial {
+            _ if self.accept_copy => Check::Off,
+            Some(_) => Check::UnderWay,
+            None => Check::AtNextStart,
+        };
+        let before = self.known.clone();
+        let meaning =
+            self.refusals.hear(&mut self.known, (&self.all, self.me), (by, refusal), check);
+        if self.known != before {
             self.save(io);
         }
         meaning
     }
 
-    /// Takes into account that nodes were replaced. If this node is among them, it must end.
+    /// The node has all that the others had, so its data folder is no longer in doubt.
+    pub(in crate::server) fn end_doubt(&mut self, io: &mut Io) {
+        if self.end.is_none() && self.known.refused.take().is_some() {
+            self.save(io);
+        }
+    }
+
+    /// Takes into account that the directory has replaced nodes. If this node is among them, it must end.
     pub(in crate::server) fn replaced(&mut self, io: &mut Io, nodes: &[NodeId]) {
-        self.refused_by(io, &Refusal::OtherSlot(nodes.to_vec()));
+        let word = Refusal::OtherSlot(nodes.to_vec());
+        if let Meaning::Over(why) = self.known.refused_by(&self.all, self.me, &word) {
+            (self.end, self.known.refused) = (Some(Stopped::for_good(&why)), Some(why));
+        }
         self.known.replaced = nodes.to_vec();
         self.save(io);
     }

@@ -7,6 +7,7 @@ use crate::group::cluster;
 use crate::group::cluster::admission::Admission;
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::driver::{self, Driver};
+use crate::group::cluster::hearsay::list_in;
 use crate::group::cluster::state::{OneOf, RequestOf};
 use crate::group::cluster::wire::{Item, NODES, batch_of, first_in, request_in};
 use crate::logging::{Level, Line};
@@ -46,7 +47,11 @@ impl cluster::Io for Effects<'_> {
     }
 
     fn disk(&mut self, task: Task) {
+        let is_checked = matches!(task, Task::AcceptCopy(_));
         self.0.disks.shared.waiting.push(task);
+        if is_checked {
+            self.1.end_doubt(self.0);
+        }
     }
 
     fn replaced(&mut self, nodes: &[NodeId]) {
@@ -104,6 +109,10 @@ impl<S: Service> ClusterNode<S> {
             Peer::Node(..) if group != NODES => return Err(frame::Error::Group { theirs: group }),
             Peer::Node(from, life) => {
                 let batch = batch_of::<S>(body)?;
+                if let Some(list) = batch.first().and_then(list_in) {
+                    self.nodes.hear(io, from, list);
+                    return Ok(());
+                }
                 if let Some(Item::Last(last)) = batch.last() {
                     self.is_ahead |= self.nodes.known.hear(from, life, *last);
                 }
@@ -144,9 +153,11 @@ impl<S: Service> ClusterNode<S> {
 
     /// Lets the node take part once the others have accepted it.
     fn admit(&mut self, io: &mut Io) {
-        let accepted = self.nodes.accepted_by.drain(..);
+        let accepted = std::mem::take(&mut self.nodes.accepted_by);
         let Some(admission) = &mut self.admission else { return };
-        accepted.for_each(|it| admission.accepted_by(it));
+        accepted.into_iter().for_each(|it| admission.accepted_by(it));
+        let witnesses = self.nodes.witnesses();
+        admission.listed_by(witnesses.unwrap_or(0));
         if admission.is_over(io.now.mono) {
             (self.admission, self.nodes.known.takes_part) = (None, true);
             self.nodes.save(io);
@@ -157,6 +168,9 @@ impl<S: Service> ClusterNode<S> {
                 Some(it) => {
                     format!("{it} is a copy and needs all nodes; waits for {nodes}; {IF_NEWEST}")
                 }
+                None if witnesses.is_some() => format!(
+                    "a node that replaces another one needs a majority of all nodes, or all if their programs are older; waits for {nodes}"
+                ),
                 None => format!("the first start needs all nodes; waits for {nodes}"),
             };
             io.outputs.push(Output::Log(Line::new(Level::Warn, line).by(self.driver.me())));
@@ -199,6 +213,7 @@ impl<S: Service> Node for ClusterNode<S> {
         {
             self.turn_at = now.after(PACE);
             self.driver.turn(io.now, self.events.drain(..), &mut Effects(io, &mut self.nodes));
+            self.nodes.tell(io);
             if self.is_ahead && now >= self.save_at {
                 (self.is_ahead, self.save_at) = (false, now.after(SAVE));
                 self.nodes.save(io);
