@@ -9,14 +9,6 @@ use quorate_host::wire::diagnostics::{IDENTITY, request_under};
 
 const QUIET: GroupId = GroupId::new(2);
 
-/// Lets the leader of the directory do this. Each call needs another client.
-fn direct(world: &mut World, client: u64, command: Command) {
-    let end = world.client(7_000 + u16::from(world.leader()));
-    end.put(&open_and(DIRECTORY, client, command).concat());
-    world.pass(1_000);
-    assert_eq!(end.count(), 2);
-}
-
 fn segments(world: &World) -> Vec<String> {
     let mut all = world[1].computer.files("/memory/data/log");
     all.retain(|it| it.starts_with(|it: char| it.is_ascii_digit()));
@@ -26,7 +18,7 @@ fn segments(world: &World) -> Vec<String> {
 /// A node whose log is long because of one group. The directory and a quiet group with a lease need its first file.
 fn with_long_log() -> World {
     let mut world = World::running(Of::Cluster(1));
-    direct(&mut world, 1, Command::Create { first: GROUP, last: QUIET });
+    world.direct(Command::Create { first: GROUP, last: QUIET });
     let client = world.client(7_001);
     client.put(&open_and(QUIET, 1, acquire(7)).concat());
     for number in 0..10_000 {
@@ -55,7 +47,7 @@ fn a_turn_begins_at_once_with_4096_events() {
 fn quiet_groups_are_written_anew_so_that_a_long_log_shrinks() {
     let mut world = with_long_log();
     let first = segments(&world).remove(0);
-    direct(&mut world, 2, Command::Remove { first: GROUP, last: GROUP });
+    world.direct(Command::Remove { first: GROUP, last: GROUP });
     assert!(!segments(&world).contains(&first) && segments(&world).len() <= 4);
     let computer = world.crash(1);
     world.start(Of::Cluster(1), 1, computer);
@@ -68,7 +60,10 @@ fn a_node_stops_if_an_old_file_of_its_log_cannot_be_removed() {
     let mut world = with_long_log();
     let first = segments(&world).remove(0);
     world[1].computer.state().fails = Some(first.leak());
-    direct(&mut world, 2, Command::Remove { first: GROUP, last: GROUP });
+    let remove = Command::Remove { first: GROUP, last: GROUP };
+    let client = world.client(7_001);
+    client.put(&open_and(DIRECTORY, 1, remove).concat());
+    world.pass(1_000);
     assert!(world[1].failure().contains("it is broken"));
 }
 
@@ -79,7 +74,7 @@ fn a_node_that_replaces_a_lost_one_takes_part_and_the_others_remember_that() {
     let lost = world.crash(3);
     world.start(kind, 3, Computer::new(9));
     world.pass(5_000);
-    direct(&mut world, 1, Command::Replace(NodeId::new(3)));
+    world.direct(Command::Replace(NodeId::new(3)));
     assert_eq!(world[3].failure(), HAS_MOVED);
     for id in 1..=3 {
         let computer = world.crash(id);

@@ -1,5 +1,6 @@
 //! A runtime in memory, with a clock that the test sets. It checks in every step what a server promises to each runtime.
 
+mod cluster;
 pub(crate) mod computer;
 pub(crate) mod files;
 pub(crate) mod peers;
@@ -38,6 +39,8 @@ pub(crate) struct Node {
     pub(crate) log: Vec<String>,
     /// How often the server has said that the listeners go on.
     pub(crate) accepts: usize,
+    /// By how many milliseconds its civil clock is ahead of the others.
+    pub(crate) clock_ahead: u64,
     pub(crate) stopped: Option<Result<(), Stopped>>,
 }
 
@@ -179,6 +182,7 @@ impl World {
             held: Vec::new(),
             log: Vec::new(),
             accepts: 0,
+            clock_ahead: 0,
             stopped: None,
         };
         self.nodes.insert(id, node);
@@ -289,7 +293,8 @@ impl World {
         if node.inputs.is_empty() && node.server.deadline().is_none_or(|at| at > now.mono) {
             return has_moved;
         }
-        node.server.step(now, node.inputs.drain(..), &mut outputs);
+        let wall = now.wall.map(|it| Wall::from_micros(it.as_micros() + 1_000 * node.clock_ahead));
+        node.server.step(Now { wall, ..now }, node.inputs.drain(..), &mut outputs);
         outputs.into_iter().for_each(|it| self.perform(id, it));
         true
     }
