@@ -7,7 +7,7 @@
 //! The first entry of the new group has a higher index than any entry of the former group, also than those that the
 //! backup lacks. Fencing tokens are log positions, so the new group gives none of them a second time.
 
-use super::snapshot::configuration_of;
+use super::snapshot::{configuration_of, encode};
 use super::{Output, Replica};
 use crate::codec::{Codec, Malformed, NoRoom, Sink, digest};
 use crate::id::{EntryId, Index, Members};
@@ -24,6 +24,22 @@ impl<S: StateMachine> Replica<S> {
     pub fn write_backup<K: Sink + ?Sized>(&self, sink: &mut K) -> Result<(), NoRoom> {
         let alone = Configuration::of(Members::first(1));
         self.write_state(&alone, &Roster::new(), sink)
+    }
+
+    /// Like [`write_backup`](Self::write_backup), for a state that wraps another one and has the same snapshots. `inner` unwraps a
+    /// response, so a replica of the other state can begin with the backup.
+    ///
+    /// # Errors
+    /// [`NoRoom`] if the sink is too small.
+    #[doc(hidden)]
+    pub fn write_backup_of_inner<R: Codec, K: Sink + ?Sized>(
+        &self,
+        inner: impl Fn(&S::Response) -> Option<R>,
+        sink: &mut K,
+    ) -> Result<(), NoRoom> {
+        let (alone, sessions) =
+            (Configuration::of(Members::first(1)), self.sessions.converted(inner));
+        encode((self.applied, &alone, &sessions, &Roster::new()), &self.state, sink)
     }
 
     /// Applies every entry of the log, whether it is committed or not. Call this only if a majority of the group is lost

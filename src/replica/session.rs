@@ -90,6 +90,22 @@ impl<R: Codec> Sessions<R> {
         Self { sessions: Map::new(), oldest: Oldest::new() }
     }
 
+    /// The same sessions, with responses of another type. A session whose response has no such form is left out.
+    pub(super) fn converted<T: Codec>(&self, convert: impl Fn(&R) -> Option<T>) -> Sessions<T> {
+        let mut all = Sessions::new();
+        for (client, Session { sequence, response, used }) in self.sessions.iter() {
+            let Some(response) = response.as_ref().map_or(Some(None), |it| convert(it).map(Some))
+            else {
+                continue;
+            };
+            // Both maps have the same room.
+            let _ = all
+                .sessions
+                .insert(*client, Session { sequence: *sequence, response, used: *used });
+        }
+        all
+    }
+
     /// Applies an entry to the state, a command only if its session has not seen it. Returns what [`open`](Self::open) returns.
     /// The response that a critical command replaces goes to `kept`.
     #[cfg_attr(feature = "alloc", inline(always))]

@@ -322,13 +322,8 @@ pub(super) fn decode<R: Codec>(mut bytes: &[u8], most: usize) -> Result<Parts<'_
 }
 
 /// Writes the parts of a snapshot, in their order.
-fn encode<S: StateMachine, K: Sink + ?Sized>(
-    (at, configuration, sessions, roster): (
-        Position,
-        &Configuration,
-        &Sessions<S::Response>,
-        &Roster,
-    ),
+pub(super) fn encode<S: StateMachine, R: Codec, K: Sink + ?Sized>(
+    (at, configuration, sessions, roster): (Position, &Configuration, &Sessions<R>, &Roster),
     state: &S,
     sink: &mut K,
 ) -> Result<(), NoRoom> {

@@ -233,7 +233,8 @@ pub(crate) enum Command {
         /// What the client may do: read; also change leases and data; or also change members and take backups.
         #[arg(long, value_enum, default_value_t = ClientRole::Lease, requires = "client")]
         role: ClientRole,
-        /// The group's id, as in its nodes' configuration files.
+        /// The group's id, as in its nodes' configuration files. Nodes with [groups] need 0, which gives a client its role in all
+        /// their groups.
         #[arg(long = "group", value_name = "N", default_value = "1", value_parser = number)]
         number: u64,
         /// How long the certificates are valid, unless their authority ends before.

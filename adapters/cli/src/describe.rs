@@ -28,10 +28,12 @@ pub(crate) fn check(file: &Path, identity: Option<Identity>) -> Verdict {
     let many = quorate_host::config::cluster::Config::load(file).map_err(|error| usage(&error))?;
     if let Some(config) = many {
         let (id, listen, nodes) = (config.node.id, &config.node.listen, config.nodes.len());
+        let certificate =
+            check_certificate(config.identity.as_ref(), GroupId::ZERO, Some(NodeId::new(id)))?;
         show(&format!(
             "node {id} with many groups listens on {listen}; it is one of {nodes} nodes"
         ))?;
-        config.unused.iter().try_for_each(|line| show(line))?;
+        certificate.iter().chain(&config.unused).try_for_each(|line| show(line))?;
         return show(&format!("its data are in {}", config.node.data.display()));
     }
     let (node, group) = (&config.node, config.group.id);

@@ -1,6 +1,6 @@
 //! `quorate group`: which groups there are on nodes that have many.
 
-use crate::arguments::{address, duration};
+use crate::arguments::{address, duration, identity};
 use crate::output::{Waiting, show, show_json};
 use crate::verdict::{Failure, Verdict};
 use clap::{Args, Subcommand};
@@ -9,6 +9,7 @@ use quorate_host::config::cluster::REPLACEMENTS;
 use quorate_host::group::cluster::directory::{
     Answer, Command, DIRECTORY, Directory, MOST, Query, Response,
 };
+use quorate_host::tls::Identity;
 use quorate_std::client::Client;
 use serde::Serialize;
 use std::time::Duration;
@@ -59,6 +60,10 @@ pub(crate) struct Nodes {
     /// How long to wait for an answer, such as 500ms, 10s or 2m.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
     timeout: Duration,
+    /// Reach the nodes over TLS: a PEM file with your certificate for group 0 and its key, made by `quorate keys`. The authority's
+    /// certificate is `authority.pem` beside it [default: no TLS].
+    #[arg(long, value_name = "FILE", value_parser = identity)]
+    identity: Option<Identity>,
 }
 
 /// The first and the last number of some groups.
@@ -95,7 +100,8 @@ pub(crate) fn run(command: &GroupCommand) -> Verdict {
 
 fn connect(nodes: &Nodes) -> Result<Client<Directory>, Failure> {
     let client = Client::new(&nodes.addresses, DIRECTORY, nodes.timeout);
-    client.map_err(|error| Failure::Usage(error.to_string()))
+    let client = client.map_err(|error| Failure::Usage(error.to_string()))?;
+    Ok(client.with_identity(nodes.identity.clone()))
 }
 
 fn change(nodes: &Nodes, command: Command, done: &str) -> Verdict {

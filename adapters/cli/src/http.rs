@@ -6,6 +6,7 @@ use crate::verdict::Failure;
 use quorate::id::GroupId;
 use quorate_host::clock::Pulse;
 use quorate_host::config::Config;
+use quorate_host::group::cluster::directory::DIRECTORY;
 use quorate_host::group::council::Monitor;
 use quorate_host::storage::open_files::reserve_files;
 use quorate_host::tls::Identity;
@@ -46,7 +47,7 @@ impl Drop for Server {
 
 /// Starts the server. It ends when the value is dropped.
 pub(crate) fn start(
-    config: &Config,
+    (config, group): (&Config, GroupId),
     identity: Option<&Identity>,
     address: &str,
     pulse: &Pulse,
@@ -57,11 +58,11 @@ pub(crate) fn start(
     let others = config.members.iter().filter(|member| member.id != config.node.id);
     nodes.extend(others.map(|member| member.address.clone()));
     let shown = shown(identity);
-    let group = GroupId::new(config.group.id);
     let gateway = Gateway::secured(&nodes, group, PATIENCE, identity.cloned());
     let gateway = gateway.map(Gateway::bound_to_first_node);
     let routes = gateway.map_err(|error| refused(&error))?.with_pulse(pulse.clone()).routes();
-    let own = OWN * nodes.len();
+    // The gateways to the groups of a cluster share their places for requests, but each keeps idle connections.
+    let own = OWN * nodes.len() * if group == DIRECTORY { 3 } else { 1 };
     let connections = reserve_files(CONNECTIONS + own).saturating_sub(own).max(16);
     Ok(answer(runtime, listener, routes, connections, shown, &format!("node {}", config.node.id)))
 }

@@ -190,7 +190,8 @@ fn load(file: &Path) -> Result<(Config, StateLimits, Asker), Failure> {
     }
     if quorate_host::config::cluster::Config::load(file).map_err(|error| usage(&error))?.is_some() {
         return Err(Failure::Usage(format!(
-            "{}: a node with [groups] cannot be restored or recovered; if it has lost its data, use `quorate group replace`",
+            "{}: a node with [groups] cannot be restored or recovered; if it has lost its data, use `quorate group replace`; to use the \
+             backup of one of its groups, restore that with the file of a node without [groups]",
             file.display()
         )));
     }

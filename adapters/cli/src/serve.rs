@@ -8,11 +8,13 @@ use crate::recover::{in_folder, naming_folder};
 use crate::running::{self, End};
 use crate::supervised::Ended;
 use crate::verdict::Failure;
+use quorate::id::GroupId;
 use quorate::lease::Custody;
 use quorate_host::clock::Pulse;
 use quorate_host::config::Config;
 use quorate_host::config::settings::{self, Settings};
 use quorate_host::disk::folder::StateLimits;
+use quorate_host::group::cluster::directory::DIRECTORY;
 use quorate_host::group::hybrid;
 use quorate_host::group::{Stopped, cluster};
 use quorate_host::observer::recording::file::recorder;
@@ -49,24 +51,27 @@ pub(crate) fn run(
                     --force-rules";
         return Err(Failure::Usage(line.to_owned()).into());
     }
-    let groups = quorate_host::config::cluster::Config::load(file);
-    if let Some(mut config) = groups.map_err(|error| Failure::Usage(error.to_string()))? {
-        if record.is_some() || http.is_some() || !join.is_empty() {
-            let line =
-                "a node with [groups] has none of --record, --http and --join; leave them out";
-            return Err(Failure::Usage(line.to_owned()).into());
-        }
-        config.rules = rules;
-        config.accept_copy = accept_copy;
-        return on_groups(config, runtime);
+    let many = quorate_host::config::cluster::Config::load(file);
+    let many = many.map_err(|error| Failure::Usage(error.to_string()))?;
+    if many.is_some() && (record.is_some() || !join.is_empty()) {
+        let line = "a node with [groups] has neither --record nor --join; leave them out";
+        return Err(Failure::Usage(line.to_owned()).into());
     }
+    let group = if many.is_some() { DIRECTORY } else { GroupId::new(config.group.id) };
     let asker = Asker::new(settings.identity.clone());
     let pulse = Pulse::default();
     settings.pulse = http.map(|_| pulse.clone());
     // Ends when this function returns.
     let _http = http
-        .map(|address| crate::http::start(&config, settings.identity.as_ref(), address, &pulse))
+        .map(|address| {
+            crate::http::start((&config, group), settings.identity.as_ref(), address, &pulse)
+        })
         .transpose()?;
+    if let Some(mut config) = many {
+        (config.rules, config.accept_copy) = (rules, accept_copy);
+        (config.identity, config.pulse) = (settings.identity, settings.pulse);
+        return on_groups(config, runtime);
+    }
     if let Some(config) = quorate_host::config::hybrid::Config::load(file)
         .map_err(|error| Failure::Usage(error.to_string()))?
     {

@@ -4,6 +4,7 @@ use crate::acquire;
 use crate::answer::Refusal;
 use crate::call::Turns;
 use crate::changes;
+use crate::cluster;
 use crate::data;
 use crate::events;
 use crate::health;
@@ -25,6 +26,7 @@ use futures_util::StreamExt as _;
 use quorate::id::GroupId;
 use quorate::lease::Table;
 use quorate_host::client::session::KnownGroup;
+use quorate_host::group::cluster::directory::{DIRECTORY, Directory};
 use quorate_host::service::data::Beside;
 use quorate_host::tls::{Guest, Identity, Role};
 use quorate_tokio::{Asker, Failure, Handle};
@@ -34,7 +36,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 /// Refuses changes that a page of another site sends from a browser.
-async fn refuse_other_sites(request: Request, next: Next) -> Response {
+pub(crate) async fn refuse_other_sites(request: Request, next: Next) -> Response {
     if !request.method().is_safe() && is_from_other_site(request.headers()) {
         let message = "a page of another site may not change anything here";
         return Refusal::new(StatusCode::FORBIDDEN, "other_site", message).into_response();
@@ -48,21 +50,31 @@ async fn refuse_without_role(
     request: Request,
     next: Next,
 ) -> Response {
-    let guest = request.extensions().get::<Guest>().cloned().unwrap_or(Guest::Anybody);
-    let needed = if request.method().is_safe() { Role::Read } else { Role::Lease };
     let path = request.uri().path();
-    if (path.starts_with("/v1/") || path == changes::PATH) && guest.role(group) < Some(needed) {
-        let message = format!(
-            "show a certificate with the role `{}` in group {group}; `quorate keys` makes one",
-            needed.word()
-        );
-        return Refusal::new(StatusCode::FORBIDDEN, "role", message).into_response();
+    if (path.starts_with("/v1/") || path == changes::PATH)
+        && let Err(refusal) = check_role(&request, group)
+    {
+        return refusal.into_response();
     }
     next.run(request).await
 }
 
+/// Checks that the client has the role in this group that the method of its request needs.
+pub(crate) fn check_role(request: &Request, group: GroupId) -> Result<(), Refusal> {
+    let guest = request.extensions().get::<Guest>().unwrap_or(&Guest::Anybody);
+    let needed = if request.method().is_safe() { Role::Read } else { Role::Lease };
+    if guest.role(group) >= Some(needed) {
+        return Ok(());
+    }
+    let message = format!(
+        "show a certificate with the role `{}` in group {group}; `quorate keys` makes one",
+        needed.word()
+    );
+    Err(Refusal::new(StatusCode::FORBIDDEN, "role", message))
+}
+
 /// Waits for the whole body, but not for ever.
-async fn read_body(request: Request, next: Next) -> Response {
+pub(crate) async fn read_body(request: Request, next: Next) -> Response {
     let (parts, body) = request.into_parts();
     let late = Err((StatusCode::REQUEST_TIMEOUT, "the body did not arrive within 30 s"));
     match timeout(PATIENCE, whole(body)).await.unwrap_or(late) {
@@ -90,7 +102,7 @@ fn is_from_other_site(headers: &HeaderMap) -> bool {
 }
 
 /// Gives a refusal by the router, such as of a query that cannot be read, the same form as all others.
-async fn refuse_in_json(request: Request, next: Next) -> Response {
+pub(crate) async fn refuse_in_json(request: Request, next: Next) -> Response {
     let (mut parts, body) = next.run(request).await.into_parts();
     let is_json = parts.headers.get(CONTENT_TYPE).is_some_and(|it| it == "application/json");
     if is_json || !parts.status.is_client_error() {
@@ -124,7 +136,12 @@ pub struct Gateway {
     pub(crate) data: Handle<Beside<Table>>,
     /// For watches, which must not keep other requests waiting.
     pub(crate) watching: Handle<Table>,
+    /// Set if the group is the directory of a cluster.
+    pub(crate) directory: Option<Handle<Directory>>,
     pub(crate) asker: Asker,
+    identity: Option<Identity>,
+    /// Whether it serves only the group of the first node.
+    is_bound: bool,
     pub(crate) turns: Turns,
     pub(crate) health: health::Health,
     pub(crate) waiters: Arc<Waiters>,
@@ -163,7 +180,12 @@ impl Gateway {
             leases: Handle::sharing(nodes, group, within, identity.clone(), known.clone())?,
             data: Handle::sharing(nodes, group, within, identity.clone(), known.clone())?,
             watching: Handle::sharing(nodes, group, within, identity.clone(), known.clone())?,
-            asker: Asker::new(identity).sharing(known),
+            directory: (group == DIRECTORY)
+                .then(|| Handle::sharing(nodes, group, within, identity.clone(), known.clone()))
+                .transpose()?,
+            asker: Asker::new(identity.clone()).sharing(known),
+            identity,
+            is_bound: false,
             turns: Turns::new(),
             health: health::Health::default(),
             waiters: Arc::new(Waiters::new()),
@@ -180,7 +202,14 @@ impl Gateway {
     #[must_use]
     pub fn bound_to_first_node(self) -> Self {
         self.leases.known_group().learn_only_from(&self.node);
-        self
+        Self { is_bound: true, ..self }
+    }
+
+    /// A gateway to another group of the same nodes. Both share their places for requests and for watches.
+    pub(crate) fn beside(&self, group: GroupId) -> Result<Self, Failure> {
+        let other = Self::secured(&self.nodes, group, self.within, self.identity.clone())?;
+        let other = Self { turns: self.turns.clone(), watches: Arc::clone(&self.watches), ..other };
+        Ok(if self.is_bound { other.bound_to_first_node() } else { other })
     }
 
     /// Waits for one of these places, as long as the request's own timeout or else the gateway's.
@@ -198,10 +227,34 @@ impl Gateway {
 
     /// The routes, for a service that has an HTTP server.
     pub fn routes(self) -> Router {
-        let page =
-            || async { ([(CONTENT_TYPE, "text/html; charset=utf-8")], include_str!("page.html")) };
+        if self.group == DIRECTORY {
+            return cluster::routes(self);
+        }
+        self.node_routes(include_str!("page.html"))
+            .merge(self.group_routes())
+            .layer(from_fn(read_body))
+            .layer(from_fn(refuse_other_sites))
+            .layer(from_fn_with_state(self.group, refuse_without_role))
+            .layer(from_fn(refuse_in_json))
+    }
+
+    /// The routes that tell of the nodes, with this page.
+    pub(crate) fn node_routes(&self, page: &'static str) -> Router {
+        let page = move || async move { ([(CONTENT_TYPE, "text/html; charset=utf-8")], page) };
         let openapi =
             || async { ([(CONTENT_TYPE, "application/json")], include_str!("openapi.json")) };
+        Router::new()
+            .route("/", get(page))
+            .route("/openapi.json", get(openapi))
+            .route("/livez", get(health::live))
+            .route("/readyz", get(health::ready))
+            .route("/status", get(node::status))
+            .route("/metrics", get(metrics::show))
+            .with_state(self.clone())
+    }
+
+    /// The routes of leases and data.
+    pub(crate) fn group_routes(&self) -> Router {
         let lease = put(acquire::acquire).get(leases::one).delete(leases::release);
         let lease_actions: Vec<Action> = vec![("/renew", post(acquire::renew))];
         let entry = get(data::one).delete(data::delete);
@@ -211,22 +264,12 @@ impl Gateway {
             ("/elements", post(data::insert).delete(data::remove)),
         ];
         Router::new()
-            .route("/", get(page))
-            .route("/openapi.json", get(openapi))
-            .route("/livez", get(health::live))
-            .route("/readyz", get(health::ready))
-            .route("/status", get(node::status))
-            .route("/metrics", get(metrics::show))
             .route("/v1/leases", get(leases::list))
-            .route("/v1/leases/{*name}", by_name(&self, lease, lease_actions))
+            .route("/v1/leases/{*name}", by_name(self, lease, lease_actions))
             .route(changes::PATH, get(changes::latest))
             .route("/v1/events", get(events::watch))
             .route("/v1/data", get(data::list))
-            .route("/v1/data/{*name}", by_name(&self, entry, entry_actions))
-            .layer(from_fn(read_body))
-            .layer(from_fn(refuse_other_sites))
-            .layer(from_fn_with_state(self.group, refuse_without_role))
-            .layer(from_fn(refuse_in_json))
-            .with_state(self)
+            .route("/v1/data/{*name}", by_name(self, entry, entry_actions))
+            .with_state(self.clone())
     }
 }

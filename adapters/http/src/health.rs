@@ -10,8 +10,10 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::future::join;
+use quorate::id::GroupId;
 use quorate::lease::Name;
 use quorate_host::clock::Pulse;
+use quorate_host::group::cluster::directory;
 use quorate_host::observer::health::Readiness;
 use quorate_host::service::lease::Query;
 use quorate_host::tls;
@@ -89,9 +91,18 @@ pub(crate) async fn readiness(gateway: &Gateway) -> Result<(), String> {
         settled(|| ask_ready(gateway)).await?;
         // A node may hear its leader and not reach it. A read takes the way of a write, needs a quorum, and stores nothing.
         let read = Query::One { scope: Name::new("readyz").map_err(|it| it.to_string())? };
-        let reader = gateway.leases.within(READ);
+        let read = async {
+            match &gateway.directory {
+                Some(it) => it
+                    .within(READ)
+                    .read(directory::Query::After(GroupId::new(u64::MAX)))
+                    .await
+                    .map(drop),
+                None => gateway.leases.within(READ).read(read).await.map(drop),
+            }
+        };
         let voters = gateway.health.voters.not_older(HEARD, voters::can_store(gateway));
-        let (confirmed, stored) = join(reader.read(read), voters).await;
+        let (confirmed, stored) = join(read, voters).await;
         confirmed.map_err(|failure| format!("the group confirms no read: {failure}")).and(stored)
     };
     gateway.health.ready.get(check).await

@@ -32,11 +32,14 @@
 //! | `GET /livez`, `/readyz` | whether the node runs; whether it can store and its group takes writes |
 //! | `GET /status` | what each node says about itself |
 //! | `GET /metrics` | the figures of the node, for Prometheus |
+//!
+//! A gateway to group 0 serves a cluster: `/v1/groups` lists its groups, and `/v1/groups/7/leases` is `/v1/leases` of group 7.
 
 mod acquire;
 mod answer;
 mod call;
 mod changes;
+mod cluster;
 mod council;
 mod data;
 mod events;

@@ -115,19 +115,25 @@ fn is_gauge(name: &str) -> bool {
     GAUGES.contains(&name) || name.starts_with("log_") || name.starts_with("council_")
 }
 
-const GAUGES: [&str; 18] = [
+const GAUGES: [&str; 24] = [
     "connections",
     "connections_limit",
     "data_bytes",
     "data_limit_bytes",
     "degraded",
     "degraded_overdue",
+    "groups",
+    "groups_changing",
+    "groups_led",
+    "groups_without_leader",
     "has_primary",
     "is_joining",
     "is_primary",
     "lag",
     "leases",
     "leases_limit",
+    "nodes",
+    "nodes_silent",
     "primary",
     "requests_waiting",
     "rules",
@@ -141,7 +147,7 @@ fn help(name: &str) -> &'static str {
     HELP.iter().find(|it| it.0 == name).map_or("A figure of a later version", |it| it.1)
 }
 
-const HELP: [(&str, &str); 52] = [
+const HELP: [(&str, &str); 58] = [
     ("clock_ahead", "How far the clock of the node is ahead of the group's time"),
     ("clock_behind", "How far the clock of the node is behind the group's time"),
     ("connections", "The open connections of members and clients"),
@@ -164,6 +170,10 @@ const HELP: [(&str, &str); 52] = [
     ("epochs_left", "How often the node has left an epoch"),
     ("epochs_opened", "How often the node has begun an epoch"),
     ("equivocations", "How often a member has signed two statements that contradict each other"),
+    ("groups", "The groups of the cluster, without the directory"),
+    ("groups_changing", "The groups whose members this node changes as their leader"),
+    ("groups_led", "The groups that the node leads, the directory included"),
+    ("groups_without_leader", "The groups for which the node knows no leader"),
     ("has_primary", "Whether a view has begun for the member"),
     ("is_joining", "Whether the member has an empty log and waits for the others"),
     ("is_primary", "Whether the member is the primary"),
@@ -176,6 +186,8 @@ const HELP: [(&str, &str); 52] = [
     ("log_stable", "The position of the member's stable checkpoint"),
     ("logs_lost", "How often a follower has lost entries that it had acknowledged"),
     ("misled", "How often a lying leader has told the node that entries were committed"),
+    ("nodes", "The nodes of the cluster"),
+    ("nodes_silent", "The other nodes of the cluster that do not answer"),
     ("other_events", "Events without a counter of their own"),
     ("overslept", "How often the node was suspended"),
     ("pre_votes_started", "How often the node has asked whether it would win an election"),

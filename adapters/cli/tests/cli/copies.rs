@@ -94,7 +94,7 @@ pub(crate) fn begin_many(group: &mut Group) {
     begin_many_of(group, 3);
 }
 
-fn begin_many_of(group: &mut Group, nodes: usize) {
+pub(crate) fn begin_many_of(group: &mut Group, nodes: usize) {
     for node in 1..=nodes {
         group.kill(node);
         fs::remove_dir_all(group.data(node)).unwrap();

@@ -2,6 +2,7 @@
 //! line, and groups of real nodes, each in its own process.
 
 mod certificates;
+mod clusters;
 mod copies;
 mod council;
 mod council_ending;

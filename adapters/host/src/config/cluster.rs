@@ -6,9 +6,14 @@
 //! listen = "127.0.0.1:7001"
 //! data = "data/1"
 //!
-//! [groups]                     # instead of [consensus_group]; may be empty
-//! election_timeout_ms = 200    # of every group, and of the failure detector; default 200
+//! [groups]                     # makes the node one of a cluster; may be empty
+//!
+//! [consensus_group]            # optional: the settings of every group. These two keys may also stand in [groups].
+//! election_timeout_ms = 200    # also of the failure detector; default 200; or: preset = "wan"
 //! max_command_bytes = 1048576  # the longest command that this node takes from a client; the default, and the most
+//!
+//! [tls]                        # optional; the certificate names group 0
+//! identity = "node-1.group-0.pem"
 //!
 //! [[member]]                   # all nodes; the files of all nodes list the same
 //! id = 1
@@ -18,9 +23,15 @@
 //! The nodes do not change, but one that lost its data can be replaced. All of them have all groups. Which groups there are is not configured:
 //! see [`directory`](crate::group::cluster::directory).
 
-use super::{Error, File, NodeConfig, Wrong, parse_file, read_file, read_timeout, unused, wrong};
+use super::values::word;
+use super::{
+    Error, File, GroupsTable, NodeConfig, Wrong, identity_in, parse_file, read_election_timeout,
+    read_file, read_timeout, unused, wrong,
+};
+use crate::clock::Pulse;
 use crate::config;
 use crate::service::rules::Policy;
+use crate::tls::Identity;
 use quorate::id::{Members, NodeId};
 use quorate::time::Span;
 use std::path::Path;
@@ -50,6 +61,10 @@ pub struct Config {
     pub accept_copy: bool,
     /// As [`Settings::max_command_bytes`](crate::config::settings::Settings::max_command_bytes).
     pub max_command_bytes: Option<usize>,
+    /// As [`Settings::identity`](crate::config::settings::Settings::identity). The certificate names group 0.
+    pub identity: Option<Identity>,
+    /// As [`Settings::pulse`](crate::config::settings::Settings::pulse).
+    pub pulse: Option<Pulse>,
 }
 
 impl Config {
@@ -59,9 +74,7 @@ impl Config {
     /// As [`config::Config::load`].
     pub fn load(path: &Path) -> Result<Option<Self>, Error> {
         let (file, text) = read_file(path)?;
-        let node = config::Config::parse(&file, &text, path.parent().unwrap_or(Path::new("")))?;
-        let read = parse_file(&text).and_then(|tables| read(node, &tables));
-        read.map_err(|wrong| wrong.located(&file, &text))
+        Self::parse(&file, &text, path.parent().unwrap_or(Path::new("")))
     }
 
     /// Reads a configuration from `text`, as [`config::Config::parse`] does.
@@ -72,20 +85,14 @@ impl Config {
         let node = config::Config::parse(file, text, folder)?;
         let text = crate::text::tidy(text);
         let read = parse_file(&text).and_then(|tables| read(node, &tables));
-        read.map_err(|wrong| wrong.located(file, &text))
+        let secured = |it| Ok(Self { identity: identity_in(&text, folder)?, ..it });
+        read.and_then(|it| it.map(secured).transpose()).map_err(|wrong| wrong.located(file, &text))
     }
 }
 
 pub(super) fn read(config: config::Config, tables: &File) -> Result<Option<Config>, Wrong> {
     let Some(groups) = &tables.groups else { return Ok(None) };
-    if let Some(group) = &tables.consensus_group {
-        let what = "a node has either [groups] or [consensus_group]; remove one of the two";
-        return Err(wrong(group, what));
-    }
-    if tables.has_tls() {
-        let what = "a certificate is for one group, so a node with [groups] cannot have [tls]; remove one of the two";
-        return Err(wrong(groups, what));
-    }
+    let timeout = read_shared(tables, groups.get_ref())?;
     if config.members.is_empty() {
         let what = "a node with [groups] needs the list of all nodes; add a [[member]] for each";
         return Err(wrong(groups, what));
@@ -94,7 +101,6 @@ pub(super) fn read(config: config::Config, tables: &File) -> Result<Option<Confi
         let what = format!("a node with [groups] is one of at most {NODES}; remove some");
         return Err(wrong(groups, what));
     }
-    let timeout = groups.get_ref().election_timeout_ms.as_ref().map(read_timeout).transpose()?;
     let mut nodes: Vec<Place> = config
         .members
         .into_iter()
@@ -111,7 +117,35 @@ pub(super) fn read(config: config::Config, tables: &File) -> Result<Option<Confi
         unused,
         accept_copy: false,
         max_command_bytes: super::command_bytes::read(tables)?,
+        identity: None,
+        pulse: None,
     }))
+}
+
+/// Checks `[consensus_group]` beside `[groups]`. Returns the election timeout in milliseconds, if one of them has it.
+fn read_shared(tables: &File, groups: &GroupsTable) -> Result<Option<u64>, Wrong> {
+    let own = groups.election_timeout_ms.as_ref().map(read_timeout).transpose()?;
+    let Some(table) = &tables.consensus_group else { return Ok(own) };
+    let (group, shared) = (table.get_ref(), read_election_timeout(table.get_ref())?);
+    if let Some(id) = &group.id {
+        return Err(wrong(
+            id,
+            "a node with [groups] has many ids, which `quorate group create` gives; remove `id`",
+        ));
+    }
+    if let Some(what) = group.tolerates.as_ref().filter(|it| word(it.get_ref()) != "crash") {
+        let why = "the groups of a node with [groups] tolerate only crashes; remove `tolerates`, or [groups]";
+        return Err(wrong(what, why));
+    }
+    let twice =
+        |key| wrong(table, format!("{key} is given in [groups] and here; keep one of them"));
+    match (own, shared) {
+        (Some(_), Some(_)) => Err(twice("the election timeout")),
+        _ if groups.max_command_bytes.is_some() && group.max_command_bytes.is_some() => {
+            Err(twice("max_command_bytes"))
+        }
+        _ => Ok(own.or(shared)),
+    }
 }
 
 /// A node, and the address at which others reach it.
@@ -146,9 +180,42 @@ mod tests {
         let slower = FILE.replace("[groups]", "[groups]\nelection_timeout_ms = 900");
         assert_eq!(parse(&slower).unwrap().unwrap().election_timeout, Span::millis(900));
         assert_eq!(parse(&FILE.replace("[groups]", "")), Ok(None));
-        let both = parse(&FILE.replace("[groups]", "[groups]\n[consensus_group]\nid = 1"));
-        let why =
-            "n.toml:6: a node has either [groups] or [consensus_group]; remove one of the two";
-        assert_eq!(both, Err(why.to_owned()));
+    }
+
+    #[test]
+    fn the_table_of_a_single_group_has_the_settings_of_all() {
+        let with = |own: &str, shared: &str| {
+            parse(
+                &FILE.replace("[groups]", &format!("[groups]\n{own}\n[consensus_group]\n{shared}")),
+            )
+        };
+        let config = with("", "preset = 'wan'\nmax_command_bytes = 2048\nreplication_factor = 2")
+            .unwrap()
+            .unwrap();
+        assert_eq!(
+            (config.election_timeout, config.max_command_bytes),
+            (Span::secs(1), Some(2_048))
+        );
+        assert_eq!(config.unused, [""; 0]);
+        let (timeout, size) = ("election_timeout_ms = 900", "max_command_bytes = 2048");
+        for (own, shared, why) in [
+            ("", "id = 1", "n.toml:8: a node with [groups] has many ids"),
+            ("", "tolerates = 'byzantine'", "tolerate only crashes"),
+            (timeout, "preset = 'wan'", "keep one of them"),
+            (size, size, "keep one of them"),
+        ] {
+            assert!(with(own, shared).unwrap_err().contains(why), "{shared}");
+        }
+        for key in [
+            "replication_factor",
+            "evict_after_ms",
+            "max_divergence_duration_ms",
+            "read_lease_drift_ppm",
+            "leases",
+        ] {
+            let value = if key == "replication_factor" { 3 } else { 2_000 };
+            let unused = with("", &format!("{key} = {value}")).unwrap().unwrap().unused;
+            assert!(unused[0].starts_with(&format!("`{key}` has no effect")), "{unused:?}");
+        }
     }
 }

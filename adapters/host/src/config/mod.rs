@@ -29,7 +29,7 @@
 //! clock_drift_ppm = 1000       # how much the clock of this computer may lose; default 1000
 //! ```
 //!
-//! With a table `[groups]` instead of `[consensus_group]` the node has many groups: see `quorate_host::config::cluster`.
+//! With a table `[groups]` the node has many groups: see `quorate_host::config::cluster`.
 //!
 //! `heartbeat_timeout_ms` is the older name of `election_timeout_ms` and still works.
 //!

@@ -119,7 +119,32 @@ pub(crate) fn among_liars(file: &File, data: &Path) -> Vec<String> {
 pub(crate) fn in_many_groups(file: &File) -> Vec<String> {
     let advertise = [("advertise", file.node.get_ref().advertise.is_some())];
     let why = "nodes with [groups] reach each other at the addresses of [[member]]; remove it";
-    let lines = [line(for_liars(file), FOR_LIARS), line(advertise, why), for_holders(file)];
+    let has = |key: fn(&GroupTable) -> bool| group_of(file).is_some_and(key);
+    let of_liars = [
+        ("bft_threshold", has(|it| it.bft_threshold.is_some())),
+        ("operator", has(|it| it.operator.is_some())),
+        ("request_timeout_ms", has(|it| it.request_timeout_ms.is_some())),
+    ];
+    let factor = group_of(file).and_then(|it| it.replication_factor.as_ref());
+    let of_members = [
+        ("replication_factor", factor.is_some_and(|it| *it.get_ref() != file.member.len())),
+        ("evict_after_ms", has(|it| it.evict_after_ms.is_some())),
+    ];
+    let of_one =
+        [divergence(file), ("read_lease_drift_ppm", has(|it| it.read_lease_drift_ppm.is_some()))];
+    let lines = [
+        line(of_liars.into_iter().chain(for_liars(file)), FOR_LIARS),
+        line(
+            of_members,
+            "all nodes with [groups] have all groups, and only `quorate group replace` changes them; remove such keys",
+        ),
+        line(
+            of_one.into_iter().chain(limits(file)),
+            "only a node with a single group uses such keys; remove them",
+        ),
+        line(advertise, why),
+        for_holders(file),
+    ];
     lines.into_iter().flatten().collect()
 }
 

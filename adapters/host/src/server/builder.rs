@@ -21,6 +21,7 @@ use crate::config::settings::Settings;
 use crate::config::{self, Config, ServerConfig};
 use crate::disk::{self, log::Options};
 use crate::group::cluster::admission::Admission;
+use crate::group::cluster::directory::DIRECTORY;
 use crate::group::council::{self, Beginning};
 use crate::group::degraded::{Alone, Degradable, Merging};
 use crate::group::hybrid::listing::Tables;
@@ -30,6 +31,7 @@ use crate::group::raft::member::Member;
 use crate::group::raft::outputs::Outputs;
 use crate::group::raft::record::GroupRecord;
 use crate::logging::Logger;
+use crate::observer::health::DiskProbe;
 use crate::observer::recording::Recorder;
 use crate::service::Service;
 use crate::service::application::{Application, Hosted};
@@ -621,14 +623,17 @@ fn cluster<S: Service, P: Platform>(
     let (data, me, mut lines) = (&config.node.data, NodeId::new(config.node.id), Vec::new());
     let opened =
         start::cluster::open_in(platform, config, now, state, |line| lines.push(Output::Log(line)));
-    let start::cluster::Opened { driver, log, known, life, folder } =
+    let start::cluster::Opened { mut driver, log, known, life, folder } =
         opened.map_err(StartError::Open)?;
     let mut disks =
         Disks::new(platform, data, data).map_err(|it| StartError::Open(unusable(it)))?;
     disks.add_shared(platform.clone(), log, folder);
     disks.prepare(platform, data, shared_log::options());
-    let mut io =
-        io(platform, now, None, vec![Port::unsigned(None, None, platform.connections())], disks);
+    driver.probe = Some(DiskProbe::new(data.clone()));
+    let identity = config.identity.as_ref();
+    identity.inspect(|it| it.watch(DIRECTORY, Some(me)));
+    let port = Port::unsigned(None, identity, platform.connections());
+    let mut io = io(platform, now, identity, vec![port], disks);
     (io.outputs, io.commands) = (lines, commands);
     let admission =
         Admission::new(&known, config.nodes.iter().map(|it| it.node).filter(|it| *it != me));
@@ -636,13 +641,16 @@ fn cluster<S: Service, P: Platform>(
         ClusterNode::new(now.mono, driver, Nodes::open(&mut io, config, known, life), admission);
     let mut nodes = config.nodes.clone();
     nodes.sort_by_key(|it| it.node != me);
-    let contact =
-        Contact::new(nodes.into_iter().map(|it| it.address).collect(), GroupId::new(1), None);
+    let contact = Contact::new(
+        nodes.into_iter().map(|it| it.address).collect(),
+        GroupId::new(1),
+        identity.cloned(),
+    );
     server(
         Box::new(node),
         io,
         &[&config.node.listen],
         Contact { is_cluster: true, ..contact },
-        None,
+        config.pulse.clone(),
     )
 }

@@ -59,7 +59,15 @@ pub fn open<S: Service>(
     now: Now,
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S>, OpenError> {
+    refuse_tls(config)?;
     open_in(&Os, config, now, state, |line| line.log())
+}
+
+/// A host that opens the node itself would run it without its certificate.
+fn refuse_tls(config: &Config) -> Result<(), OpenError> {
+    let why =
+        "this program would start the node without TLS; it must start it with `Builder::cluster`";
+    config.identity.as_ref().map_or(Ok(()), |_| Err(OpenError::Groups(why.to_owned())))
 }
 
 /// Like [`open`], on any platform. `log` takes the lines for the operator.
@@ -119,6 +127,7 @@ pub fn open_on<S: Service, D: Disk>(
     now: Now,
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S, D>, OpenError> {
+    refuse_tls(config)?;
     let opened = recover(config, disks, (LIMITS, [random(), random()]), now, state)?;
     // The caller runs no trial.
     opened.known.refused.clone().map_or(Ok(opened), |why| Err(OpenError::Groups(why)))

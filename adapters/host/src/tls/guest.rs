@@ -8,7 +8,7 @@ use crate::wire::introduction::FirstFrame;
 use crate::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request};
 use crate::wire::transfer::Transfer;
 use quorate::StateMachine;
-use quorate::id::GroupId;
+use quorate::id::{GroupId, NodeId};
 use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::ParsedCertificate;
@@ -55,18 +55,22 @@ impl Role {
         if role >= Some(needed) {
             return None;
         }
-        let needed = needed.word();
-        let why = format!(
-            "your certificate does not allow this request: it needs the role `{needed}` in group {group}"
-        );
-        let body = ReplyBody::Rejected(why);
+        let body = ReplyBody::Rejected(needed.is_missing_in(group));
         let reply: Reply<<S as StateMachine>::Response, S::Answer> =
             Reply { number: request.number, body };
         frame::encode(Kind::Reply, group, &reply).ok()
     }
 
+    /// What a client is told that lacks this role.
+    pub(crate) fn is_missing_in(self, group: GroupId) -> String {
+        let needed = self.word();
+        format!(
+            "your certificate does not allow this request: it needs the role `{needed}` in group {group}"
+        )
+    }
+
     /// The role that a client needs for a request.
-    fn needed_for<C, Q>(request: &Request<C, Q>) -> Self {
+    pub(crate) fn needed_for<C, Q>(request: &Request<C, Q>) -> Self {
         match request.ask {
             Ask::Status if part_asked(request.number).is_some() => Self::Administer,
             Ask::Status if Transfer::asked(request.number).is_some() => Self::Administer,
@@ -144,6 +148,11 @@ impl Guest {
             }
             _ => return Ok(()),
         };
+        self.check_node(group, from)
+    }
+
+    /// Checks that the other end may say that it is this node.
+    pub(crate) fn check_node(&self, group: GroupId, from: NodeId) -> Result<(), frame::Error> {
         if self.is_called(&one_node(group, from)) {
             return Ok(());
         }

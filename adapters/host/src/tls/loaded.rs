@@ -1,6 +1,7 @@
 //! The content of an identity's files at one moment, and the TLS settings that follow from it.
 
 use super::chain::{Chain, provider, roots};
+use super::cluster::OrOfCluster;
 use super::{Error, Expiry, Guest, read_file};
 use rustls::client::WebPkiServerVerifier;
 use rustls::crypto::CryptoProvider;
@@ -98,7 +99,8 @@ fn client(
     let verifier = verifier.map_err(|error| rustls::Error::General(error.to_string()))?;
     let config = ClientConfig::builder_with_provider(Arc::clone(provider))
         .with_protocol_versions(&[&TLS13])?
-        .with_webpki_verifier(verifier)
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(OrOfCluster(verifier)))
         .with_client_auth_cert(chain.to_vec(), key.clone_key())?;
     Ok(Arc::new(config))
 }

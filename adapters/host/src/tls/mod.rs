@@ -11,6 +11,9 @@
 //! | `lease.group-1.quorate.internal` | a client that may also [change](Role::Lease) leases and data |
 //! | `administer.group-1.quorate.internal` | a client that may do everything |
 //!
+//! The nodes of a cluster have the names of group 0, and are nodes of every group for clients. A role in group 0 counts in all groups
+//! of a cluster.
+//!
 //! `quorate keys` makes such certificates, and so does `Authority` in memory. Any other authority can, too.
 //!
 //! A node is told of its [`Identity`] in its configuration file:
@@ -28,6 +31,7 @@
 #[cfg(feature = "authority")]
 mod authority;
 mod chain;
+mod cluster;
 mod expiry;
 pub(crate) mod file;
 mod guest;

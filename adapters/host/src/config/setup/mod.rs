@@ -186,7 +186,7 @@ impl GroupSetup {
     }
 
     /// Makes the members nodes with many groups. Of the other settings they have only the election timeout and
-    /// `max_command_bytes`.
+    /// `max_command_bytes`. Their certificates name group 0.
     pub const fn many_groups(mut self) -> Self {
         self.has_many = true;
         self
@@ -277,14 +277,18 @@ impl NodeSetup {
         let (file, mut settings) = (self.tables()?, self.settings);
         let config = read(&file, Path::new(""))?;
         if self.group.has_many {
-            let what =
-                "a node with many groups has neither a certificate nor a key; leave them out";
-            if settings.identity.is_some() || settings.keys.is_some() {
+            let what = "a node with many groups signs nothing; leave out its keys";
+            if settings.keys.is_some() {
                 return Err(Wrong::at_start(what));
             }
             let config = cluster::read(config, &file)?.ok_or_else(|| Wrong::at_start(what))?;
-            let accept_copy = settings.accept_copy;
-            return Ok(ServerConfig::Cluster(cluster::Config { accept_copy, ..config }));
+            let Settings { accept_copy, identity, pulse, .. } = settings;
+            return Ok(ServerConfig::Cluster(cluster::Config {
+                accept_copy,
+                identity,
+                pulse,
+                ..config
+            }));
         }
         settings.state = read_state_limits(&file)?;
         settings.read_lease_drift_ppm = super::read_lease::read(&file)?;
@@ -398,8 +402,8 @@ mod tests {
         let many = three().many_groups().election_timeout(Duration::from_secs(1));
         let ServerConfig::Cluster(config) = many.node(1, "data").build().unwrap() else { panic!() };
         assert_eq!((config.nodes.len(), config.election_timeout), (3, Span::secs(1)));
-        assert!(refusal(many.node(1, "data").keys(key(1))).contains("neither a certificate"));
-        assert!(refusal(many.id(2).node(1, "data")).contains("either [groups] or"));
+        assert!(refusal(many.node(1, "data").keys(key(1))).contains("signs nothing"));
+        assert!(refusal(many.id(2).node(1, "data")).contains("has many ids"));
     }
 
     #[test]

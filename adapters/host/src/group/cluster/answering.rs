@@ -38,6 +38,9 @@ impl<S: Service> Driver<S> {
         ask: Ask<CommandOf<S>, QueryOf<S>>,
         io: &mut impl Io,
     ) {
+        if let (Ask::Status, Some(part)) = (&ask, diagnostics::part_asked(from.1)) {
+            return self.ask_for_backup(group, from, part, io);
+        }
         let Some(replica) = self.node.group(group) else { return };
         let body = match ask {
             Ask::Submit(_) => return, // `work_on` submits these together.
@@ -51,8 +54,9 @@ impl<S: Service> Driver<S> {
             }
             Ask::Status if from.1 == diagnostics::NUMBER => {
                 let status = || ReplyBody::Status(self.status(group, replica));
-                self.clock_trouble().map_or_else(status, ReplyBody::Busy)
+                self.trouble().map_or_else(status, ReplyBody::Busy)
             }
+            Ask::Status if from.1 == diagnostics::READY => ReplyBody::Busy(self.readiness().into_answer()),
             Ask::Status => match Transfer::asked(from.1) {
                 Some(transfer) => self.transfer(group, transfer, io),
                 None => ReplyBody::Status(self.status(group, replica)),
@@ -100,6 +104,7 @@ impl<S: Service> Driver<S> {
                 let body = answer.map_or(ReplyBody::Unknown, |it| ReplyBody::Answer(Inner(it)));
                 reply::<S>(group, from, body, io);
             }
+            Reading::Backup(from) => self.begin_backup(group, from, io),
             Reading::Group(wanted, connection, request) => {
                 // The directory may have the group by now.
                 self.follow_directory(io);
@@ -128,7 +133,7 @@ impl<S: Service> Driver<S> {
         io: &mut impl Io,
     ) {
         match reading {
-            Reading::Query(from, _) => reply::<S>(group, from, body(), io),
+            Reading::Query(from, _) | Reading::Backup(from) => reply::<S>(group, from, body(), io),
             // Another node may know whether the group exists.
             Reading::Group(wanted, connection, request) => {
                 let body = ReplyBody::NotLeader { leader: None };

@@ -24,6 +24,8 @@ pub(super) type From = (u64, u64);
 pub(super) enum Reading<S: Service> {
     /// A client's query.
     Query(From, QueryOf<S>),
+    /// A request for a backup.
+    Backup(From),
     /// A request for a group that this node does not have. The directory tells whether it exists.
     Group(GroupId, u64, RequestOf<S>),
 }

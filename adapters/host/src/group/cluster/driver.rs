@@ -24,8 +24,10 @@ use super::spreading::Spreading;
 use super::state::{CommandOf, RequestOf, State};
 use super::wire::{Batch, Frames, Item, NODES, encode_item, encode_message};
 use crate::logging::{Level, Line};
+use crate::observer::health::DiskProbe;
 use crate::service::size::{WAITING_BYTES, weight_of};
 use crate::service::{Service, rules};
+use crate::storage::backup::transfer::Kept;
 use crate::storage::files::record_of;
 use crate::storage::shared_log::Task;
 use crate::storage::store::{self, Done};
@@ -126,6 +128,9 @@ pub struct Driver<S: Service> {
     pub(crate) floors: Option<Floors>,
     /// The nodes that have started with a copy of their data folder, each with that start.
     pub(super) copies: BTreeMap<NodeId, Incarnation>,
+    /// `None` unless a server runs the probes of the disk.
+    pub(crate) probe: Option<DiskProbe>,
+    pub(super) backup: Kept,
     pub(super) clocks: Clocks,
     pub(super) spreading: Spreading,
     pub(super) now: Now,
@@ -159,6 +164,8 @@ impl<S: Service> Driver<S> {
             raising,
             floors: None,
             copies: BTreeMap::new(),
+            probe: None,
+            backup: Kept::default(),
             clocks: Clocks::default(),
             spreading: Spreading::default(),
             now: Now::mono(0),
@@ -196,6 +203,7 @@ impl<S: Service> Driver<S> {
     /// Handles events, lets the groups take turns, and handles the timers that are due.
     pub fn turn(&mut self, now: Now, events: impl Iterator<Item = Event<S>>, io: &mut impl Io) {
         self.now = now;
+        self.backup.drop_old(now.mono);
         for event in events {
             self.take(event, io);
         }
@@ -219,6 +227,11 @@ impl<S: Service> Driver<S> {
     /// told that this one is busy, it would ask it again.
     pub fn refuse(group: GroupId, connection: u64, number: u64, io: &mut impl Io) {
         reply::<S>(group, (connection, number), ReplyBody::NotLeader { leader: None }, io);
+    }
+
+    /// Refuses a request for good.
+    pub(crate) fn reject(group: GroupId, from: (u64, u64), why: String, io: &mut impl Io) {
+        reply::<S>(group, from, ReplyBody::Rejected(why), io);
     }
 
     fn take(&mut self, event: Event<S>, io: &mut impl Io) {

@@ -9,6 +9,7 @@
 
 pub mod admission;
 mod answering;
+mod backup;
 mod clients;
 mod clocks;
 pub mod directory;

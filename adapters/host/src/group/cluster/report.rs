@@ -2,6 +2,7 @@
 
 use super::driver::Driver;
 use super::state::State;
+use crate::observer::health::Readiness;
 use crate::service::Service;
 use crate::wire::protocol::{Member, Status};
 use quorate::StateMachine as _;
@@ -10,8 +11,20 @@ use quorate::replica::Replica;
 
 impl<S: Service> Driver<S> {
     pub(super) fn figures(&self, replica: &Replica<State<S>>) -> String {
-        let mut text = match replica.state() {
-            State::Directory(it) => format!("groups {}\n", it.groups().count()),
+        let mut text: String = match replica.state() {
+            State::Directory(it) => {
+                let has_none = |group: &GroupId| {
+                    self.node.group(*group).is_none_or(|it| it.raft().leader().is_none())
+                };
+                let figures = [
+                    ("groups", it.groups().count()),
+                    ("groups_without_leader", it.groups().filter(has_none).count()),
+                    ("groups_changing", self.changing.len()),
+                    ("nodes", self.settings.nodes.len()),
+                    ("nodes_silent", self.silent.len()),
+                ];
+                figures.iter().map(|(name, value)| format!("{name} {value}\n")).collect()
+            }
             State::Service(it) => {
                 it.figures().iter().map(|(name, value)| format!("{name} {value}\n")).collect()
             }
@@ -30,6 +43,22 @@ impl<S: Service> Driver<S> {
             text += &format!("{name} {value}\n");
         }
         text
+    }
+
+    /// What keeps the node from working, if it knows of something.
+    pub(super) fn trouble(&self) -> Option<String> {
+        self.probe
+            .as_ref()
+            .and_then(|it| it.trouble(self.now.mono))
+            .or_else(|| self.clock_trouble())
+    }
+
+    /// Whether the node can store, and has a clock with which the others accept its entries.
+    pub(super) fn readiness(&mut self) -> Readiness {
+        match self.clock_trouble().filter(|_| self.has_wrong_clock(self.settings.me)) {
+            Some(why) => Readiness::NotReady(why),
+            None => self.probe.as_mut().map(|it| it.check(self.now.mono)).unwrap_or_default(),
+        }
     }
 
     /// Whether this node leads a group and has applied an entry of its term.

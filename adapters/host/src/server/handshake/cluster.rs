@@ -9,6 +9,7 @@ use crate::config::cluster::Config;
 use crate::disk::origin::IF_NEWEST;
 use crate::group::Stopped;
 use crate::group::cluster::HAS_MOVED;
+use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::hearsay::{self, Hearsay, List};
 use crate::group::cluster::known::{
     Answer, FORMAT, Hello, Known, Life, Meaning, ON_TRIAL, Refusal,
@@ -21,11 +22,11 @@ use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Failure, Greeting, LinkId, Miss, Target, Verdict};
 use crate::server::io::{Bytes, ConnectionId, Lane};
 use crate::storage::shared_log::Task;
-use crate::tls::{Role, one_node};
+use crate::tls::one_node;
 use crate::wire::frame::{self, Kind};
 use crate::wire::introduction::FirstFrame;
 use crate::wire::protocol::Welcome;
-use quorate::id::{GroupId, NodeId};
+use quorate::id::NodeId;
 use quorate::time::{Instant, Span};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,7 +76,7 @@ impl Nodes {
     pub(in crate::server) fn open(io: &mut Io, config: &Config, known: Known, life: Life) -> Self {
         let (me, mut links) = (NodeId::new(config.node.id), BTreeMap::new());
         for other in config.nodes.iter().filter(|it| it.node != me) {
-            let (address, name) = (other.address.clone(), one_node(GroupId::ZERO, other.node));
+            let (address, name) = (other.address.clone(), one_node(DIRECTORY, other.node));
             links.insert(other.node, (address.clone(), None));
             io.open_link(
                 LinkId::Node(other.node),
@@ -195,7 +196,26 @@ impl Nodes {
     }
 
     /// Answers the first frame of a connection.
-    pub(in crate::server) fn admit(&mut self, io: &mut Io, id: ConnectionId, first: First) {
+    pub(in crate::server) fn admit(
+        &mut self,
+        io: &mut Io,
+        id: ConnectionId,
+        first: First,
+    ) -> Result<(), frame::Error> {
+        let guest = io.connections.guest(id);
+        // The role in all groups. One in a single group is looked up for each request.
+        let role = guest.role(DIRECTORY);
+        match &first {
+            First::Node(hello) => guest.check_node(DIRECTORY, hello.from)?,
+            First::Other(group, FirstFrame::Client)
+                if role.is_none() && guest.role(*group).is_none() =>
+            {
+                let why =
+                    format!("its certificate gives it no role in group {group}, nor in group 0");
+                return Err(frame::Error::Forbidden(why));
+            }
+            First::Other(..) => {}
+        }
         match first {
             First::Node(mut hello) => {
                 let only_asks = hello.format == ON_TRIAL;
@@ -211,7 +231,7 @@ impl Nodes {
                         self.known.clone().meet(&self.all, hello.from, hello.life).map(drop)
                     }
                 }) {
-                    Ok(()) if meets => return,
+                    Ok(()) if meets => return Ok(()),
                     Ok(()) if only_asks => io.answer(id, NODES, &Answer::Accepted(self.life)),
                     // An answer would tell the run of this copy. The other node tries again.
                     Ok(()) => {}
@@ -219,10 +239,9 @@ impl Nodes {
                     Err(refusal) => io.answer(id, NODES, &Answer::Refused(refusal)),
                 }
             }
-            First::Other(group, FirstFrame::Client)
-                if io.identify(id, Peer::Client(Some(Role::Administer))) =>
-            {
-                return io.answer(id, group, &Welcome::Here { node: self.me });
+            First::Other(group, FirstFrame::Client) if io.identify(id, Peer::Client(role)) => {
+                io.answer(id, group, &Welcome::Here { node: self.me });
+                return Ok(());
             }
             First::Other(group, FirstFrame::Client) => io.answer(id, group, &Welcome::Full),
             // A member of a single group.
@@ -233,6 +252,7 @@ impl Nodes {
             First::Other(..) => {}
         }
         io.close(id);
+        Ok(())
     }
 
     /// Introduces this node, and decides by the answer.

@@ -11,6 +11,7 @@ use crate::group::cluster::hearsay::list_in;
 use crate::group::cluster::state::{OneOf, RequestOf};
 use crate::group::cluster::wire::{Item, NODES, batch_of, first_in, request_in};
 use crate::logging::{Level, Line};
+use crate::observer::health::DiskProbe;
 use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
 use crate::server::disks::{Durable, Shared};
@@ -20,7 +21,9 @@ use crate::server::{Io, Output};
 use crate::service::Service;
 use crate::service::size::command_in;
 use crate::storage::shared_log::Task;
+use crate::tls::Role;
 use crate::wire::frame;
+use crate::wire::protocol::Ask;
 use quorate::id::{GroupId, NodeId};
 use quorate::raft::Raft;
 use quorate::time::{Instant, Span};
@@ -118,8 +121,17 @@ impl<S: Service> ClusterNode<S> {
                 }
                 self.events.extend(takes_part.then_some(driver::Event::Node(from, life, batch)));
             }
-            Peer::Client(_) => {
+            Peer::Client(role) => {
                 let request = request_in::<S>(group, body)?;
+                let needed = match request.ask {
+                    Ask::Submit(_) if group == DIRECTORY => Role::Administer,
+                    _ => Role::needed_for(&request),
+                };
+                if role < Some(needed) && io.connections.guest(id).role(group) < Some(needed) {
+                    let (from, why) = ((id.number(), request.number), needed.is_missing_in(group));
+                    Driver::<S>::reject(group, from, why, &mut Effects(io, &mut self.nodes));
+                    return Ok(());
+                }
                 let command = match command_in(&request.ask) {
                     Some(OneOf::Service(command)) => Some(command),
                     _ => None,
@@ -129,7 +141,7 @@ impl<S: Service> ClusterNode<S> {
                     None => self.request(io, id, group, request),
                 }
             }
-            _ => self.nodes.admit(io, id, first_in(group, body)?),
+            _ => self.nodes.admit(io, id, first_in(group, body)?)?,
         }
         Ok(())
     }
@@ -193,6 +205,9 @@ impl<S: Service> Node for ClusterNode<S> {
                 }
             }
             Event::Durable(Durable::Shared(Err(failed))) => self.nodes.end = Some(failed.into()),
+            Event::Durable(Durable::Probed(result)) => {
+                self.driver.probe.iter_mut().for_each(|it| it.ended(io.now.mono, result.clone()));
+            }
             Event::Stop if self.admission.is_some() => self.must_stop = true,
             Event::Stop => self.events.push(driver::Event::HandOver),
             _ => {}
@@ -214,6 +229,9 @@ impl<S: Service> Node for ClusterNode<S> {
             self.turn_at = now.after(PACE);
             self.driver.turn(io.now, self.events.drain(..), &mut Effects(io, &mut self.nodes));
             self.nodes.tell(io);
+            if self.driver.probe.as_mut().is_some_and(DiskProbe::is_wanted) {
+                io.disks.probe.waiting.push(());
+            }
             if self.is_ahead && now >= self.save_at {
                 (self.is_ahead, self.save_at) = (false, now.after(SAVE));
                 self.nodes.save(io);

@@ -152,7 +152,7 @@ impl Backup {
     }
 
     /// A backup with this state, if it begins with a position and a time.
-    fn from_state(
+    pub(crate) fn from_state(
         kind: String,
         (group, node): (u64, u64),
         (replication_factor, election_timeout_ms): (u32, u64),

@@ -8,9 +8,9 @@
 //! A node of an older version answers with its status.
 
 use super::file::Backup;
-use crate::service::Service;
-use crate::wire::protocol;
-use quorate::replica::Replica;
+use crate::wire::frame::{self, Kind};
+use crate::wire::protocol::{self, Reply, ReplyBody};
+use quorate::id::GroupId;
 use quorate::time::{Instant, Span};
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +28,13 @@ pub struct Part {
     pub(crate) bytes: Vec<u8>,
 }
 
+/// The frame that answers a request for a part. Without one, the client is told to try again.
+pub(crate) fn frame_of(group: GroupId, number: u64, part: Option<Part>) -> Option<Vec<u8>> {
+    let busy = || ReplyBody::Busy("is giving another backup".to_owned());
+    let reply: Reply<(), Part> = Reply { number, body: part.map_or_else(busy, ReplyBody::Answer) };
+    frame::encode(Kind::Reply, group, &reply).ok()
+}
+
 /// The backup that a node keeps while a client fetches it.
 #[derive(Debug, Default)]
 pub(crate) struct Kept {
@@ -38,16 +45,15 @@ pub(crate) struct Kept {
 
 impl Kept {
     /// Makes a backup for the client of a connection, and returns the first part. None while another client fetches one.
-    pub(crate) fn begin<S: Service>(
+    pub(crate) fn begin(
         &mut self,
         connection: u64,
-        replica: &Replica<S>,
-        from: (u64, u64),
+        make: impl FnOnce() -> Option<Backup>,
     ) -> Option<Part> {
         if self.held.as_ref().is_some_and(|(owner, ..)| *owner != connection) {
             return None;
         }
-        self.held = Backup::of(replica, from).map(|it| (connection, self.now, it.to_bytes()));
+        self.held = make().map(|it| (connection, self.now, it.to_bytes()));
         self.part(connection, 0)
     }
 

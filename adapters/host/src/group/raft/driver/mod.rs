@@ -33,8 +33,9 @@ use crate::observer::{Durations, Observed, Observer};
 use crate::service::queries::{RESPONSE_TOO_LONG, TOO_MUCH, reply_to};
 use crate::service::size::{WAITING_BYTES, weight_of};
 use crate::service::{Service, rules};
+use crate::storage::backup::file::Backup;
 use crate::storage::backup::is_from_clock;
-use crate::storage::backup::transfer::{Kept, Part};
+use crate::storage::backup::transfer::{Kept, Part, frame_of};
 use crate::storage::files::record_of;
 use crate::storage::store::{Done, Task};
 use crate::wire::address_book::{self, Book};
@@ -902,10 +903,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
 
     /// Sends a client a part of a backup.
     fn reply_part(&self, connection: u64, number: u64, part: Option<Part>, io: &mut impl Io) {
-        let busy = || ReplyBody::Busy("is giving another backup".to_owned());
-        let body = part.map_or_else(busy, ReplyBody::Answer);
-        let reply: Reply<(), Part> = Reply { number, body };
-        if let Ok(frame) = frame::encode(Kind::Reply, self.group, &reply) {
+        if let Some(frame) = frame_of(self.group, number, part) {
             io.reply(connection, frame);
         }
     }
@@ -1186,7 +1184,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                     let replica = self.core.replica();
                     let me = self.node(replica.raft().config().me).map_or(0, NodeId::number);
                     let from = (self.group.number(), me);
-                    let part = self.backup.begin(connection, replica, from);
+                    let part = self.backup.begin(connection, || Backup::of(replica, from));
                     self.reply_part(connection, number, part, io);
                 }
             }

@@ -1,0 +1,128 @@
+//! Nodes with many groups in real processes: TLS, HTTP and backups.
+
+use crate::copies::{begin_many, begin_many_of};
+use crate::council::http;
+use crate::group::Group;
+use crate::ports::free_addresses;
+use crate::program::{await_some, quorate};
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+
+#[test]
+fn a_role_counts_in_its_group_or_with_group_0_in_all() {
+    let mut group = Group::start(3, "tokio");
+    begin_many(&mut group);
+    let keys = group.identity("").with_file_name("").display().to_string();
+    for whom in [
+        "--nodes 1,2,3 --client all --role administer --group 0",
+        "--client user --group 0",
+        "--client seven --group 7",
+    ] {
+        quorate(&format!("keys {keys} {whom}")).done();
+    }
+    // One node after the other, while the groups go on.
+    for plain in [true, false] {
+        for node in 1..=3 {
+            let text = fs::read_to_string(group.config(node)).unwrap();
+            let tls =
+                format!("[tls]\nidentity = 'keys/node-{node}.group-0.pem'\nplain = {plain}\n");
+            fs::write(group.config(node), text.split("[tls]").next().unwrap().to_owned() + &tls)
+                .unwrap();
+            group.kill(node);
+            group.spawn(node);
+            if plain {
+                group.ask("data add visits 1").done();
+            }
+        }
+    }
+    let check = quorate(&format!("check --config {}", group.config(1).display())).done();
+    assert!(check.contains("show certificates"), "{check}");
+    let ask = |who: &str, what: &str| {
+        group.ask(&format!("{what} --identity {}", group.identity(who).display()))
+    };
+    ask("all", "group create 7").done();
+    assert!(ask("user", "data get visits").done().contains('3'));
+    ask("seven", "lease acquire db --holder ann --for 1h --group 7").done();
+    assert!(ask("user", "lease list --group 7").done().contains("ann"));
+    assert!(ask("user", "group remove 7").err.contains("the role `administer` in group 0"));
+    assert!(ask("seven", "backup - --group 7").err.contains("the role `administer` in group 7"));
+    let nodes = group.addresses_without(0);
+    for identity in [format!(" --identity {}", group.identity("seven").display()), String::new()] {
+        let ran = quorate(&format!("lease list --timeout 1s --nodes {nodes}{identity}"));
+        assert_ne!(ran.code, Some(0), "{ran:?}");
+    }
+}
+
+/// Acquires a lease, and returns the whole answer.
+fn put(port: u16, path: &str, holder: &str) -> String {
+    let body = format!(r#"{{"holder": "{holder}", "duration_ms": 600000}}"#);
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+    let head = format!(
+        "PUT {path} HTTP/1.1\r\nHost: h\r\nConnection: close\r\nContent-Length: {}",
+        body.len()
+    );
+    write!(stream, "{head}\r\n\r\n{body}").unwrap();
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).unwrap();
+    answer
+}
+
+#[test]
+fn each_group_has_its_path_and_the_node_its_health_and_metrics() {
+    let mut group = Group::start(3, "std");
+    begin_many(&mut group);
+    group.ask("group create 2-20").done();
+    let port = free_addresses(1)[0].port();
+    group.kill(1);
+    group.spawn_with(1, &format!(" --http 127.0.0.1:{port}"));
+    await_some("a ready node", || http(port, "/readyz").filter(|it| it.0 == 200));
+    // More groups than the gateway keeps connections for.
+    for number in 1..=20 {
+        let answer =
+            put(port, &format!("/v1/groups/{number}/leases/a/b"), &format!("holder{number}"));
+        assert!(answer.contains("\"token\""), "{answer}");
+    }
+    let get = |path| http(port, path).unwrap();
+    assert!(get("/v1/groups/2/leases?prefix=a").1.contains("\"holder2\""));
+    assert!(get("/v1/leases/a/b").1.contains("\"holder1\""));
+    assert!(group.ask("lease get a/b --group 19").done().contains("holder19"));
+    assert!(get("/v1/groups").1.ends_with(r#"[{"first":1,"last":20}]"#));
+    assert!(get("/v1/groups/21/leases").1.contains("quorate group create 21"));
+    assert_eq!([get("/v1/groups/2/other").0, get("/other").0, get("/").0], [404, 404, 200]);
+    let metrics = get("/metrics").1;
+    assert!(
+        metrics.contains("quorate_groups 20\n") && !metrics.contains("later version"),
+        "{metrics}"
+    );
+
+    // No file can be written under the name of a folder.
+    let probe = group.data(1).join("probe");
+    await_some("a free name", || fs::create_dir(&probe).ok());
+    await_some("the disk", || http(port, "/readyz").filter(|it| it.1.contains("takes no write")));
+    fs::remove_dir(probe).unwrap();
+    [2, 3].into_iter().for_each(|node| group.kill(node));
+    await_some("no quorum", || http(port, "/readyz").filter(|it| it.1.contains("no quorum")));
+    assert_eq!(get("/livez").0, 200);
+}
+
+#[test]
+fn the_backup_of_one_group_is_restored_as_a_single_group() {
+    let mut group = Group::start(1, "std");
+    begin_many_of(&mut group, 1);
+    group.ask("group create 2").done();
+    group.ask("lease acquire other --holder bob --for 1h").done();
+    group.ask("lease acquire db --holder ann --for 1h --group 2").done();
+    let file = group.config(1).with_extension("backup").display().to_string();
+    group.ask(&format!("backup {file} --group 2")).done();
+    assert!(group.ask(&format!("backup {file} --group 0")).err.contains("each group"));
+    group.kill(1);
+    fs::remove_dir_all(group.data(1)).unwrap();
+    let restore = format!("restore {file} --config {}", group.config(1).display());
+    assert!(quorate(&restore).err.contains("a node without [groups]"));
+    fs::write(group.config(1), group.configuration(1)).unwrap();
+    quorate(&restore).done();
+    group.spawn(1);
+    let leases = group.ask("lease list").done();
+    assert!(leases.contains("ann") && !leases.contains("bob"), "{leases}");
+}
