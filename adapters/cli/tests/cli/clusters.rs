@@ -42,7 +42,7 @@ fn a_role_counts_in_its_group_or_with_group_0_in_all() {
         group.ask(&format!("{what} --identity {}", group.identity(who).display()))
     };
     ask("all", "group create 7").done();
-    assert!(ask("user", "data get visits").done().contains('3'));
+    assert!(ask("user", "data show visits").done().contains('3'));
     ask("seven", "lease acquire db --holder ann --for 1h --group 7").done();
     assert!(ask("user", "lease list --group 7").done().contains("ann"));
     assert!(ask("user", "group remove 7").err.contains("the role `administer` in group 0"));
