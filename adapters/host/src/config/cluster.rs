@@ -137,6 +137,12 @@ fn read_shared(tables: &File, groups: &GroupsTable) -> Result<Option<u64>, Wrong
         let why = "the groups of a node with [groups] tolerate only crashes; remove `tolerates`, or [groups]";
         return Err(wrong(what, why));
     }
+    if let Some(drift) = &group.read_lease_drift_ppm {
+        return Err(wrong(
+            drift,
+            "a node with [groups] has no reads by lease; remove `read_lease_drift_ppm`",
+        ));
+    }
     let twice =
         |key| wrong(table, format!("{key} is given in [groups] and here; keep one of them"));
     match (own, shared) {
@@ -206,13 +212,8 @@ mod tests {
         ] {
             assert!(with(own, shared).unwrap_err().contains(why), "{shared}");
         }
-        for key in [
-            "replication_factor",
-            "evict_after_ms",
-            "max_divergence_duration_ms",
-            "read_lease_drift_ppm",
-            "leases",
-        ] {
+        for key in ["replication_factor", "evict_after_ms", "max_divergence_duration_ms", "leases"]
+        {
             let value = if key == "replication_factor" { 3 } else { 2_000 };
             let unused = with("", &format!("{key} = {value}")).unwrap().unwrap().unused;
             assert!(unused[0].starts_with(&format!("`{key}` has no effect")), "{unused:?}");

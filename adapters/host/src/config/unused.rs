@@ -130,8 +130,6 @@ pub(crate) fn in_many_groups(file: &File) -> Vec<String> {
         ("replication_factor", factor.is_some_and(|it| *it.get_ref() != file.member.len())),
         ("evict_after_ms", has(|it| it.evict_after_ms.is_some())),
     ];
-    let of_one =
-        [divergence(file), ("read_lease_drift_ppm", has(|it| it.read_lease_drift_ppm.is_some()))];
     let lines = [
         line(of_liars.into_iter().chain(for_liars(file)), FOR_LIARS),
         line(
@@ -139,7 +137,7 @@ pub(crate) fn in_many_groups(file: &File) -> Vec<String> {
             "all nodes with [groups] have all groups, and only `quorate group replace` changes them; remove such keys",
         ),
         line(
-            of_one.into_iter().chain(limits(file)),
+            [divergence(file)].into_iter().chain(limits(file)),
             "only a node with a single group uses such keys; remove them",
         ),
         line(advertise, why),

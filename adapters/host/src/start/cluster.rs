@@ -106,7 +106,7 @@ pub(crate) fn open_in<S: Service, P: Platform>(
         warn(&match is_copy {
             true => format!("{name} is a copy, {waits}; {IF_NEWEST}"),
             false => format!(
-                "another node has called {name} an older copy, {waits}; if that node belongs to a copy of this cluster, start this one \
+                "another node has called {name} an older copy, {waits}; if that node belongs to a copy of this cluster, stop it, and start this one \
                  once with --accept-copy"
             ),
         });

@@ -86,8 +86,12 @@ fn the_original_is_accepted_after_one_node_has_refused_an_older_copy() {
         }
         world.start(kind, 1, first);
         run(&mut world, kind, copy);
-        assert!(world[2].stopped.is_some(), "{kind:?}: {:?}", world[2].log);
-        assert!(world[2].failure().contains("older"), "{kind:?}");
+        if kind == Of::Raft(3) {
+            assert!(world[2].failure().contains("older"), "{:?}", world[2].log);
+        } else {
+            // The word of one node ends no node of a cluster, but keeps it out.
+            assert_eq!((world[2].said("is an older copy"), world[2].said("waits for 1")), (1, 1));
+        }
         assert_eq!(world[2].said(PASSED), 0);
         world.crash(2);
         world.crash(1);

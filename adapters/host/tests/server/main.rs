@@ -4,6 +4,7 @@
 mod any_input;
 mod application;
 mod cluster;
+mod cluster_faults;
 mod connections;
 mod copies;
 mod floors;

@@ -17,8 +17,6 @@ pub struct Admission {
     is_first: bool,
     until: Option<Instant>,
     is_over: bool,
-    /// How many nodes are a majority of all.
-    majority: usize,
 }
 
 impl Admission {
@@ -26,14 +24,7 @@ impl Admission {
     #[must_use]
     pub fn new(known: &Known, others: impl Iterator<Item = NodeId>) -> Self {
         let is_first = !known.takes_part || known.copy.is_some();
-        let missing = BTreeSet::from_iter(others);
-        let majority = quorate::quorum::majority::size(missing.len().saturating_add(1));
-        Self { missing, is_first, until: None, is_over: false, majority }
-    }
-
-    /// This node replaces another one, and so many others have [listed](super::hearsay) it.
-    pub(crate) const fn listed_by(&mut self, witnesses: usize) {
-        self.is_over |= witnesses >= self.majority;
+        Self { missing: others.collect(), is_first, until: None, is_over: false }
     }
 
     /// Another node has accepted this one.

@@ -59,9 +59,12 @@ impl<S: Service> Driver<S> {
             behind => behind.map(Span::micros).map(Difference::Behind),
         };
         match difference {
-            Some(it) => self.clocks.differing.insert(from, (it, self.now.mono)),
-            None => self.clocks.differing.remove(&from),
-        };
+            Some(it) => {
+                self.clocks.differing.insert(from, (it, self.now.mono));
+            }
+            None if self.clocks.differing.remove(&from).is_some() => self.has_returned(from),
+            None => {}
+        }
     }
 
     /// Sends this node's clock and logs a wrong one, if that is due.

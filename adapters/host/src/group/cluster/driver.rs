@@ -401,7 +401,7 @@ impl<S: Service> Driver<S> {
     }
 
     /// Whether a node still has the slot that is in its [incarnation](Life::start).
-    fn is_present(&self, node: NodeId, incarnation: Incarnation) -> bool {
+    pub(crate) fn is_present(&self, node: NodeId, incarnation: Incarnation) -> bool {
         let has = |slot: Slot| Life::slot_in(incarnation) == u64::from(slot.number());
         self.settings.slots().any(|(slot, it)| it == node && has(slot))
     }

@@ -11,7 +11,6 @@
 //!   certain that none of them remembers an earlier incarnation. So the first start needs all nodes, once. So does
 //!   a start with a folder that is noticed to be a copy. Such a node has a trial first, and also asks the others where
 //!   their logs end.
-//! - A node that replaces another one needs only a majority, which [tells it](super::hearsay) the incarnations of the rest.
 //!
 //! After a later start, a node waits for the answers of all others, but only for a moment: some of them may be down.
 
@@ -244,8 +243,7 @@ impl Known {
     /// # Errors
     /// [`Refusal::Lost`], [`Refusal::Outdated`] or [`Refusal::OtherSlot`].
     pub fn meet(&mut self, nodes: &[NodeId], node: NodeId, life: Life) -> Result<bool, Refusal> {
-        let has_successor = self.nodes.get(&node).is_some_and(|it| it.slot > life.slot);
-        if has_successor || slot_of(nodes, &self.replaced, node) != Some(life.slot) {
+        if slot_of(nodes, &self.replaced, node) != Some(life.slot) {
             return Err(Refusal::OtherSlot(self.replaced.clone()));
         }
         // What was known of a node that was replaced does not count any more.

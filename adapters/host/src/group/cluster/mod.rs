@@ -16,7 +16,6 @@ pub mod directory;
 pub mod driver;
 mod ends;
 pub(crate) mod floors;
-pub(crate) mod hearsay;
 mod identity;
 pub mod known;
 mod lifecycle;

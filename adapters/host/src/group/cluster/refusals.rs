@@ -16,7 +16,7 @@ use quorate::id::NodeId;
 use std::collections::BTreeMap;
 
 /// What the log says while too few nodes say that this one was replaced.
-const UNCONFIRMED: &str = "it says that this node has another slot; this node waits until most other nodes say so, because this one \
+const UNCONFIRMED: &str = "it says that nodes were replaced; this node waits until most other nodes say so, because this one \
     may belong to another cluster";
 
 /// The words by which a stored refusal is known as [`Refusal::Outdated`].
@@ -59,8 +59,18 @@ impl Refusals {
         let is_confirmed =
             self.0.values().filter(agrees).count() > nodes.len().saturating_sub(1) / 2;
         match refusal {
-            Refusal::OtherSlot(said) if slot(said) > slot(&known.replaced) && !is_confirmed => {
-                Meaning::TryAgain(UNCONFIRMED.to_owned())
+            Refusal::OtherSlot(said) if said.len() > known.replaced.len() => {
+                // Only successors tell a waiting node that they exist, so each one's word counts for itself. A founder with an empty
+                // folder need not know of them.
+                let is_founder = !known.takes_part && !known.replaced.contains(&me);
+                let has_said = |node| matches!(self.0.get(node), Some(Refusal::OtherSlot(it)) if it.starts_with(said));
+                let needs_most =
+                    is_founder || !said.iter().skip(known.replaced.len()).all(has_said);
+                if said.starts_with(&known.replaced) && (is_confirmed || !needs_most) {
+                    known.refused_by(nodes, me, refusal)
+                } else {
+                    Meaning::TryAgain(UNCONFIRMED.to_owned())
+                }
             }
             Refusal::Outdated if known.takes_part => {
                 let why = known.refused.insert(refusal.explain(me)).clone();

@@ -47,7 +47,7 @@ impl<S: Service> Driver<S> {
         }
     }
 
-    /// A node has started, or answers again.
+    /// A node has started, answers again, or has a right clock again.
     pub(super) fn has_returned(&mut self, node: NodeId) {
         let nodes = &self.settings.nodes;
         let home =

@@ -102,13 +102,6 @@ pub(super) fn encode_beside(chunk: Vec<u8>) -> Vec<u8> {
     encode_item(&Item::Group(NODES, MemberMessage { header: BESIDE, entries: Vec::new(), chunk }))
 }
 
-/// A frame with only such bytes.
-pub(super) fn frame_beside(chunk: Vec<u8>) -> Option<Vec<u8>> {
-    let mut frames = Frames::default();
-    frames.push(&encode_beside(chunk));
-    frames.take().pop()
-}
-
 /// Reads a batch, using a buffer that is reused.
 ///
 /// # Errors

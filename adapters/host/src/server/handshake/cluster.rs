@@ -10,7 +10,6 @@ use crate::disk::origin::IF_NEWEST;
 use crate::group::Stopped;
 use crate::group::cluster::HAS_MOVED;
 use crate::group::cluster::directory::DIRECTORY;
-use crate::group::cluster::hearsay::{self, Hearsay, List};
 use crate::group::cluster::known::{
     Answer, FORMAT, Hello, Known, Life, Meaning, ON_TRIAL, Refusal,
 };
@@ -20,20 +19,18 @@ use crate::group::trial::{PASSED, Trial};
 use crate::server::Io;
 use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Failure, Greeting, LinkId, Miss, Target, Verdict};
-use crate::server::io::{Bytes, ConnectionId, Lane};
+use crate::server::io::ConnectionId;
 use crate::storage::shared_log::Task;
 use crate::tls::one_node;
 use crate::wire::frame::{self, Kind};
 use crate::wire::introduction::FirstFrame;
 use crate::wire::protocol::Welcome;
 use quorate::id::NodeId;
-use quorate::time::{Instant, Span};
+use quorate::time::Span;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The pause after another node has refused this one.
 const REFUSED: Span = Span::millis(250);
-/// How often a node tells the others which data folders it knows.
-const TELL: Span = Span::secs(1);
 
 /// A meeting that waits for the disk.
 #[derive(Clone, Copy)]
@@ -64,8 +61,6 @@ pub(in crate::server) struct Nodes {
     /// Whether the operator vouches for the data folder.
     accept_copy: bool,
     refusals: Refusals,
-    hearsay: Hearsay,
-    tell_at: Instant,
     /// The nodes that have accepted this one, until the node takes them.
     pub(in crate::server) accepted_by: Vec<NodeId>,
     /// Why the node must end.
@@ -92,8 +87,6 @@ impl Nodes {
             asked: BTreeSet::new(),
             accept_copy: config.accept_copy,
             refusals: Refusals::default(),
-            hearsay: Hearsay::default(),
-            tell_at: Instant::ORIGIN,
             known,
             links,
             written: 0,
@@ -147,7 +140,6 @@ impl Nodes {
                 Meeting::Dialed(attempt) if io.accept_link(attempt) => {
                     self.links.entry(node).and_modify(|it| it.1 = None);
                     self.accepted_by.push(node);
-                    self.tell_at = Instant::ORIGIN;
                 }
                 Meeting::Accepted(..) | Meeting::Dialed(_) => {}
             }
@@ -155,41 +147,10 @@ impl Nodes {
         });
     }
 
-    /// Tells the others which data folders this node knows, if that is due. Only for a node that takes part.
-    pub(in crate::server) fn tell(&mut self, io: &mut Io) {
-        if io.now.mono < self.tell_at {
-            return;
-        }
-        self.tell_at = io.now.mono.after(TELL);
-        let Some(frame) = hearsay::frame_of(&self.known) else { return };
-        for node in self.links.keys() {
-            io.send(LinkId::Node(*node), Bytes::Own(frame.clone()), Lane::Message);
-        }
-    }
-
-    /// Takes what another node knows.
-    pub(in crate::server) fn hear(&mut self, io: &mut Io, from: NodeId, list: List) {
-        if self.hearsay.hear(&mut self.known, (&self.all, self.me), (from, list)) {
-            self.save(io);
-            self.needed = self.written;
-        }
-    }
-
-    /// How many nodes list this one. `None` unless it replaces another one and has not taken part yet.
-    pub(in crate::server) fn witnesses(&self) -> Option<usize> {
-        let is_successor = self.life.slot.position() >= self.all.len();
-        let is_new = !self.known.takes_part && self.known.copy.is_none();
-        (is_successor && is_new).then(|| self.hearsay.witnesses(self.me, &self.life))
-    }
-
     /// A node of another cluster may have connected to this one while its data folder was empty. The node at the address in the
-    /// file counts for more than such a meeting, unless a node that takes part knows the same folder.
+    /// file counts for more than such a meeting. Nodes that take part forget nothing, and a lost folder needs their consent too.
     fn forget_stranger(&mut self, node: NodeId, life: &Life) {
-        let is_stranger = |it: &Life| {
-            it.slot == life.slot
-                && !hearsay::is_same(it, life)
-                && self.hearsay.witnesses(node, it) == 0
-        };
+        let is_stranger = |it: &Life| it.slot == life.slot && it.incarnation != life.incarnation;
         if !self.known.takes_part && self.known.nodes.get(&node).is_some_and(is_stranger) {
             self.known.nodes.remove(&node);
         }

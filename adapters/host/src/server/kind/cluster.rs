@@ -7,7 +7,6 @@ use crate::group::cluster;
 use crate::group::cluster::admission::Admission;
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::driver::{self, Driver};
-use crate::group::cluster::hearsay::list_in;
 use crate::group::cluster::state::{OneOf, RequestOf};
 use crate::group::cluster::wire::{Item, NODES, batch_of, first_in, request_in};
 use crate::logging::{Level, Line};
@@ -110,12 +109,12 @@ impl<S: Service> ClusterNode<S> {
         let takes_part = self.admission.is_none();
         match peer {
             Peer::Node(..) if group != NODES => return Err(frame::Error::Group { theirs: group }),
+            // It connects again, and learns of its replacement from the refusal.
+            Peer::Node(from, life) if !self.driver.is_present(from, life.start()) => {
+                return Err(frame::Error::Forbidden(format!("node {from} was replaced")));
+            }
             Peer::Node(from, life) => {
                 let batch = batch_of::<S>(body)?;
-                if let Some(list) = batch.first().and_then(list_in) {
-                    self.nodes.hear(io, from, list);
-                    return Ok(());
-                }
                 if let Some(Item::Last(last)) = batch.last() {
                     self.is_ahead |= self.nodes.known.hear(from, life, *last);
                 }
@@ -165,11 +164,9 @@ impl<S: Service> ClusterNode<S> {
 
     /// Lets the node take part once the others have accepted it.
     fn admit(&mut self, io: &mut Io) {
-        let accepted = std::mem::take(&mut self.nodes.accepted_by);
+        let accepted = self.nodes.accepted_by.drain(..);
         let Some(admission) = &mut self.admission else { return };
-        accepted.into_iter().for_each(|it| admission.accepted_by(it));
-        let witnesses = self.nodes.witnesses();
-        admission.listed_by(witnesses.unwrap_or(0));
+        accepted.for_each(|it| admission.accepted_by(it));
         if admission.is_over(io.now.mono) {
             (self.admission, self.nodes.known.takes_part) = (None, true);
             self.nodes.save(io);
@@ -180,9 +177,6 @@ impl<S: Service> ClusterNode<S> {
                 Some(it) => {
                     format!("{it} is a copy and needs all nodes; waits for {nodes}; {IF_NEWEST}")
                 }
-                None if witnesses.is_some() => format!(
-                    "a node that replaces another one needs a majority of all nodes, or all if their programs are older; waits for {nodes}"
-                ),
                 None => format!("the first start needs all nodes; waits for {nodes}"),
             };
             io.outputs.push(Output::Log(Line::new(Level::Warn, line).by(self.driver.me())));
@@ -228,7 +222,6 @@ impl<S: Service> Node for ClusterNode<S> {
         {
             self.turn_at = now.after(PACE);
             self.driver.turn(io.now, self.events.drain(..), &mut Effects(io, &mut self.nodes));
-            self.nodes.tell(io);
             if self.driver.probe.as_mut().is_some_and(DiskProbe::is_wanted) {
                 io.disks.probe.waiting.push(());
             }
