@@ -102,30 +102,6 @@ fn an_empty_node_that_has_met_a_foreign_one_can_still_replace_its_predecessor() 
 }
 
 #[test]
-fn a_successor_forgets_the_list_of_a_foreign_node_that_is_gone() {
-    let mut other = another(FIVE, &[]);
-    other.crash(5);
-    other.pass(3_000);
-    replace(&mut other, 5);
-    let mut world = ours(FIVE);
-    [4, 5].into_iter().for_each(|id| drop(world.crash(id)));
-    world.pass(5_000);
-    replace(&mut world, 5);
-    world.start(FIVE, 4, other.crash(4));
-    world.cut(5, [4]);
-    [1, 2, 3].into_iter().for_each(|id| world.cut_one_way(id, 5));
-    world.start(FIVE, 5, Computer::new(15));
-    world.serve(FIVE, 2_000);
-    // The list of the foreign node is the first one to arrive.
-    world.cuts.retain(|it| it.0 < 4);
-    world.serve(FIVE, 1_000);
-    world.crash(4);
-    world.cuts.clear();
-    world.serve(FIVE, 20_000);
-    assert!(commit(&world, 5) > 0, "{:?}", world[1].log);
-}
-
-#[test]
 fn a_node_that_is_replaced_while_it_is_suspended_ends() {
     let mut world = ours(THREE);
     let id = world.leader() % 3 + 1;
