@@ -162,7 +162,7 @@ fn on_hybrid(
 /// What a node of such a group replicates.
 pub(crate) type State = Beside<Custody>;
 
-/// Runs a node with many groups. One that takes the place of a node that lost its data starts twice.
+/// Runs a node with many groups. It starts the node again when that takes a new slot, or must have its data folder checked.
 fn on_groups(
     mut config: quorate_host::config::cluster::Config,
     runtime: Runtime,

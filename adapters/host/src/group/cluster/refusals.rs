@@ -1,5 +1,5 @@
-//! What the refusals of other nodes do to a node. The word of one node ends none, because a node of another cluster may have got
-//! its address.
+//! What a node does when other nodes refuse it. It does not end for the refusal of one, because that one may belong to another
+//! cluster. There are two exceptions: the cluster has two nodes, or the operator has [switched the check off](Check::Off).
 //!
 //! | refusal | from one node | from most of the others |
 //! |---|---|---|
@@ -25,7 +25,7 @@ const OUTDATED: &str = "is an older copy";
 /// Whether a start can remove a doubt about the data folder.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Check {
-    /// The node has asked nobody, and its next start will.
+    /// This node runs without a trial. At its next start it asks all other nodes whether they accept its data folder.
     AtNextStart,
     /// The node is on trial, and takes no part.
     UnderWay,
@@ -60,8 +60,8 @@ impl Refusals {
             self.0.values().filter(agrees).count() > nodes.len().saturating_sub(1) / 2;
         match refusal {
             Refusal::OtherSlot(said) if said.len() > known.replaced.len() => {
-                // Only successors tell a waiting node that they exist, so each one's word counts for itself. A founder with an empty
-                // folder need not know of them.
+                // A waiting node learns of a replacement only from the successor. So it believes a longer list if each added node has
+                // sent that list itself. A founder with an empty folder waits until most other nodes have sent one.
                 let is_founder = !known.takes_part && !known.replaced.contains(&me);
                 let has_said = |node| matches!(self.0.get(node), Some(Refusal::OtherSlot(it)) if it.starts_with(said));
                 let needs_most =
