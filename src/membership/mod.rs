@@ -17,10 +17,13 @@
 //! learns.
 //!
 //! [`Roster`] is the replicated list of a group's members.
+//!
+//! [`placement`] plans which nodes of a cluster have each group.
 
 mod address;
 pub mod detector;
 pub mod gossip;
+pub mod placement;
 pub mod roster;
 
 pub use address::Address;

@@ -18,6 +18,7 @@ mod group;
 mod in_memory;
 mod node;
 mod pbft;
+mod placement;
 mod raft;
 mod replica;
 mod replicas;

@@ -30,9 +30,11 @@ pub(crate) fn check(file: &Path, identity: Option<Identity>) -> Verdict {
         let (id, listen, nodes) = (config.node.id, &config.node.listen, config.nodes.len());
         let certificate =
             check_certificate(config.identity.as_ref(), GroupId::ZERO, Some(NodeId::new(id)))?;
-        show(&format!(
-            "node {id} with many groups listens on {listen}; it is one of {nodes} nodes"
-        ))?;
+        let role = match nodes {
+            0 => "it joins a cluster".to_owned(),
+            _ => format!("it is one of {nodes} nodes"),
+        };
+        show(&format!("node {id} with many groups listens on {listen}; {role}"))?;
         certificate.iter().chain(&config.unused).try_for_each(|line| show(line))?;
         return show(&format!("its data are in {}", config.node.data.display()));
     }

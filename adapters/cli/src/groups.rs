@@ -40,6 +40,14 @@ pub(crate) enum GroupCommand {
         #[command(flatten)]
         nodes: Nodes,
     },
+    /// Set how many nodes have each group. The groups then grow or shrink, a few at a time.
+    Replicas {
+        /// The number of replicas, from 1 to 8.
+        #[arg(value_name = "N")]
+        count: u8,
+        #[command(flatten)]
+        nodes: Nodes,
+    },
     /// List the groups.
     List {
         #[command(flatten)]
@@ -94,6 +102,15 @@ pub(crate) fn run(command: &GroupCommand) -> Verdict {
             change(nodes, Command::Remove { first: *first, last: *last }, "removed")
         }
         GroupCommand::Replace { node, nodes } => replace(*node, nodes),
+        GroupCommand::Replicas { count, nodes } => {
+            let waiting = Waiting::show("waiting for an answer");
+            let response = connect(nodes)?.command(Command::SetReplicationFactor(*count))?;
+            drop(waiting);
+            match response {
+                Response::Done { .. } => show(&format!("each group gets {count} replicas, as far as there are nodes for them")),
+                _ => Err(Failure::Refused("the cluster has not taken the number; try again later".to_owned())),
+            }
+        }
         GroupCommand::List { nodes, json } => list(nodes, *json),
     }
 }
@@ -134,7 +151,8 @@ fn replace(node: u64, nodes: &Nodes) -> Verdict {
             "the former data folder of node {node} is never accepted again; the node may start with an empty one"
         )),
         _ => Err(Failure::Refused(format!(
-            "nodes were replaced {REPLACEMENTS} times, and cannot be replaced again; move to a new set of nodes"
+            "node {node} cannot be replaced again; let a node with another id join, and then this one leave. Below rules 6 a cluster \
+             has only {REPLACEMENTS} replacements in all"
         ))),
     }
 }

@@ -53,8 +53,8 @@ pub(crate) fn run(
     }
     let many = quorate_host::config::cluster::Config::load(file);
     let many = many.map_err(|error| Failure::Usage(error.to_string()))?;
-    if many.is_some() && (record.is_some() || !join.is_empty()) {
-        let line = "a node with [groups] has neither --record nor --join; leave them out";
+    if many.is_some() && record.is_some() {
+        let line = "a node with [groups] cannot be recorded; leave out --record";
         return Err(Failure::Usage(line.to_owned()).into());
     }
     let group = if many.is_some() { DIRECTORY } else { GroupId::new(config.group.id) };
@@ -70,6 +70,7 @@ pub(crate) fn run(
     if let Some(mut config) = many {
         (config.rules, config.accept_copy) = (rules, accept_copy);
         (config.identity, config.pulse) = (settings.identity, settings.pulse);
+        config.join = join.to_vec();
         return on_groups(config, runtime);
     }
     if let Some(config) = quorate_host::config::hybrid::Config::load(file)
@@ -168,7 +169,7 @@ fn on_groups(
     runtime: Runtime,
 ) -> Result<(), Ended> {
     let id = config.node.id;
-    loop {
+    let end = loop {
         let builder = Builder::cluster(config.clone(), || Beside::new(lease::table()));
         let ended = running::run(builder, runtime, |address, _| {
             log::info(format!("node {id} listens on {address}"))
@@ -177,12 +178,15 @@ fn on_groups(
             .map_err(|error| not_started(&error, naming_folder(&error, &config.node.data)))?
         {
             Err(Stopped(why)) if why == cluster::HAS_MOVED => log::info(why),
-            ended => break ended.map(drop).map_err(Ended::logged)?,
+            ended => break ended.map_err(Ended::logged)?,
         }
         // The operator's word is for one start.
         config.accept_copy = false;
-    }
-    log::info(format!("node {id} has ended"));
+    };
+    log::info(match end {
+        End::Signal => format!("node {id} has ended"),
+        End::Left => format!("node {id} has left its cluster and stops; to join again, it needs an empty data folder and --join"),
+    });
     Ok(())
 }
 

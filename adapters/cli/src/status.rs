@@ -55,7 +55,8 @@ pub(crate) fn run(group: &Group, json: bool) -> Verdict {
         table.iter().chain(&remarks(&rows)).try_for_each(|line| show(line))?;
     }
     // Only the nodes that were given decide the exit code, so a script can test one node.
-    let rows = given(&rows);
+    let has_no_replica = |row: &Row| row.status.as_ref().is_ok_and(|it| it.role == "none");
+    let rows = if given(&rows).iter().all(has_no_replica) { &rows } else { given(&rows) };
     if rows.iter().any(|row| row.status.is_ok()) {
         let leading = leading(rows);
         return match leading {
@@ -92,7 +93,8 @@ fn remarks(rows: &[Row]) -> Vec<String> {
     lines.extend(rows.iter().filter_map(degraded));
     lines.extend(rows.iter().filter_map(trouble));
     lines.extend(unused(rows));
-    if leading(given(rows)) == Leading::None && leading(rows) != Leading::None {
+    let has_replica = given(rows).iter().any(|row| !row.status.as_ref().is_ok_and(|it| it.role == "none"));
+    if has_replica && leading(given(rows)) == Leading::None && leading(rows) != Leading::None {
         lines.push("none of the nodes that you gave knows a leader".to_owned());
     }
     let (count, all) = (rows.iter().filter(|row| row.status.is_ok()).count(), rows.len());

@@ -115,7 +115,8 @@ async fn ask_ready(gateway: &Gateway) -> Readiness {
     let own = own.map(|text| Readiness::read(&text)).unwrap_or_default();
     let why = match asker.status(node, *group, node::PATIENCE).await {
         Err(failure) => failure.to_string(),
-        Ok(status) if status.leader.is_none() => {
+        // A node of a cluster may have no replica of the directory.
+        Ok(status) if status.leader.is_none() && status.role != "none" => {
             "the node knows no leader: it is cut off, or the group has no quorum".to_owned()
         }
         Ok(status) if status.lag > LAG => {

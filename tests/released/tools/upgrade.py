@@ -15,7 +15,7 @@ from nodes import PATIENCE, Failed, Group, require
 # The kinds, each with a command that a program has if it has the kind.
 KINDS = {"raft": "lease", "unmerged": "data", "council": "council", "hybrid": "lease migrate", "many": "group"}
 # The rules number of the old program, and that of the new one.
-OLD_RULES, NEW_RULES = 1, 5
+OLD_RULES, NEW_RULES = 1, 6
 KEEP_RULES = ["--keep-rules"]
 # For so many seconds a number that is held back must stay as it is.
 HELD = 3

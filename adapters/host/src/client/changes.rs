@@ -124,6 +124,12 @@ impl Tracker {
     /// # Errors
     /// [`Failure`] if no node has listed the members for the timeout of the handle.
     pub fn hear(&mut self, heard: Answers, elapsed: Duration) -> Result<(), Failure> {
+        // A node of a cluster that has no replica of the group names one that has.
+        if let Ok([ReplyBody::NotLeader { leader: Some((_, address)) }, _]) = &heard {
+            self.nodes.retain(|it| it != address);
+            self.nodes.truncate(quorate::id::Members::MOST);
+            self.nodes.insert(0, address.clone());
+        }
         let failure = match heard.map(|it| self.note(it)) {
             Ok(Ok(())) => {
                 self.answered_at = elapsed;

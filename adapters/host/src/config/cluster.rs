@@ -5,23 +5,25 @@
 //! id = 1
 //! listen = "127.0.0.1:7001"
 //! data = "data/1"
+//! zone = "rack-1"              # optional: the replicas of a group are in as many zones as possible
 //!
 //! [groups]                     # makes the node one of a cluster; may be empty
 //!
-//! [consensus_group]            # optional: the settings of every group. These two keys may also stand in [groups].
+//! [consensus_group]            # optional: the settings of every group. The first two keys may also stand in [groups].
 //! election_timeout_ms = 200    # also of the failure detector; default 200; or: preset = "wan"
 //! max_command_bytes = 1048576  # the longest command that this node takes from a client; the default, and the most
+//! replication_factor = 3       # how many nodes have each group; default: the number of founders
+//! evict_after_ms = 600000      # let a node leave that was silent for this long; default: never
 //!
 //! [tls]                        # optional; the certificate names group 0
 //! identity = "node-1.group-0.pem"
 //!
-//! [[member]]                   # all nodes; the files of all nodes list the same
+//! [[member]]                   # the founders, whose files all list the same; a node that joins lists none
 //! id = 1
 //! address = "127.0.0.1:7001"
 //! ```
 //!
-//! The nodes do not change, but one that lost its data can be replaced. All of them have all groups. Which groups there are is not configured:
-//! see [`directory`](crate::group::cluster::directory).
+//! Which nodes and groups there are later is not configured: see [`directory`](crate::group::cluster::directory).
 
 use super::values::word;
 use super::{
@@ -34,13 +36,19 @@ use crate::service::rules::Policy;
 use crate::tls::Identity;
 use quorate::id::{Members, NodeId};
 use quorate::time::Span;
+use std::net::SocketAddr;
 use std::path::Path;
+use toml::Spanned;
 
 /// The election timeout unless the file says otherwise, in milliseconds.
 pub const TIMEOUT_MS: u64 = 200;
 
-/// The most nodes. The other slots of each group are for nodes that lost their data and are replaced.
+/// The most founders of a cluster, and the most replicas of a group. The other slots of each group are for the members that come later.
 pub const NODES: usize = Members::MOST - REPLACEMENTS;
+
+/// The longest address and the longest zone of a node, in bytes. Both must fit its first frame.
+const ADDRESS_BYTES: usize = 300;
+const ZONE_BYTES: usize = 64;
 
 /// The content of such a file.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -48,8 +56,19 @@ pub const NODES: usize = Members::MOST - REPLACEMENTS;
 pub struct Config {
     /// This node.
     pub node: NodeConfig,
-    /// All nodes, by rising number.
+    /// The founders, by rising number. Empty if the node joins.
     pub nodes: Vec<Place>,
+    /// The addresses of nodes through which this one joins their cluster, if its data folder is empty. One is enough. Later the node
+    /// asks them for the addresses of the others. No file says this.
+    pub join: Vec<String>,
+    /// The zone of this node.
+    pub zone: Option<String>,
+    /// How many nodes have each group. It counts when the cluster makes its first map. `None`: as many as there are founders.
+    pub replication_factor: Option<u8>,
+    /// For how long a node may be silent before it must leave, while this one leads the directory. `None`: for ever.
+    pub evict_after: Option<Span>,
+    /// Whether the file leaves the election timeout to the cluster that the node joins.
+    pub(crate) inherits_timeout: bool,
     /// The election timeout of the groups, and the shortest timeout of the failure detector.
     pub election_timeout: Span,
     /// When the node agrees to raise the [rules number](crate::service::rules). No file says this.
@@ -68,6 +87,12 @@ pub struct Config {
 }
 
 impl Config {
+    /// The address at which other nodes reach this one.
+    pub(crate) fn address(&self) -> &str {
+        let listed = self.nodes.iter().find(|it| it.node.number() == self.node.id).map(|it| &it.address);
+        self.node.advertise.as_ref().or(listed).unwrap_or(&self.node.listen)
+    }
+
     /// Reads a configuration file. `None` if it is that of a node with a single group.
     ///
     /// # Errors
@@ -93,12 +118,8 @@ impl Config {
 pub(super) fn read(config: config::Config, tables: &File) -> Result<Option<Config>, Wrong> {
     let Some(groups) = &tables.groups else { return Ok(None) };
     let timeout = read_shared(tables, groups.get_ref())?;
-    if config.members.is_empty() {
-        let what = "a node with [groups] needs the list of all nodes; add a [[member]] for each";
-        return Err(wrong(groups, what));
-    }
     if config.members.len() > NODES {
-        let what = format!("a node with [groups] is one of at most {NODES}; remove some");
+        let what = format!("a cluster has at most {NODES} founders; remove some, and let them join with `quorate serve --join`");
         return Err(wrong(groups, what));
     }
     let mut nodes: Vec<Place> = config
@@ -109,9 +130,14 @@ pub(super) fn read(config: config::Config, tables: &File) -> Result<Option<Confi
     nodes.sort_by_key(|it| it.node);
     let election_timeout = Span::millis(timeout.unwrap_or(TIMEOUT_MS));
     let (rules, unused) = (Policy::default(), unused::in_many_groups(tables));
-    Ok(Some(Config {
+    let config = Config {
+        inherits_timeout: timeout.is_none() && nodes.is_empty(),
         node: config.node,
         nodes,
+        join: Vec::new(),
+        zone: tables.node.get_ref().zone.as_ref().map(read_zone).transpose()?,
+        replication_factor: read_factor(tables)?,
+        evict_after: config.group.evict_after_ms.map(Span::millis),
         election_timeout,
         rules,
         unused,
@@ -119,7 +145,37 @@ pub(super) fn read(config: config::Config, tables: &File) -> Result<Option<Confi
         max_command_bytes: super::command_bytes::read(tables)?,
         identity: None,
         pulse: None,
-    }))
+    };
+    let address = config.address();
+    let is_anywhere = address.parse::<SocketAddr>().is_ok_and(|it| it.ip().is_unspecified());
+    if config.nodes.is_empty() && is_anywhere {
+        let what = format!(
+            "{address} stands for every address of this machine, so others cannot connect to it; give them one: advertise = \"HOST:PORT\""
+        );
+        return Err(wrong(&tables.node, what));
+    }
+    if address.len() > ADDRESS_BYTES {
+        return Err(wrong(&tables.node, format!("the address of the node has more than {ADDRESS_BYTES} bytes; give a shorter one")));
+    }
+    Ok(Some(config))
+}
+
+/// Letter case and spaces around the name make no other zone.
+fn read_zone(zone: &Spanned<String>) -> Result<String, Wrong> {
+    let name = zone.get_ref().trim().to_lowercase();
+    match name.len() {
+        1..=ZONE_BYTES => Ok(name),
+        length => Err(wrong(zone, format!("the zone has {length} bytes; give a name of 1 to {ZONE_BYTES}, or remove it"))),
+    }
+}
+
+fn read_factor(tables: &File) -> Result<Option<u8>, Wrong> {
+    let factor = tables.consensus_group.as_ref().and_then(|it| it.get_ref().replication_factor.as_ref());
+    let read = |it: &Spanned<usize>| {
+        let factor = u8::try_from(*it.get_ref()).ok().filter(|it| usize::from(*it) <= NODES);
+        factor.ok_or_else(|| wrong(it, format!("replication_factor is {}; give one from 1 to {NODES}", it.get_ref())))
+    };
+    factor.map(read).transpose()
 }
 
 /// Checks `[consensus_group]` beside `[groups]`. Returns the election timeout in milliseconds, if one of them has it.
@@ -164,7 +220,7 @@ pub struct Place {
     pub address: String,
 }
 
-/// How often nodes can be replaced, all together. Each replacement takes a slot in every group.
+/// How often nodes can be replaced below rules 6, all together. Each replacement takes a slot in every group.
 pub const REPLACEMENTS: usize = 24;
 
 #[cfg(test)]
@@ -212,10 +268,11 @@ mod tests {
         ] {
             assert!(with(own, shared).unwrap_err().contains(why), "{shared}");
         }
-        for key in ["replication_factor", "evict_after_ms", "max_divergence_duration_ms", "leases"]
-        {
-            let value = if key == "replication_factor" { 3 } else { 2_000 };
-            let unused = with("", &format!("{key} = {value}")).unwrap().unwrap().unused;
+        let config = with("", "replication_factor = 1\nevict_after_ms = 2000").unwrap().unwrap();
+        assert_eq!((config.replication_factor, config.evict_after), (Some(1), Some(Span::secs(2))));
+        assert!(with("", "replication_factor = 9").unwrap_err().contains("from 1 to 8"));
+        for key in ["max_divergence_duration_ms", "leases"] {
+            let unused = with("", &format!("{key} = 2000")).unwrap().unwrap().unused;
             assert!(unused[0].starts_with(&format!("`{key}` has no effect")), "{unused:?}");
         }
     }

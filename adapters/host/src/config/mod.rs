@@ -321,6 +321,7 @@ struct NodeTable {
     id: Spanned<u64>,
     listen: Spanned<String>,
     advertise: Option<Spanned<String>>,
+    zone: Option<Spanned<String>>,
     data: Spanned<PathBuf>,
 }
 
@@ -413,7 +414,9 @@ fn read(file: &File, folder: &Path) -> Result<Config, Wrong> {
     command_bytes::read(file)?;
     let members = read_members(file)?;
     let node = read_node(&file.node, &members, folder)?;
-    let group = read_group(file.consensus_group.as_ref(), members.len())?;
+    // A group of a cluster may be on fewer nodes than its founders.
+    let voters = if file.groups.is_some() { 1 } else { members.len() };
+    let group = read_group(file.consensus_group.as_ref(), members.len(), voters)?;
     Ok(Config { node, members, group })
 }
 
@@ -569,7 +572,7 @@ fn read_node(
     members: &[Member],
     folder: &Path,
 ) -> Result<NodeConfig, Wrong> {
-    let NodeTable { id, listen, advertise, data } = table.get_ref();
+    let NodeTable { id, listen, advertise, data, .. } = table.get_ref();
     let number = read_id(id)?;
     if !members.is_empty() && !members.iter().any(|member| member.id == number) {
         let what = format!("node {number} is not among the members; add a [[member]] for it");
@@ -580,7 +583,7 @@ fn read_node(
     Ok(NodeConfig { id: number, listen: read_address(listen)?, advertise, data })
 }
 
-fn read_group(table: Option<&Spanned<GroupTable>>, members: usize) -> Result<GroupConfig, Wrong> {
+fn read_group(table: Option<&Spanned<GroupTable>>, members: usize, voters: usize) -> Result<GroupConfig, Wrong> {
     let founders = u32::try_from(members).ok().filter(|founders| *founders > 0);
     let default = GroupConfig {
         id: 1,
@@ -591,7 +594,7 @@ fn read_group(table: Option<&Spanned<GroupTable>>, members: usize) -> Result<Gro
     let Some(table) = table else { return Ok(default) };
     let GroupTable { id, replication_factor, evict_after_ms, .. } = table.get_ref();
     let id = id.as_ref().map_or(Ok(default.id), read_id)?;
-    let (least, most) = (members.max(1), Members::MOST);
+    let (least, most) = (voters.max(1), Members::MOST);
     let replication_factor = match replication_factor {
         Some(factor) if !(least..=most).contains(factor.get_ref()) => {
             let what = format!(

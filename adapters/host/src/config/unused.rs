@@ -44,6 +44,7 @@ pub(crate) fn in_plain_group(file: &File, data: &Path) -> Vec<String> {
         line([("bft_threshold", has(|it| it.bft_threshold.is_some()))], &why),
         line(of_group.into_iter().chain(for_liars(file)), FOR_LIARS),
         line([("[groups]", file.groups.is_some())], many),
+        for_clusters(file),
         for_holders(file),
     ];
     lines.into_iter().flatten().collect()
@@ -79,6 +80,12 @@ pub(crate) fn without_merging(file: &File) -> Option<String> {
     line([divergence(file)], why)
 }
 
+/// For a node with one group.
+fn for_clusters(file: &File) -> Option<String> {
+    let has_zone = file.node.get_ref().zone.is_some() && file.groups.is_none();
+    line([("zone", has_zone)], "only a node with [groups] places replicas; remove it")
+}
+
 /// For a node of any kind.
 fn for_holders(file: &File) -> Option<String> {
     let line = "`[lease]` has no effect on the node: it counts only in a service that passes `config::lease_drift` to its holders; \
@@ -110,6 +117,7 @@ pub(crate) fn among_liars(file: &File, data: &Path) -> Vec<String> {
              with them, write `tolerates = \"crash\"`"
                 .to_owned()
         }),
+        for_clusters(file),
         for_holders(file),
     ];
     lines.into_iter().flatten().collect()
@@ -117,30 +125,18 @@ pub(crate) fn among_liars(file: &File, data: &Path) -> Vec<String> {
 
 /// For a node with many groups.
 pub(crate) fn in_many_groups(file: &File) -> Vec<String> {
-    let advertise = [("advertise", file.node.get_ref().advertise.is_some())];
-    let why = "nodes with [groups] reach each other at the addresses of [[member]]; remove it";
     let has = |key: fn(&GroupTable) -> bool| group_of(file).is_some_and(key);
     let of_liars = [
         ("bft_threshold", has(|it| it.bft_threshold.is_some())),
         ("operator", has(|it| it.operator.is_some())),
         ("request_timeout_ms", has(|it| it.request_timeout_ms.is_some())),
     ];
-    let factor = group_of(file).and_then(|it| it.replication_factor.as_ref());
-    let of_members = [
-        ("replication_factor", factor.is_some_and(|it| *it.get_ref() != file.member.len())),
-        ("evict_after_ms", has(|it| it.evict_after_ms.is_some())),
-    ];
     let lines = [
         line(of_liars.into_iter().chain(for_liars(file)), FOR_LIARS),
-        line(
-            of_members,
-            "all nodes with [groups] have all groups, and only `quorate group replace` changes them; remove such keys",
-        ),
         line(
             [divergence(file)].into_iter().chain(limits(file)),
             "only a node with a single group uses such keys; remove them",
         ),
-        line(advertise, why),
         for_holders(file),
     ];
     lines.into_iter().flatten().collect()

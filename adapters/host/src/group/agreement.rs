@@ -89,6 +89,8 @@ type Signers = Vec<(Slot, Option<Signature>)>;
 pub(crate) struct Agreement {
     me: Slot,
     policy: Policy,
+    /// The highest number that this member can work with.
+    most: RulesNumber,
     /// The number of the state at the last call of [`settle`](Self::settle).
     rules: RulesNumber,
     /// `None` unless this member wants a higher number.
@@ -101,12 +103,16 @@ pub(crate) struct Agreement {
 impl Agreement {
     pub(crate) fn new(me: Slot, policy: Policy) -> Self {
         let (decrees, held_by) = (BTreeMap::new(), Members::NONE);
-        Self { me, policy, rules: RulesNumber::FIRST, round: None, decrees, held_by }
+        Self { me, policy, most: RulesNumber::NEWEST, rules: RulesNumber::FIRST, round: None, decrees, held_by }
+    }
+
+    pub(crate) fn up_to(self, most: RulesNumber) -> Self {
+        Self { most, ..self }
     }
 
     /// The highest number to which this member agrees.
     fn knows(&self) -> RulesNumber {
-        if self.policy == Policy::Keep { self.rules } else { RulesNumber::NEWEST }
+        if self.policy == Policy::Keep { self.rules } else { self.most.max(self.rules) }
     }
 
     /// Whether [`settle`](Self::settle) has nothing to do while the state has this number.

@@ -20,7 +20,6 @@ use crate::clock::Pulse;
 use crate::config::settings::Settings;
 use crate::config::{self, Config, ServerConfig};
 use crate::disk::{self, log::Options};
-use crate::group::cluster::admission::Admission;
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::council::{self, Beginning};
 use crate::group::degraded::{Alone, Degradable, Merging};
@@ -622,7 +621,7 @@ fn cluster<S: Service, P: Platform>(
     let commands = command_limit(config.max_command_bytes)?;
     let (data, me, mut lines) = (&config.node.data, NodeId::new(config.node.id), Vec::new());
     let opened =
-        start::cluster::open_in(platform, config, now, state, |line| lines.push(Output::Log(line)));
+        start::cluster::open_in(platform, (config, true), now, state, |line| lines.push(Output::Log(line)));
     let start::cluster::Opened { mut driver, log, known, life, folder } =
         opened.map_err(StartError::Open)?;
     let mut disks =
@@ -635,17 +634,10 @@ fn cluster<S: Service, P: Platform>(
     let port = Port::unsigned(None, identity, platform.connections());
     let mut io = io(platform, now, identity, vec![port], disks);
     (io.outputs, io.commands) = (lines, commands);
-    let admission =
-        Admission::new(&known, config.nodes.iter().map(|it| it.node).filter(|it| *it != me));
-    let node =
-        ClusterNode::new(now.mono, driver, Nodes::open(&mut io, config, known, life), admission);
-    let mut nodes = config.nodes.clone();
-    nodes.sort_by_key(|it| it.node != me);
-    let contact = Contact::new(
-        nodes.into_iter().map(|it| it.address).collect(),
-        GroupId::new(1),
-        identity.cloned(),
-    );
+    let addresses = [me].into_iter().chain(driver.view.others()).map(|it| driver.view.address(it));
+    let contact = Contact::new(addresses.collect(), GroupId::new(1), identity.cloned());
+    let nodes = Nodes::open(&mut io, config, &mut driver.view, known, life);
+    let node = ClusterNode::new(now.mono, driver, nodes, life);
     server(
         Box::new(node),
         io,

@@ -14,6 +14,7 @@ use crate::group::cluster::floors::Floors;
 use crate::group::cluster::known::{Known, Life};
 use crate::group::cluster::rules::Raising;
 use crate::group::cluster::state::State;
+use crate::group::cluster::view::{Stored, View};
 use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::storage::platform::{Os, Platform};
@@ -25,7 +26,7 @@ use quorate::id::{Incarnation, NodeId, Slot};
 use quorate::limits::Limits;
 use quorate::membership::detector;
 use quorate::node::{self, Node};
-use quorate::time::Now;
+use quorate::time::{Now, Span};
 use std::fmt;
 
 /// The group in the identity of a folder with many groups. No single group has this number.
@@ -60,7 +61,7 @@ pub fn open<S: Service>(
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S>, OpenError> {
     refuse_tls(config)?;
-    open_in(&Os, config, now, state, |line| line.log())
+    open_in(&Os, (config, false), now, state, |line| line.log())
 }
 
 /// A host that opens the node itself would run it without its certificate.
@@ -70,10 +71,10 @@ fn refuse_tls(config: &Config) -> Result<(), OpenError> {
     config.identity.as_ref().map_or(Ok(()), |_| Err(OpenError::Groups(why.to_owned())))
 }
 
-/// Like [`open`], on any platform. `log` takes the lines for the operator.
+/// Like [`open`], on any platform, and for a server or another host. `log` takes the lines for the operator.
 pub(crate) fn open_in<S: Service, P: Platform>(
     platform: &P,
-    config: &Config,
+    (config, is_server): (&Config, bool),
     now: Now,
     state: impl Fn() -> S + Send + 'static,
     mut log: impl FnMut(Line),
@@ -94,7 +95,7 @@ pub(crate) fn open_in<S: Service, P: Platform>(
     let segment_bytes = platform.segment_bytes(options().segment_bytes);
     let disks = (folder, disk, Options { segment_bytes, salt: platform.random() });
     let chosen = (platform.limits(LIMITS), [platform.random(), platform.random()]);
-    let mut opened = recover(config, disks, chosen, now, state)?;
+    let mut opened = recover((config, is_server), disks, chosen, now, state)?;
     let (is_copy, name) = (platform.check_copy(data, config.accept_copy), data.display());
     if opened.known.refused.take_if(|_| config.accept_copy).is_some() {
         warn(&format!(
@@ -111,8 +112,11 @@ pub(crate) fn open_in<S: Service, P: Platform>(
             ),
         });
         opened.known.copy = Some(data.clone());
-        let others = opened.driver.frames.keys().copied();
-        opened.driver.floors = Some(Floors::new(data.clone(), opened.life.run.number, others));
+        let others = opened.driver.view.others();
+        opened.driver.floors = Some(Floors::new(data.clone(), opened.life.run.number, &others));
+    }
+    if is_copy || config.accept_copy {
+        opened.driver.view.mark_copy(opened.life.run.number);
     }
     Ok(opened)
 }
@@ -128,13 +132,13 @@ pub fn open_on<S: Service, D: Disk>(
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S, D>, OpenError> {
     refuse_tls(config)?;
-    let opened = recover(config, disks, (LIMITS, [random(), random()]), now, state)?;
+    let opened = recover((config, false), disks, (LIMITS, [random(), random()]), now, state)?;
     // The caller runs no trial.
     opened.known.refused.clone().map_or(Ok(opened), |why| Err(OpenError::Groups(why)))
 }
 
 fn recover<S: Service, D: Disk>(
-    config: &Config,
+    (config, is_server): (&Config, bool),
     (mut folder, disk, options): (Folder<D>, D, Options),
     (limits, [seed, run]): (Limits, [u64; 2]),
     now: Now,
@@ -159,7 +163,11 @@ fn recover<S: Service, D: Disk>(
     known.own = Some(Incarnation::new(folder.incarnation()));
     let me = NodeId::new(config.node.id);
     known.review(me).map_err(OpenError::Groups)?;
-    if known.takes_part {
+    let stored = contents.view.map(|bytes| postcard::from_bytes(&bytes));
+    let stored: Stored = stored.transpose().map_err(|_| OpenError::Record)?.unwrap_or_default();
+    let view = View::new(config, Incarnation::new(folder.incarnation()), stored, known.takes_part);
+    check_role(config, &view, known.takes_part, is_server)?;
+    if known.takes_part && view.membership().is_none() {
         // The slots and the votes of all groups follow from this list.
         let mut former: Vec<_> = known.nodes.keys().copied().chain([me]).collect();
         former.sort_unstable();
@@ -171,12 +179,17 @@ fn recover<S: Service, D: Disk>(
             )));
         }
     }
+    known.takes_part |= view.membership().is_some();
+    let inherited = view.membership().filter(|_| config.inherits_timeout);
+    let election_timeout = inherited.map_or(config.election_timeout, |it| Span::millis(it.election_timeout_ms));
     let mut settings = Settings {
         me,
-        nodes: config.nodes.clone(),
+        nodes: view.stored.founders.clone(),
+        replication_factor: config.replication_factor,
+        evict_after: config.evict_after,
         replaced: Vec::new(),
         slots: Vec::new(),
-        election_timeout: config.election_timeout,
+        election_timeout,
         limits,
         seed,
         unused: config.unused.clone(),
@@ -184,34 +197,52 @@ fn recover<S: Service, D: Disk>(
         state: Box::new(state),
     };
     settings.replace(&known.replaced);
-    let slot = settings.slots().find(|it| it.1 == me).map_or(Slot::new(u8::MAX), |it| it.0);
+    let founded = settings.slots().find(|it| it.1 == me).map_or(Slot::new(u8::MAX), |it| it.0);
+    let slot = view.record(me).map_or(founded, |it| it.slot);
     let life = Life {
         slot,
         incarnation: Incarnation::new(folder.incarnation()),
         run: Run { starts: contents.boot, number: run },
         last: contents.length,
     };
-    let mut node = Node::new(node_config(config, life.start()))
+    let mut node = Node::new(node_config(me, election_timeout, life.start()))
         .map_err(|error| OpenError::Groups(error.to_string()))?;
     let mut groups = contents.groups;
-    groups.entry(DIRECTORY).or_default();
-    for (group, image) in groups {
-        settings.open(&mut node, group, image)?;
+    if let Some(map) = view.map() {
+        for (group, placement) in &map.groups {
+            let image = groups.remove(group).unwrap_or_default();
+            settings.open_placed(&mut node, (*group, placement, &map.membership), image)?;
+        }
+    } else if view.is_founder {
+        groups.entry(DIRECTORY).or_default();
+        for (group, image) in groups {
+            settings.open(&mut node, group, image)?;
+        }
     }
     check_clock(&node, now)?;
-    let driver = Driver::new(node, settings, life.last, Raising::new(slot, config.rules));
+    let driver = Driver::new(node, settings, (view, life), Raising::new(slot, config.rules, is_server));
     Ok(Opened { driver, log, known, life, folder })
 }
 
-fn node_config(config: &Config, incarnation: Incarnation) -> node::Config {
-    let timeout = config.election_timeout;
+/// Refuses a node that can neither found a cluster nor join one, and a host that cannot follow a map.
+fn check_role(config: &Config, view: &View, takes_part: bool, is_server: bool) -> Result<(), OpenError> {
+    let why = match view.membership() {
+        None if view.is_founder || takes_part => return Ok(()),
+        None if config.join.is_empty() => return Err(OpenError::NotJoined),
+        _ if is_server => return Ok(()),
+        _ => "this program cannot run a node of a cluster whose nodes change; it must start it with `Builder::cluster`",
+    };
+    Err(OpenError::Groups(why.to_owned()))
+}
+
+fn node_config(me: NodeId, timeout: Span, incarnation: Incarnation) -> node::Config {
     // An idle node does little else than ping the others, four times in each timeout of the detector. After that timeout an
     // election takes one or two election timeouts. All nodes must suspect another one at the same time: one that does so
     // earlier asks for votes while the others still keep their promise to the old leader.
     let silence = timeout.times(2);
     node::Config {
         detector: detector::Config {
-            me: NodeId::new(config.node.id),
+            me,
             incarnation,
             timeout: silence,
             longest: silence.times(8),

@@ -51,6 +51,9 @@ pub enum Task {
     Remove(GroupId),
     /// What the node remembers of other nodes: see [`Known`](crate::group::cluster::known::Known).
     Known(Vec<u8>),
+    /// What the node knows of its cluster, and the groups whose records count no longer from then on.
+    #[doc(hidden)]
+    View(Vec<u8>, Vec<GroupId>),
     /// Once the tasks before are durable, this data folder is no copy any more.
     #[doc(hidden)]
     AcceptCopy(PathBuf),
@@ -79,6 +82,8 @@ pub struct Contents {
     pub(crate) length: u64,
     /// What the node remembers of other nodes.
     pub known: Option<Vec<u8>>,
+    /// What it knows of its cluster.
+    pub(crate) view: Option<Vec<u8>>,
     /// The groups that were not removed.
     pub groups: BTreeMap<GroupId, Image>,
 }
@@ -98,6 +103,8 @@ enum Head {
     Remove(GroupId),
     /// What the node remembers of other nodes.
     Known,
+    /// A list of groups that are removed, and then what the node knows of its cluster.
+    View,
 }
 
 /// Where the records are that a group needs.
@@ -138,6 +145,8 @@ pub struct SharedLog<D: Disk> {
     needed: u64,
     /// What the node remembers of others, and the segment that has it.
     known: (u64, Vec<u8>),
+    /// The same for what it knows of its cluster.
+    view: (u64, Vec<u8>),
     /// The first segment.
     oldest: u64,
     /// The groups that the host was asked to write anew.
@@ -168,19 +177,21 @@ impl<D: Disk> SharedLog<D> {
         if !is_understood {
             return Err(OpenError::Record);
         }
-        let Index { needs, groups, known, oldest } = index;
+        let Index { needs, groups, known, view, oldest } = index;
         let last = log.last();
         let contents = Contents {
             boot: log.boots(),
             last,
             length,
             known: known.clone().map(|it| it.1),
+            view: view.clone().map(|it| it.1),
             groups,
         };
         let needed = needs.values().map(Needs::bytes).sum();
         let here = log.segment();
         let (known, oldest) = (known.unwrap_or((here, Vec::new())), oldest.unwrap_or(here));
-        Ok((Self { log, options, needs, needed, known, oldest, asked: BTreeSet::new() }, contents))
+        let view = view.unwrap_or((here, Vec::new()));
+        Ok((Self { log, options, needs, needed, known, view, oldest, asked: BTreeSet::new() }, contents))
     }
 
     /// Performs the tasks in order, and makes all of them durable with one sync. Returns what has become durable of
@@ -212,14 +223,12 @@ impl<D: Disk> SharedLog<D> {
                     let bytes = bytes.unwrap_or_default();
                     self.append(Head::Rewrite(group, snapshot), &[&bytes, &record])?;
                 }
-                Task::Remove(group) => {
-                    self.asked.remove(&group);
-                    self.append(Head::Remove(group), &[])?;
-                }
+                Task::Remove(group) => self.append(Head::Remove(group), &[])?,
                 Task::Known(bytes) => {
                     self.append(Head::Known, &[&bytes])?;
                     self.known.1 = bytes;
                 }
+                Task::View(bytes, removed) => self.store_view(bytes, &removed)?,
                 Task::AcceptCopy(data) => {
                     self.log.sync().map_err(failed)?;
                     origin::accept(&data);
@@ -229,6 +238,19 @@ impl<D: Disk> SharedLog<D> {
         self.log.sync().map_err(failed)?;
         done.extend(persisted.into_iter().map(|(group, it)| (group, Done::Persisted(it))));
         Ok(done)
+    }
+
+    fn store_view(&mut self, bytes: Vec<u8>, removed: &[GroupId]) -> Result<(), DiskFailed> {
+        self.append(Head::View, &[&postcard::to_stdvec(removed).map_err(failed)?, &bytes])?;
+        removed.iter().for_each(|it| self.forget(*it));
+        self.view.1 = bytes;
+        Ok(())
+    }
+
+    fn forget(&mut self, group: GroupId) {
+        self.asked.remove(&group);
+        let gone = self.needs.remove(&group).unwrap_or_default();
+        self.needed = self.needed.saturating_sub(gone.bytes());
     }
 
     /// The number of the last durable record.
@@ -272,9 +294,12 @@ impl<D: Disk> SharedLog<D> {
                 let bytes = self.known.1.clone();
                 self.append(Head::Known, &[&bytes])?;
             }
+            if self.view.0 <= oldest && !self.view.1.is_empty() {
+                self.store_view(self.view.1.clone(), &[])?;
+            }
             let needed = self.needs.values().map(Needs::since).min().unwrap_or(u64::MAX);
-            let known = if self.known.1.is_empty() { u64::MAX } else { self.known.0 };
-            let first = needed.min(known).min(self.log.segment());
+            let kept = [&self.known, &self.view].into_iter().filter(|it| !it.1.is_empty());
+            let first = kept.map(|it| it.0).fold(needed, u64::min).min(self.log.segment());
             self.log.trim(first).map_err(failed)?;
             self.oldest = first;
         }
@@ -295,10 +320,8 @@ impl<D: Disk> SharedLog<D> {
         let (segment, bytes) = (self.log.segment(), record.len() as u64);
         match head {
             Head::Known => self.known.0 = segment,
-            Head::Remove(group) => {
-                let gone = self.needs.remove(&group).unwrap_or_default();
-                self.needed = self.needed.saturating_sub(gone.bytes());
-            }
+            Head::View => self.view.0 = segment,
+            Head::Remove(group) => self.forget(group),
             Head::Write(group)
             | Head::Base(group)
             | Head::Snapshot(group, _)
@@ -331,7 +354,7 @@ fn update(needs: &mut Needs, head: Head, segment: u64, bytes: u64) {
             needs.log = (segment, bytes.saturating_sub(snapshot.map_or(0, size)));
             needs.snapshot = snapshot.map(|it| (segment, size(it), age(&it)));
         }
-        Head::Snapshot(..) | Head::Remove(_) | Head::Known => {}
+        Head::Snapshot(..) | Head::Remove(_) | Head::Known | Head::View => {}
     }
 }
 
@@ -341,6 +364,7 @@ struct Index {
     needs: BTreeMap<GroupId, Needs>,
     groups: BTreeMap<GroupId, Image>,
     known: Option<(u64, Vec<u8>)>,
+    view: Option<(u64, Vec<u8>)>,
     oldest: Option<u64>,
 }
 
@@ -352,6 +376,15 @@ impl Index {
         let group = match head {
             Head::Known => {
                 self.known = Some((segment, rest.to_vec()));
+                return Some(false);
+            }
+            Head::View => {
+                let (removed, rest) = postcard::take_from_bytes::<Vec<GroupId>>(rest).ok()?;
+                for group in removed {
+                    self.needs.remove(&group);
+                    self.groups.remove(&group);
+                }
+                self.view = Some((segment, rest.to_vec()));
                 return Some(false);
             }
             Head::Remove(group) => {

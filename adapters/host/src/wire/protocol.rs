@@ -348,7 +348,8 @@ pub struct Status {
     pub node: u64,
     /// The group.
     pub group: u64,
-    /// `leader`, `follower`, `candidate`, `canvasser` (a pre-candidate) or `stopped`.
+    /// `leader`, `follower`, `candidate`, `canvasser` (a pre-candidate) or `stopped`. `none` on a node of a cluster that has no replica
+    /// of the group.
     pub role: String,
     /// The term.
     pub term: u64,

@@ -20,6 +20,7 @@ mod links;
 mod members;
 mod older_copies;
 mod procedures;
+mod placement;
 mod promises;
 mod queues;
 mod read_lease;

@@ -62,6 +62,7 @@ pub struct NodeSetup {
     data: PathBuf,
     listen: Option<String>,
     advertise: Option<String>,
+    zone: Option<String>,
     settings: Settings,
 }
 
@@ -195,7 +196,7 @@ impl GroupSetup {
     /// The node with this number, whose data are in this folder.
     pub fn node(&self, id: u64, data: impl Into<PathBuf>) -> NodeSetup {
         let (group, data, settings) = (self.clone(), data.into(), Settings::default());
-        NodeSetup { group, id, data, listen: None, advertise: None, settings }
+        NodeSetup { group, id, data, listen: None, advertise: None, zone: None, settings }
     }
 
     /// The addresses of the members, the number of the group, and the configuration of its first member.
@@ -221,6 +222,12 @@ impl NodeSetup {
     /// The address at which others reach a node that joins, if that is not the one on which it listens.
     pub fn advertise(mut self, address: impl Into<String>) -> Self {
         self.advertise = Some(address.into());
+        self
+    }
+
+    /// The zone of a node with [many groups](GroupSetup::many_groups). The replicas of each group are in as many zones as possible.
+    pub fn zone(mut self, zone: impl Into<String>) -> Self {
+        self.zone = Some(zone.into());
         self
     }
 
@@ -317,6 +324,7 @@ impl NodeSetup {
                 Wrong::at_start("the node is no member; add it, or give its address to `listen`")
             })?,
             advertise: self.advertise.clone().map(given),
+            zone: self.zone.clone().map(given),
             data: given(self.data.clone()),
         };
         let timeout = || GroupsTable {

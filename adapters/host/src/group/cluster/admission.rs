@@ -27,6 +27,11 @@ impl Admission {
         Self { missing: others.collect(), is_first, until: None, is_over: false }
     }
 
+    /// These are the other nodes now. Those that have accepted this one must be named again.
+    pub(crate) fn follow(&mut self, known: &Known, others: Vec<NodeId>) {
+        *self = Self { until: self.until, ..Self::new(known, others.into_iter()) };
+    }
+
     /// Another node has accepted this one.
     pub fn accepted_by(&mut self, node: NodeId) {
         self.missing.remove(&node);

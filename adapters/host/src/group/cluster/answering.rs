@@ -12,6 +12,8 @@ use crate::wire::diagnostics;
 use crate::wire::protocol::{Ask, ReplyBody};
 use crate::wire::read_lease;
 use crate::wire::transfer::Transfer;
+use super::directory::DIRECTORY;
+use quorate::Refused;
 use quorate::id::{GroupId, Slot};
 use quorate::node::Input;
 use quorate::replica;
@@ -41,32 +43,69 @@ impl<S: Service> Driver<S> {
         if let (Ask::Status, Some(part)) = (&ask, diagnostics::part_asked(from.1)) {
             return self.ask_for_backup(group, from, part, io);
         }
-        let Some(replica) = self.node.group(group) else { return };
         let body = match ask {
             Ask::Submit(_) => return, // `work_on` submits these together.
             Ask::Query(_) if read_lease::is_marked(from.1) => {
                 ReplyBody::Rejected(read_lease::IN_MANY_GROUPS.to_owned())
             }
             Ask::Query(query) => return self.read(group, Reading::Query(from, query), io),
-            Ask::Status if from.1 == diagnostics::FIGURES => ReplyBody::Busy(self.figures(replica)),
-            Ask::Status if from.1 == diagnostics::UNUSED && !self.settings.unused.is_empty() => {
-                ReplyBody::Busy(self.settings.unused.join("\n"))
+            Ask::Status if from.1 == diagnostics::FIGURES => ReplyBody::Busy(self.figures(group)),
+            Ask::Status if from.1 == diagnostics::UNUSED && !self.unused().is_empty() => {
+                ReplyBody::Busy(self.unused().join("\n"))
             }
             Ask::Status if from.1 == diagnostics::NUMBER => {
-                let status = || ReplyBody::Status(self.status(group, replica));
+                let status = || ReplyBody::Status(self.status(group));
                 self.trouble().map_or_else(status, ReplyBody::Busy)
             }
             Ask::Status if from.1 == diagnostics::READY => ReplyBody::Busy(self.readiness().into_answer()),
             Ask::Status => match Transfer::asked(from.1) {
                 Some(transfer) => self.transfer(group, transfer, io),
-                None => ReplyBody::Status(self.status(group, replica)),
+                None => ReplyBody::Status(self.status(group)),
             },
-            Ask::Members => ReplyBody::Members(self.members(replica)),
-            Ask::Join { .. } | Ask::Leave { .. } => ReplyBody::Rejected(
-                "the members of this group are the nodes of the configuration files, which do not change".to_owned(),
+            Ask::Members => ReplyBody::Members(self.members(group)),
+            Ask::Leave { node } if group == DIRECTORY => self.dismiss(node),
+            Ask::Leave { node } => ReplyBody::Rejected(format!(
+                "a node leaves all groups of its cluster together; run: quorate leave {node} --group 0"
+            )),
+            Ask::Join { .. } => ReplyBody::Rejected(
+                "this node belongs to a cluster, which only a node with [groups] in its file can join".to_owned(),
             ),
         };
         reply::<S>(group, from, body, io);
+    }
+
+    /// Whether other nodes must answer for a group that this node does not have: its members, or else those of the directory.
+    pub(super) fn is_elsewhere(&self, group: GroupId) -> bool {
+        self.placement(group).is_some() || !self.groups.contains_key(&DIRECTORY)
+    }
+
+    /// Answers what is about this node, and sends the client on with any other request.
+    pub(super) fn answer_without_replica(
+        &mut self,
+        group: GroupId,
+        from: (u64, u64),
+        ask: &Ask<CommandOf<S>, QueryOf<S>>,
+        io: &mut impl Io,
+    ) {
+        let is_placed = self.placement(group).is_some();
+        let is_of_group = diagnostics::part_asked(from.1).is_some() || Transfer::asked(from.1).is_some();
+        match ask {
+            Ask::Status if is_placed && !is_of_group => self.answer(group, from, Ask::Status, io),
+            Ask::Members if is_placed && group == DIRECTORY => self.answer(group, from, Ask::Members, io),
+            _ => {
+                let leader = self.redirection(if is_placed { group } else { DIRECTORY });
+                reply::<S>(group, from, ReplyBody::NotLeader { leader }, io);
+            }
+        }
+    }
+
+    /// The reply to a request that a group has refused.
+    pub(super) fn refusal(&self, group: GroupId, refused: Refused) -> Body<S> {
+        match refused {
+            Refused::NotLeader { leader } => ReplyBody::NotLeader { leader: leader.and_then(|it| self.place(group, it)) },
+            Refused::Meaningless | Refused::Unfit(_) => ReplyBody::Rejected(refused.to_string()),
+            _ => ReplyBody::Busy(refused.to_string()),
+        }
     }
 
     /// Ends the wait of all clients of a group, because this node does not lead it.
@@ -79,9 +118,9 @@ impl<S: Service> Driver<S> {
         for from in submitted {
             reply::<S>(group, from, ReplyBody::Unknown, io);
         }
-        let leader = leader.and_then(|slot| self.settings.place(slot).cloned());
+        let leader = leader.and_then(|slot| self.place(group, slot));
         for reading in reads {
-            let leader = leader.clone().map(|it| (it.node, it.address));
+            let leader = leader.clone();
             self.end_read(group, reading, || ReplyBody::NotLeader { leader }, io);
         }
         let stopped = self.node.group(group).and_then(|it| it.raft().stopped());
@@ -108,8 +147,12 @@ impl<S: Service> Driver<S> {
             Reading::Group(wanted, connection, request) => {
                 // The directory may have the group by now.
                 self.follow_directory(io);
-                if self.groups.contains_key(&wanted) {
+                if self.groups.contains_key(&wanted) || self.is_elsewhere(wanted) {
                     return self.wait(wanted, Piece::Request(connection, request), io);
+                }
+                if self.directory().is_some_and(|it| it.has(wanted)) {
+                    let why = format!("group {wanted} is being placed on its nodes; try again later");
+                    return reply::<S>(wanted, (connection, request.number), ReplyBody::Busy(why), io);
                 }
                 let was_removed = self.directory().is_some_and(|it| it.was_removed(wanted));
                 let why = if was_removed {

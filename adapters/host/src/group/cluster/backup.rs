@@ -46,7 +46,8 @@ impl<S: Service> Driver<S> {
             let (settings, mut state) = (&self.settings, Vec::new());
             self.node.group(group)?.write_backup_of_inner(inner, &mut state).ok()?;
             let from = (group.number(), settings.me.number());
-            let group = (settings.nodes.len() as u32, settings.election_timeout.as_millis());
+            let voters = self.node.group(group)?.raft().configuration().voters().len();
+            let group = (voters as u32, settings.election_timeout.as_millis());
             Backup::from_state(S::KIND.to_owned(), from, group, state)
         });
         frame_of(group, number, part).into_iter().for_each(|it| io.reply(connection, it));

@@ -1,14 +1,12 @@
 //! The clients that wait for one group, and their replies. Every request gets exactly one.
 
 use super::Io;
-use super::settings::Settings;
 use super::state::{AnswerOf, Inner, QueryOf, RequestOf, ResponseOf, State};
 use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::service::queries::{RESPONSE_TOO_LONG, TOO_MUCH};
 use crate::wire::frame::{self, Kind};
 use crate::wire::protocol::{Reply, ReplyBody, session_of};
-use quorate::Refused;
 use quorate::id::{ClientId, GroupId, Index};
 use quorate::raft::Read;
 use quorate::replica::{self, Outcome, Replica};
@@ -139,17 +137,5 @@ pub(super) fn reply<S: Service>(
     });
     if let Ok(frame) = frame {
         io.reply(connection, frame);
-    }
-}
-
-/// The reply to a request that a group has refused.
-pub(super) fn refusal<S: Service>(refused: Refused, settings: &Settings<S>) -> Body<S> {
-    match refused {
-        Refused::NotLeader { leader } => {
-            let leader = leader.and_then(|slot| settings.place(slot));
-            ReplyBody::NotLeader { leader: leader.map(|it| (it.node, it.address.clone())) }
-        }
-        Refused::Meaningless | Refused::Unfit(_) => ReplyBody::Rejected(refused.to_string()),
-        _ => ReplyBody::Busy(refused.to_string()),
     }
 }

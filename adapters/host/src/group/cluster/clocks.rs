@@ -6,7 +6,8 @@
 
 use super::Io;
 use super::driver::Driver;
-use super::wire::encode_beside;
+use super::liveness::PINGED;
+use super::wire::encode_marked;
 use crate::logging::{Level, Line};
 use crate::observer::readable;
 use crate::service::Service;
@@ -74,16 +75,16 @@ impl<S: Service> Driver<S> {
         else {
             return;
         };
-        self.clocks.send_at = now.after(PERIOD);
-        self.clocks.differing.retain(|_, (_, at)| now.since(*at) < FRESH);
+        // So the traffic of a node does not grow with its cluster.
+        let stretch = self.frames.len().div_ceil(PINGED - 1).max(1) as u64;
+        self.clocks.send_at = now.after(PERIOD.times(stretch));
+        self.clocks.differing.retain(|_, (_, at)| now.since(*at) < FRESH.times(stretch));
         for (node, frames) in &mut self.frames {
             let ahead = match self.clocks.differing.get(node) {
                 Some((Difference::Ahead(by), _)) => Some(by.as_micros()),
                 _ => None,
             };
-            // Cannot fail, because every field can be encoded.
-            let bytes = postcard::to_extend(&Reading { clock, ahead }, MARK.to_vec());
-            frames.push(&encode_beside(bytes.unwrap_or_default()));
+            frames.push(&encode_marked(MARK, &Reading { clock, ahead }));
         }
         if let Some(line) = self.clock_trouble().filter(|_| now >= self.clocks.log_at) {
             self.clocks.log_at = now.after(PAUSE);
@@ -93,7 +94,7 @@ impl<S: Service> Driver<S> {
 
     /// Whether a node's clock is the wrong one. That of this node is if it differs from those of a majority.
     pub(super) fn has_wrong_clock(&self, node: NodeId) -> bool {
-        let is_own = self.clocks.differing.len() > self.settings.nodes.len() / 2;
+        let is_own = self.clocks.differing.len() > self.frames.len().div_ceil(2);
         if node == self.settings.me {
             is_own
         } else {

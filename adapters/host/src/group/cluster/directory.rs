@@ -1,10 +1,14 @@
 //! The directory: which groups exist. It is the state of a group of its own, with the number zero.
 //!
-//! All nodes replicate it, so a node that was down when a group was created or removed learns it from the
-//! directory's log or snapshot. A number is used for one group only: requests and messages name nothing but the
+//! From rules 6 on it also keeps the map of the cluster, and at most seven nodes replicate it. A number is used for one group only: requests and messages name nothing but the
 //! number, so a client of a removed group could otherwise change another one that got its number.
 
 pub use crate::config::cluster::REPLACEMENTS;
+pub use super::map::parts::Part;
+
+use super::map::Map;
+use super::map::change::{Change, Master};
+use crate::config::cluster::NODES;
 use crate::service::Service;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::id::{GroupId, NodeId};
@@ -48,6 +52,11 @@ pub enum Command {
     Replace(NodeId),
     /// Raise the [rules number](crate::service::rules). Only nodes submit it.
     RaiseRules(RulesNumber),
+    /// Give each group so many replicas, from 1 to [`NODES`]. It needs rules 6.
+    SetReplicationFactor(u8),
+    /// A part of a change of the map. Only nodes submit it.
+    #[doc(hidden)]
+    Part(Part),
 }
 
 /// The response to a [`Command`].
@@ -65,7 +74,8 @@ pub enum Response {
     TooMany,
     /// Nothing was removed, because the removed numbers would have more than [`REMOVED`] ranges.
     TooScattered,
-    /// The node was not replaced, because nodes were replaced [`REPLACEMENTS`] times before.
+    /// The node was not replaced. Below rules 6, nodes were replaced [`REPLACEMENTS`] times before. Otherwise this node has had 255
+    /// data folders.
     TooManyReplacements,
     /// The numbers are no groups, or the last one is below the first.
     Invalid,
@@ -101,12 +111,45 @@ pub struct Directory {
     /// How many of these replacements count for the founders of a group, if any do.
     founded_after: BTreeMap<u64, u32>,
     rules: RulesNumber,
+    /// `None` until the leader has made the first map, which it does once the directory has rules 6.
+    master: Option<Box<Master>>,
+    /// The bytes of the parts that wait for the last one.
+    parts: Vec<u8>,
 }
 
 impl Directory {
     /// The groups, in order.
     pub fn groups(&self) -> impl Iterator<Item = GroupId> {
         self.groups.iter().copied()
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.groups.len()
+    }
+
+    pub(super) fn map(&self) -> Option<&Map> {
+        self.master.as_ref().map(|it| &it.map)
+    }
+
+    fn change(&mut self, mut changes: Vec<Change>) {
+        if let Some(master) = &mut self.master {
+            return master.apply(changes, &self.groups);
+        }
+        if let Some(Change::Begin { membership, replacements }) = changes.pop()
+            && replacements as usize == self.replaced.len()
+        {
+            let founders = [DIRECTORY].into_iter().chain(self.groups()).map(|it| (it, self.replaced_before(it)));
+            self.master = Some(Box::new(Master::begin(membership, &self.replaced, founders)));
+            self.founded_after.clear();
+        }
+    }
+
+    fn replace(&mut self, node: NodeId) -> Response {
+        let is_done = match &mut self.master {
+            Some(master) => master.replace(node),
+            None => (self.replaced.len() < REPLACEMENTS).then(|| self.replaced.push(node)).is_some(),
+        };
+        if is_done { Response::Done { changed: 1 } } else { Response::TooManyReplacements }
     }
 
     /// Whether a group exists.
@@ -166,7 +209,7 @@ impl Directory {
         if let Some(removed) = numbers.clone().map(GroupId::new).find(|it| self.was_removed(*it)) {
             return Response::WasRemoved(removed);
         }
-        let replaced = if self.has_present_founders() { self.replaced.len() as u32 } else { 0 };
+        let replaced = if self.has_present_founders() && self.master.is_none() { self.replaced.len() as u32 } else { 0 };
         for number in numbers {
             if self.groups.insert(GroupId::new(number)) && replaced > 0 {
                 self.founded_after.insert(number, replaced);
@@ -185,6 +228,7 @@ impl Directory {
             return Response::TooScattered;
         }
         self.removed = removed;
+        self.master.iter_mut().for_each(|it| it.remove(&gone));
         for group in &gone {
             self.groups.remove(group);
             self.founded_after.remove(&group.number());
@@ -213,12 +257,17 @@ impl StateMachine for Directory {
                 self.rules = self.rules.max(to);
                 return Response::Done { changed: 0 };
             }
-            Command::Replace(_) if self.replaced.len() >= REPLACEMENTS => {
-                return Response::TooManyReplacements;
+            Command::Replace(node) => return self.replace(node),
+            Command::SetReplicationFactor(factor) => {
+                let master = self.master.as_mut().filter(|_| (1..=NODES).contains(&factor.into()));
+                let Some(master) = master else { return Response::Invalid };
+                master.set_replication_factor(factor);
+                return Response::Done { changed: self.groups.len() as u32 };
             }
-            Command::Replace(node) => {
-                self.replaced.push(node);
-                return Response::Done { changed: 1 };
+            Command::Part(_) if self.rules.number() < super::map::RULES => return Response::Invalid,
+            Command::Part(part) => {
+                part.join(&mut self.parts).into_iter().for_each(|it| self.change(it));
+                return Response::Done { changed: 0 };
             }
         };
         if first == DIRECTORY || last < first || last.number() > HIGHEST {
@@ -252,6 +301,10 @@ impl StateMachine for Directory {
         self.removed.encode(sink)?;
         self.replaced.iter().map(|node| node.number()).collect::<Vec<_>>().encode(sink)?;
         self.rules.encode_at_end(sink)?;
+        if self.rules.number() >= super::map::RULES {
+            self.founded_after.encode(sink)?;
+            return sink.put(&postcard::to_stdvec(&(&self.master, &self.parts)).map_err(|_| NoRoom)?);
+        }
         // Empty below rules 5, so an older program reads the same bytes as before.
         if self.founded_after.is_empty() { Ok(()) } else { self.founded_after.encode(sink) }
     }
@@ -264,6 +317,10 @@ impl StateMachine for Directory {
         let has_founders = rules.number() >= PRESENT_FOUNDERS && !rest.is_empty();
         let founded_after: BTreeMap<u64, u32> =
             if has_founders { Codec::decode(&mut rest)? } else { BTreeMap::new() };
+        let ((master, parts), rest) = match rules.number() >= super::map::RULES {
+            true => postcard::take_from_bytes(rest).map_err(|_| Malformed)?,
+            false => (Default::default(), rest),
+        };
         let is_too_long = groups.len().max(founded_after.len()) > MOST
             || removed.len() > REMOVED
             || replaced.len() > REPLACEMENTS;
@@ -272,7 +329,7 @@ impl StateMachine for Directory {
         }
         let groups = groups.into_iter().map(GroupId::new).collect();
         let replaced = replaced.into_iter().map(NodeId::new).collect();
-        *self = Self { groups, removed, replaced, founded_after, rules };
+        *self = Self { groups, removed, replaced, founded_after, rules, master, parts };
         Ok(())
     }
 }

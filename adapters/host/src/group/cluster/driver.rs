@@ -12,17 +12,22 @@
 //! Each output is encoded before the next step, because it refers to the state of its replica.
 
 use super::Io;
-use super::clients::{Clients, Reading, refusal, reply};
+use super::clients::{Clients, Reading, reply};
 use super::clocks::Clocks;
 use super::directory::DIRECTORY;
+use super::exchange::Exchange;
 use super::floors::Floors;
+use super::liveness::Liveness;
+use super::planner::Planner;
+use super::view::View;
 use super::known::Life;
 use super::objections::Objection;
 use super::rules::Raising;
 use super::settings::Settings;
-use super::spreading::Spreading;
+use super::spreading::{STEADY, Spreading};
 use super::state::{CommandOf, RequestOf, State};
 use super::wire::{Batch, Frames, Item, NODES, encode_item, encode_message};
+use crate::group::raft::driver::BESIDE;
 use crate::logging::{Level, Line};
 use crate::observer::health::DiskProbe;
 use crate::service::size::{WAITING_BYTES, weight_of};
@@ -34,10 +39,10 @@ use crate::storage::store::{self, Done};
 use crate::wire::frame::MOST_REQUEST;
 use crate::wire::protocol::{Ask, MemberMessage, Outgoing, ReplyBody, parts_of};
 use quorate::Machine as _;
-use quorate::id::{GroupId, Incarnation, NodeId, Slot};
+use quorate::id::{GroupId, Incarnation, NodeId, Slot, Term};
 use quorate::membership::detector::{self, Verdict};
 use quorate::node::{Input, Node, Output, Turns};
-use quorate::raft::Write;
+use quorate::raft::{Message, Write};
 use quorate::replica;
 use quorate::time::{Instant, Now};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -72,7 +77,8 @@ pub enum Event<S: Service> {
 
 /// Something that waits for a group's turn.
 pub(super) enum Piece<S: Service> {
-    Message(NodeId, Incarnation, MemberMessage<CommandOf<S>>),
+    /// With its sender, the sender's start, and the epoch of the placement.
+    Message(NodeId, Incarnation, u64, MemberMessage<CommandOf<S>>),
     Request(u64, RequestOf<S>),
 }
 
@@ -88,12 +94,29 @@ pub(super) struct Group<S: Service> {
     pub(super) is_stale: bool,
     /// Since when it [holds back](super::successor) its questions for votes.
     pub(super) holds_back: Option<Instant>,
+    /// The epoch of the placement in which this node got its replica.
+    pub(super) since: u64,
+    /// The epoch and the term in which it has last appended a configuration, and when.
+    pub(super) proposal: Option<(u64, Term)>,
+    pub(super) proposed_at: Instant,
+    /// Whether the last leader has asked it to campaign.
+    was_asked: bool,
 }
 
-impl<S: Service> Default for Group<S> {
-    fn default() -> Self {
-        let (pieces, clients) = (VecDeque::new(), Clients::default());
-        Self { pieces, bytes: 0, clients, storing: 0, is_stale: false, holds_back: None }
+impl<S: Service> Group<S> {
+    pub(super) fn since(since: u64) -> Self {
+        Self {
+            pieces: VecDeque::new(),
+            bytes: 0,
+            clients: Clients::default(),
+            storing: 0,
+            is_stale: false,
+            holds_back: None,
+            since,
+            proposal: None,
+            proposed_at: Instant::ORIGIN,
+            was_asked: false,
+        }
     }
 }
 
@@ -133,6 +156,12 @@ pub struct Driver<S: Service> {
     pub(super) backup: Kept,
     pub(super) clocks: Clocks,
     pub(super) spreading: Spreading,
+    pub(crate) view: View,
+    /// The nodes with their slots, as the groups know them. Empty without a map.
+    pub(super) present: Vec<(NodeId, Slot)>,
+    pub(super) exchange: Exchange,
+    pub(super) liveness: Liveness,
+    pub(crate) planner: Planner,
     pub(super) now: Now,
 }
 
@@ -140,13 +169,19 @@ impl<S: Service> Driver<S> {
     pub(crate) fn new(
         node: Node<State<S>>,
         settings: Settings<S>,
-        last: u64,
+        (view, life): (View, Life),
         raising: Raising,
     ) -> Self {
-        let groups = node.groups().map(|group| (group, Group::default())).collect();
-        let others = settings.nodes.iter().map(|it| it.node).filter(|it| *it != settings.me);
+        let own = |group| view.map().and_then(|it| it.groups.get(&group)?.on(view.me, &it.membership));
+        let groups = node.groups().map(|it| (it, Group::since(own(it).map_or(0, |it| it.epoch)))).collect();
+        let present = view.membership().into_iter().flat_map(|it| it.present());
         Self {
-            frames: others.map(|node| (node, Frames::default())).collect(),
+            frames: view.others().into_iter().map(|node| (node, Frames::default())).collect(),
+            present: present.map(|(node, it)| (node, it.slot)).collect(),
+            exchange: Exchange::default(),
+            liveness: Liveness::new(view.me, life.start(), settings.election_timeout),
+            planner: Planner::default(),
+            view,
             node,
             settings,
             groups,
@@ -154,7 +189,7 @@ impl<S: Service> Driver<S> {
             waiting: 0,
             outbox: Vec::new(),
             item: Vec::new(),
-            last,
+            last: life.last,
             directory_changed: true,
             knows_directory: false,
             changing: BTreeSet::new(),
@@ -184,13 +219,14 @@ impl<S: Service> Driver<S> {
 
     /// When to take the next [`turn`](Self::turn) if nothing happens.
     pub fn deadline(&self) -> Option<Instant> {
-        if !self.turns.is_empty() {
+        let has_wishes = !self.view.wishes.is_empty() && self.planner.deadline().is_none();
+        if !self.turns.is_empty() || has_wishes {
             return Some(Instant::ORIGIN);
         }
         let change_at = (!self.changing.is_empty()).then_some(self.change_at);
         let floors = self.floors.as_ref().map(Floors::deadline);
         let others =
-            [self.leaving, change_at, self.raising.deadline(), floors, self.spreading.deadline()];
+            [self.leaving, change_at, self.raising.deadline(), floors, self.spreading.deadline(), self.planner.deadline(), self.liveness.deadline()];
         self.node.deadline().into_iter().chain(others.into_iter().flatten()).min()
     }
 
@@ -219,7 +255,10 @@ impl<S: Service> Driver<S> {
         self.change_members(io);
         self.follow_rules(io);
         self.follow_clocks(io);
+        self.follow_gossip();
         self.spread(io);
+        self.send_wishes();
+        self.plan(io);
         self.flush(io);
     }
 
@@ -237,8 +276,7 @@ impl<S: Service> Driver<S> {
     fn take(&mut self, event: Event<S>, io: &mut impl Io) {
         match event {
             // A node that was replaced may still run.
-            Event::Node(from, life, _)
-                if !self.settings.slots().any(|it| it == (life.slot, from)) => {}
+            Event::Node(from, life, _) if !self.is_present(from, life.start()) => {}
             Event::Node(from, life, batch) => {
                 let incarnation = life.start();
                 self.hear_start(from, incarnation);
@@ -251,9 +289,14 @@ impl<S: Service> Driver<S> {
                             self.hear_rules((life.slot, from), &message.chunk);
                             self.hear_ends((from, incarnation), &message.chunk);
                             self.hear_clock(from, &message.chunk);
+                            self.hear_map(from, &message.chunk, io);
+                            self.hear_gossip(from, &message.chunk);
                         }
                         Item::Group(group, message) => {
-                            self.wait(group, Piece::Message(from, incarnation, message), io);
+                            self.wait(group, Piece::Message(from, incarnation, 0, message), io);
+                        }
+                        Item::InEpoch(group, epoch, message) => {
+                            self.wait(group, Piece::Message(from, incarnation, epoch, message), io);
                         }
                         Item::Last(_) => {}
                     }
@@ -317,6 +360,7 @@ impl<S: Service> Driver<S> {
         };
         let may_ask = bytes <= MOST_REQUEST as u64
             || self.groups.get(&DIRECTORY).is_some_and(|it| it.clients.reads() < UNKNOWN_GROUPS);
+        let is_elsewhere = !self.groups.contains_key(&group) && self.is_elsewhere(group);
         match (self.groups.get_mut(&group), piece) {
             (Some(it), piece)
                 if it.pieces.len() < WAITING
@@ -329,6 +373,9 @@ impl<S: Service> Driver<S> {
                 let _ = self.turns.wait(group); // There is room for all groups.
             }
             (Some(_), Piece::Message(..)) => {}
+            (None, Piece::Request(connection, request)) if is_elsewhere => {
+                self.answer_without_replica(group, (connection, request.number), &request.ask, io);
+            }
             (None, Piece::Request(connection, request)) if may_ask => {
                 self.read(DIRECTORY, Reading::Group(group, connection, request), io);
             }
@@ -336,9 +383,8 @@ impl<S: Service> Driver<S> {
                 let why = "the group has too many requests; try again later".to_owned();
                 reply::<S>(group, (connection, request.number), ReplyBody::Busy(why), io);
             }
-            // Counts as a sign of life of the other node.
-            (None, Piece::Message(from, incarnation, message)) => {
-                self.receive(group, from, incarnation, &message, io);
+            (None, Piece::Message(from, incarnation, epoch, message)) => {
+                self.receive(group, (from, incarnation), epoch, &message, io);
             }
         }
     }
@@ -388,9 +434,9 @@ impl<S: Service> Driver<S> {
         match piece {
             None => 0,
             // The node was replaced while its message waited.
-            Some(Piece::Message(from, incarnation, _)) if !self.is_present(from, incarnation) => 1,
-            Some(Piece::Message(from, incarnation, message)) => {
-                self.receive(group, from, incarnation, &message, io);
+            Some(Piece::Message(from, incarnation, ..)) if !self.is_present(from, incarnation) => 1,
+            Some(Piece::Message(from, incarnation, epoch, message)) => {
+                self.receive(group, (from, incarnation), epoch, &message, io);
                 1_u64.saturating_add(message.entries.len() as u64)
             }
             Some(Piece::Request(connection, request)) => {
@@ -403,18 +449,27 @@ impl<S: Service> Driver<S> {
     /// Whether a node still has the slot that is in its [incarnation](Life::start).
     pub(crate) fn is_present(&self, node: NodeId, incarnation: Incarnation) -> bool {
         let has = |slot: Slot| Life::slot_in(incarnation) == u64::from(slot.number());
-        self.settings.slots().any(|(slot, it)| it == node && has(slot))
+        match self.view.membership() {
+            Some(it) => it.nodes.get(&node).is_some_and(|it| it.incarnation.is_some() && has(it.slot)),
+            None => self.settings.slots().any(|(slot, it)| it == node && has(slot)),
+        }
     }
 
     fn receive(
         &mut self,
         group: GroupId,
-        from: NodeId,
-        incarnation: Incarnation,
+        (from, incarnation): (NodeId, Incarnation),
+        epoch: u64,
         MemberMessage { header, entries, chunk }: &MemberMessage<CommandOf<S>>,
         io: &mut impl Io,
     ) {
         let header = *header;
+        if !self.admits(group, from, epoch) {
+            return self.step(sign_of_life(from, incarnation), io);
+        }
+        if matches!(header.message, Message::Campaign { .. }) {
+            self.groups.entry(group).and_modify(|it| it.was_asked = true);
+        }
         if !self.is_too_early(group, &header.message) {
             self.step(Input::Message { from, incarnation, group, header, entries, chunk }, io);
         }
@@ -443,10 +498,10 @@ impl<S: Service> Driver<S> {
         {
             let (submitted, read) = it.clients.refused();
             for from in submitted {
-                reply::<S>(group, from, refusal(refused, &self.settings), io);
+                reply::<S>(group, from, self.refusal(group, refused), io);
             }
             if let Some(read) = read {
-                let body = refusal(refused, &self.settings);
+                let body = self.refusal(group, refused);
                 self.end_read(group, read, || body, io);
             }
         }
@@ -466,14 +521,15 @@ impl<S: Service> Driver<S> {
                 io.disk(Task::Group(group, store::Task::Write { receipt, record, rebase }));
             }
             replica::Output::Send { to, header } => {
+                let epoch = self.view.map().and_then(|it| it.groups.get(&group)).map_or(0, |it| it.epoch);
                 for header in parts_of(header) {
                     let entries = replica.entries_of(&header);
                     let message = Outgoing { header, entries, chunk: replica.chunk_of(&header) };
-                    if encode_message(group, &message, &mut self.item).is_err() {
+                    if encode_message((group, epoch), &message, &mut self.item).is_err() {
                         return;
                     }
                     for slot in to.iter() {
-                        let node = self.settings.place(slot).map(|it| it.node);
+                        let node = self.node.node_in(group, slot);
                         if let Some(frames) = node.and_then(|node| self.frames.get_mut(&node)) {
                             frames.push(&self.item);
                         }
@@ -494,11 +550,14 @@ impl<S: Service> Driver<S> {
             }
             replica::Output::Leading => {
                 it.holds_back = None;
+                if !std::mem::take(&mut it.was_asked) {
+                    self.owe(group, STEADY);
+                }
                 self.raising.leads(group);
                 self.may_change(group);
             }
             replica::Output::Following { leader } => self.follow(group, leader, io),
-            replica::Output::NotTransferred { .. } => {}
+            replica::Output::NotTransferred { .. } => self.owe(group, STEADY),
             replica::Output::Reading { read } => it.clients.reading(read),
             replica::Output::Readable { read } => {
                 for reading in it.clients.read_up_to(read) {
@@ -517,7 +576,10 @@ impl<S: Service> Driver<S> {
     fn detected(&mut self, output: detector::Output, io: &mut impl Io) {
         match output {
             detector::Output::Send { to, message } => {
-                if let Some(frames) = self.frames.get_mut(&to) {
+                let is_ping = matches!(message, detector::Message::Ping { .. });
+                if let Some(start) = self.vouches_for(to).filter(|_| is_ping) {
+                    self.step(sign_of_life(to, start), io);
+                } else if let Some(frames) = self.frames.get_mut(&to) {
                     frames.push(&encode_item(&Item::Detector(message)));
                 }
             }
@@ -548,4 +610,9 @@ impl<S: Service> Driver<S> {
             frames.take().into_iter().for_each(|frame| io.send(*node, frame));
         }
     }
+}
+
+/// An input that only the failure detector takes into account, because no group has its number.
+fn sign_of_life<'a, C>(from: NodeId, incarnation: Incarnation) -> Input<'a, C> {
+    Input::Message { from, incarnation, group: NODES, header: BESIDE, entries: &[], chunk: &[] }
 }

@@ -5,7 +5,7 @@
 use super::directory::DIRECTORY;
 use super::driver::Driver;
 use super::floors::Floor;
-use super::wire::encode_beside;
+use super::wire::encode_marked;
 use crate::service::Service;
 use quorate::id::{GroupId, Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
@@ -48,6 +48,7 @@ impl<S: Service> Driver<S> {
         match bytes.strip_prefix(MARK).and_then(|it| postcard::from_bytes(it).ok()) {
             Some(Message::Question(question)) => {
                 self.copies.insert(from, start);
+                self.tell_version(from);
                 self.send_ends(from, &Message::Answer(self.ends(question)));
             }
             Some(Message::Answer(answer)) => {
@@ -68,10 +69,8 @@ impl<S: Service> Driver<S> {
     }
 
     fn send_ends(&mut self, to: NodeId, message: &Message) {
-        // Cannot fail, because every field can be encoded.
-        let bytes = postcard::to_extend(message, MARK.to_vec()).unwrap_or_default();
         if let Some(frames) = self.frames.get_mut(&to) {
-            frames.push(&encode_beside(bytes));
+            frames.push(&encode_marked(MARK, message));
         }
     }
 }

@@ -5,7 +5,7 @@
 //! newest end of a log in their answers are the [`Floor`] of a group.
 //!
 //! 1. No group gets a message until every other node has answered.
-//! 2. Only the directory gets messages until it is applied up to its floor: a group that an answer lacks may have been removed.
+//! 2. Only the directory gets messages until the node knows which groups it has: one that an answer lacks may have been removed.
 //! 3. A group gets only the messages that its floor [allows](Floor::allows).
 //! 4. The folder stays a copy until each group has [reached](Floor::is_reached) its floor on the disk. Until then each start asks anew.
 //! 5. A leader steps down if a copy lacks entries that the node has acknowledged to it, because it would never send these again.
@@ -14,7 +14,7 @@ use super::Io;
 use super::directory::DIRECTORY;
 use super::driver::Driver;
 use super::ends::{Answer, Question};
-use crate::config::cluster::NODES;
+use super::map::membership::MOST as NODES;
 use crate::disk::origin::IF_NEWEST;
 use crate::logging::{Level, Line};
 use crate::service::Service;
@@ -24,7 +24,7 @@ use quorate::limits::GROUPS;
 use quorate::raft::{Message, Raft};
 use quorate::time::{Instant, Span};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 /// How often the node repeats its questions, and compares its groups with their floors.
@@ -84,6 +84,11 @@ pub(crate) struct Floors {
     stage: Stage,
     /// The nodes that have not listed all their groups, each with the question that it must answer next.
     missing: BTreeMap<NodeId, Question>,
+    /// All nodes that were asked, and the first question.
+    asked: BTreeSet<NodeId>,
+    first: Question,
+    /// The highest version of the map that a node had when all had answered.
+    version: u64,
     floors: BTreeMap<GroupId, Floor>,
     next_at: Instant,
     /// When the stage began, and whether the log says what is missing now.
@@ -93,15 +98,30 @@ pub(crate) struct Floors {
 
 impl Floors {
     /// For the start with this random number.
-    pub(crate) fn new(data: PathBuf, run: u64, others: impl Iterator<Item = NodeId>) -> Self {
+    pub(crate) fn new(data: PathBuf, run: u64, others: &[NodeId]) -> Self {
+        let first = Question { run, first: DIRECTORY };
         Self {
             data,
             stage: Stage::Answers,
-            missing: others.map(|node| (node, Question { run, first: DIRECTORY })).collect(),
+            missing: others.iter().map(|node| (*node, first)).collect(),
+            asked: others.iter().copied().collect(),
+            first,
+            version: 0,
             floors: BTreeMap::new(),
             next_at: Instant::ORIGIN,
             began: None,
             is_logged: false,
+        }
+    }
+
+    /// These are the other nodes now. One that has joined since the copy was made may have what this node has promised.
+    pub(super) fn follow(&mut self, others: &[NodeId]) {
+        self.missing.retain(|node, _| others.contains(node));
+        for node in others {
+            if self.stage != Stage::Groups && self.asked.insert(*node) {
+                self.missing.insert(*node, self.first);
+                self.enter(Stage::Answers);
+            }
         }
     }
 
@@ -179,7 +199,7 @@ impl<S: Service> Driver<S> {
         message: &Message,
     ) -> bool {
         let Message::Conflict { term, rejected, .. } = *message else { return false };
-        let is_sender = |slot| self.settings.place(slot).is_some_and(|it| it.node == from);
+        let is_sender = |slot| self.node.node_in(group, slot) == Some(from);
         let raft = self.node.group(group).map(|it| it.raft()).filter(|it| it.term() == term);
         self.copies.get(&from) == Some(&start)
             && raft.is_some_and(|it| {
@@ -194,15 +214,16 @@ impl<S: Service> Driver<S> {
         copy.next_at = now.after(PAUSE);
         copy.missing.iter().for_each(|(node, question)| self.ask_for_ends(*node, *question));
         if copy.stage == Stage::Answers && copy.missing.is_empty() {
+            copy.version = self.exchange.newest;
             copy.enter(Stage::Directory);
         }
-        if copy.stage == Stage::Directory && self.has_followed(copy.floors.get(&DIRECTORY)) {
+        if copy.stage == Stage::Directory && self.has_followed(&copy) {
             copy.enter(Stage::Groups);
         }
         if copy.stage == Stage::Groups {
             copy.floors.retain(|group, floor| match self.node.group(*group) {
                 Some(replica) => !floor.is_reached(replica.raft().log().last()),
-                None => !self.directory().is_some_and(|it| it.was_removed(*group)),
+                None => self.view.map().is_none() && !self.directory().is_some_and(|it| it.was_removed(*group)),
             });
             if copy.floors.is_empty() {
                 let line = format!(
@@ -219,9 +240,13 @@ impl<S: Service> Driver<S> {
         self.floors = Some(copy);
     }
 
-    /// Whether the directory is applied up to its floor, and the groups that it has removed are closed.
-    fn has_followed(&self, floor: Option<&Floor>) -> bool {
-        let both = floor.zip(self.node.group(DIRECTORY));
+    /// Whether this node has the groups that the others expect: its map is as new as theirs or, without one, the directory is applied
+    /// up to its floor.
+    fn has_followed(&self, copy: &Floors) -> bool {
+        if copy.version > 0 || self.view.membership().is_some() {
+            return self.view.version() >= copy.version.max(1);
+        }
+        let both = copy.floors.get(&DIRECTORY).zip(self.node.group(DIRECTORY));
         !self.directory_changed
             && both.is_none_or(|(floor, it)| floor.is_reached(it.applied().entry))
     }

@@ -1,7 +1,7 @@
 //! What a node tells a client that asks [which group](crate::client::session::KnownGroup) it has reached.
 //!
-//! A node that takes part knows the incarnations of all nodes, and no other set of nodes has these. So their hash is the identity of
-//! all its groups. It changes when a node is replaced, and clients follow, because they know the other nodes.
+//! All groups of a cluster have the identity in its map. Until there is one, they have the hash of the incarnations of all nodes,
+//! which no other set of nodes has. Clients follow when the identity changes, because they know the other nodes.
 
 use super::Io;
 use super::clients::reply;
@@ -27,17 +27,15 @@ impl<S: Service> Driver<S> {
     pub fn identify(&self, known: &Known, group: GroupId, connection: u64, io: &mut impl Io) {
         let me = self.settings.me;
         let mark = |node: NodeId| {
-            let other = known.nodes.get(&node).map(|it| it.incarnation);
+            let met = known.nodes.get(&node).map(|it| it.incarnation);
+            let other = self.view.record(node).map_or(met, |it| it.incarnation);
             (if node == me { known.own } else { other }).map(Incarnation::number)
         };
-        let listed = self.settings.nodes.iter().map(|it| Listed {
-            node: it.node,
-            mark: mark(it.node),
-            address: it.address.clone(),
-        });
+        let listed = self.view.nodes().into_iter().map(|node| Listed { node, mark: mark(node), address: self.view.address(node) });
         let marks: Option<Vec<_>> =
             listed.clone().map(|it| it.mark.map(u64::to_le_bytes)).collect();
-        let identity = marks.map(|marks| digest(marks.as_flattened()));
+        let hash = marks.filter(|it| !it.is_empty()).map(|marks| digest(marks.as_flattened()));
+        let identity = self.view.membership().map(|it| it.identity).or(hash);
         let last = self.node.group(group).map_or(Index::ZERO, |it| it.raft().log().last().index);
         let others = listed.filter(|it| it.node != me).collect();
         let me = Listed { node: me, mark: mark(me), address: String::new() };

@@ -29,7 +29,7 @@ pub const FORMAT: u32 = 1;
 pub(crate) const ON_TRIAL: u32 = 1 << 16 | FORMAT;
 
 /// What a node that may never take part again tells its operator.
-pub(super) const REPLACED: &str = "this node was replaced, and its data folder is never accepted again; empty the folder to let the \
+pub(crate) const REPLACED: &str = "this node was replaced, and its data folder is never accepted again; empty the folder to let the \
     node take part again";
 
 /// What a node that takes part says of one that knows it with another data folder. No node of its own cluster has accepted another.
@@ -40,7 +40,7 @@ const FOREIGN: &str = "it knows another data folder under the number of this nod
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Life {
-    /// The slot of the node in every group. A node that was replaced has another one.
+    /// The slot of the node in every group, until the cluster has a map. A node that was replaced has a higher one.
     pub slot: Slot,
     /// The incarnation of the node.
     pub incarnation: Incarnation,
@@ -246,6 +246,11 @@ impl Known {
         if slot_of(nodes, &self.replaced, node) != Some(life.slot) {
             return Err(Refusal::OtherSlot(self.replaced.clone()));
         }
+        self.meet_in_slot(node, life)
+    }
+
+    /// The same for a node whose slot is right.
+    pub(crate) fn meet_in_slot(&mut self, node: NodeId, life: Life) -> Result<bool, Refusal> {
         // What was known of a node that was replaced does not count any more.
         let Some(known) = self.nodes.get_mut(&node).filter(|it| it.slot == life.slot) else {
             self.nodes.insert(node, life);

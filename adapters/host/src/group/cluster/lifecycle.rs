@@ -2,7 +2,7 @@
 //! Also what a group does for the log, and when the node stops.
 
 use super::Io;
-use super::clients::reply;
+use super::clients::{Body, reply};
 use super::directory::{DIRECTORY, Directory};
 use super::driver::{Driver, Group, Piece};
 use super::state::State;
@@ -30,6 +30,10 @@ impl<S: Service> Driver<S> {
 
     /// Opens the groups that were created, and closes those that were removed.
     pub(super) fn follow_directory(&mut self, io: &mut impl Io) {
+        self.take_from_directory(io);
+        if !self.view.is_founder || self.view.map().is_some() || self.view.gone.is_some() {
+            return self.directory_changed = false;
+        }
         if !self.directory_changed || !self.has_whole_directory() {
             return;
         }
@@ -45,29 +49,37 @@ impl<S: Service> Driver<S> {
             self.replace(&replaced, io);
         }
         for group in removed {
-            let _ = self.node.close(group);
-            let Some(mut gone) = self.groups.remove(&group) else { continue };
-            self.waiting = self.waiting.saturating_sub(gone.pieces.len());
-            let (submitted, reads) = gone.clients.all();
-            submitted.into_iter().for_each(|from| reply::<S>(group, from, ReplyBody::Unknown, io));
-            let why = || ReplyBody::Rejected(format!("group {group} was removed"));
-            for reading in reads {
-                self.end_read(group, reading, why, io);
-            }
-            for piece in gone.pieces {
-                if let Piece::Request(connection, request) = piece {
-                    reply::<S>(group, (connection, request.number), why(), io);
-                }
-            }
+            self.close_removed(group, io);
             io.disk(Task::Remove(group));
         }
         for group in created {
             match self.found(group, io) {
-                Ok(()) => drop(self.groups.insert(group, Group::default())),
+                Ok(()) => drop(self.groups.insert(group, Group::since(0))),
                 Err(error) => {
                     let line = format!("group {group} cannot be opened: {error}");
                     io.log(&Line::new(Level::Error, line).by(self.settings.me));
                 }
+            }
+        }
+    }
+
+    pub(super) fn close_removed(&mut self, group: GroupId, io: &mut impl Io) {
+        self.close(group, || ReplyBody::Rejected(format!("group {group} was removed")), io);
+    }
+
+    /// Closes a group. Each request that has had no effect gets the reply `why`.
+    pub(super) fn close(&mut self, group: GroupId, why: impl Fn() -> Body<S>, io: &mut impl Io) {
+        let _ = self.node.close(group);
+        let Some(mut gone) = self.groups.remove(&group) else { return };
+        self.waiting = self.waiting.saturating_sub(gone.pieces.len());
+        let (submitted, reads) = gone.clients.all();
+        submitted.into_iter().for_each(|from| reply::<S>(group, from, ReplyBody::Unknown, io));
+        for reading in reads {
+            self.end_read(group, reading, &why, io);
+        }
+        for piece in gone.pieces {
+            if let Piece::Request(connection, request) = piece {
+                reply::<S>(group, (connection, request.number), why(), io);
             }
         }
     }
@@ -121,9 +133,9 @@ impl<S: Service> Driver<S> {
         let timeout = self.settings.election_timeout;
         self.leaving = Some(self.now.mono.after(timeout.times(2)));
         let is_other = |node| node != self.settings.me && self.may_lead(node);
-        let others = self.settings.slots().filter(|it| is_other(it.1)).map(|it| it.0);
-        let others: Vec<Slot> = others.collect();
-        for group in led {
+        let others_in = |group| self.members_of(group).into_iter().filter(|it| is_other(it.1)).map(|it| it.0);
+        let led: Vec<(GroupId, Vec<Slot>)> = led.into_iter().map(|it| (it, others_in(it).collect())).collect();
+        for (group, others) in led {
             // Spreads the groups over the others. A refused transfer changes nothing.
             let first = usize::try_from(group.number()).unwrap_or(0) % others.len().max(1);
             for slot in others.iter().cycle().skip(first).take(others.len()) {

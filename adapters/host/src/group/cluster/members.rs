@@ -1,4 +1,5 @@
-//! How the groups change their members when a node is replaced. The leader of each group takes the steps.
+//! How the groups change their members. The leader of each group takes the steps: those [towards its placement](super::moves), or,
+//! until the cluster has a map, those that give a replaced node its new slot.
 
 use super::Io;
 use super::driver::Driver;
@@ -26,7 +27,7 @@ impl<S: Service> Driver<S> {
 
     /// This node leads a group, whose members an earlier leader may have begun to change.
     pub(super) fn may_change(&mut self, group: GroupId) {
-        if !self.settings.replaced.is_empty() {
+        if self.placement(group).map_or(!self.settings.replaced.is_empty(), |it| it.0.is_moving) {
             self.changing.insert(group);
         }
     }
@@ -48,8 +49,14 @@ impl<S: Service> Driver<S> {
             if !raft.leads() {
                 // The next leader goes on. A quiesced group that a replaced node has led must wake up to get one: the
                 // detector, which watches nodes and no slots, may hear the node again.
-                if let Some(gone) = raft.leader().filter(|slot| !wanted.members.contains(*slot)) {
+                if let Some(gone) = raft.leader().filter(|it| self.node.node_in(group, *it).is_none()) {
                     self.step(Input::Group { group, input: replica::Input::Suspect(gone) }, io);
+                }
+                continue;
+            }
+            if self.view.map().is_some() {
+                if self.move_group(group, io) {
+                    self.changing.insert(group);
                 }
                 continue;
             }

@@ -2,10 +2,11 @@
 //!
 //! A process with a [`node::Node`](quorate::node::Node) has one log on the disk ([`shared_log`](crate::storage::shared_log)), one failure detector
 //! and one connection to each other node ([`wire`]) for all of its groups. The [`driver`] feeds the node and replies
-//! to clients. All nodes of the configuration file have all groups.
+//! to clients.
 //!
 //! Which groups exist is the state of a group itself, the [`directory`]. So groups can be created and removed through
-//! any node, and nodes that were down learn of it. [`known`] tells how nodes notice that one of them has lost its data.
+//! any node, and nodes that were down learn of it. From rules 6 on the directory also keeps a map of the nodes, and of the groups
+//! that each one has. Until then all nodes of the configuration file have all groups. [`known`] tells how nodes notice that one of them has lost its data.
 
 pub mod admission;
 mod answering;
@@ -15,6 +16,14 @@ mod clocks;
 pub mod directory;
 pub mod driver;
 mod ends;
+mod exchange;
+mod following;
+mod liveness;
+pub(crate) mod map;
+mod moves;
+mod planner;
+mod routing;
+pub(crate) mod view;
 pub(crate) mod floors;
 mod identity;
 pub mod known;

@@ -1,14 +1,24 @@
 //! Commands for the directory that would do harm at this moment. The directory cannot know: its state does not say which nodes
 //! run.
 
-use super::directory::{Command, Directory};
+use super::clients::Body;
+use super::directory::{Command, DIRECTORY, Directory};
+use super::map::change::Change;
+use crate::config::cluster::NODES;
+use crate::wire::protocol::ReplyBody;
+use quorate::Refused;
 use super::driver::Driver;
 use super::state::{OneOf, RequestOf};
 use crate::service::Service;
 use crate::wire::protocol::Ask;
 use quorate::id::NodeId;
-use quorate::membership::detector::Verdict;
 use quorate::replica::Request::Command as Submitted;
+
+const NO_MAP: &str = "this needs rules 6; `quorate status --group 0` shows which node holds them back";
+
+fn no_node(node: NodeId) -> String {
+    format!("there is no node {node}; `quorate members --group 0` lists the nodes")
+}
 
 /// Why a request must not be submitted.
 pub(super) enum Objection {
@@ -28,19 +38,59 @@ impl<S: Service> Driver<S> {
             Ask::Submit(Submitted {
                 command: OneOf::Directory(Command::Create { .. }), ..
             }) => self.objection_to_creating(),
+            Ask::Submit(Submitted { command: OneOf::Directory(Command::Part(_)), .. }) => {
+                Some(Objection::Ever("only the nodes of a cluster change its map".to_owned()))
+            }
+            Ask::Submit(Submitted { command: OneOf::Directory(Command::SetReplicationFactor(factor)), .. }) => {
+                match self.view.map() {
+                    _ if !(1..=NODES).contains(&(*factor).into()) => {
+                        Some(Objection::Ever(format!("a group cannot have {factor} replicas; give a number from 1 to {NODES}")))
+                    }
+                    None => Some(Objection::Now(NO_MAP.to_owned())),
+                    Some(_) => None,
+                }
+            }
             _ => None,
         }
     }
 
-    pub(super) fn runs(&self, node: NodeId) -> bool {
-        node == self.settings.me || self.node.detector().verdict(node) == Some(Verdict::Alive)
+    /// Begins to let a node leave, or says how that stands.
+    pub(super) fn dismiss(&mut self, node: NodeId) -> Body<S> {
+        if !self.takes_commands(DIRECTORY) {
+            let leader = self.node.group(DIRECTORY).and_then(|it| it.raft().leader());
+            return self.refusal(DIRECTORY, Refused::NotLeader { leader });
+        }
+        let Some(nodes) = self.view.membership() else { return ReplyBody::Busy(NO_MAP.to_owned()) };
+        match nodes.nodes.get(&node) {
+            None => ReplyBody::Rejected(no_node(node)),
+            Some(it) if it.leaves => ReplyBody::Leaving,
+            // A client that was told that the node leaves takes any later refusal for the end. So two such requests must not overlap.
+            Some(_) if self.is_dismissing(node) => ReplyBody::Busy("the nodes are changing; try again later".to_owned()),
+            Some(it) if nodes.can_spare(node, |_| true) => {
+                self.view.wish(Change::Dismiss(node, it.slot));
+                ReplyBody::Leaving
+            }
+            Some(_) => ReplyBody::Rejected(format!(
+                "without node {node} there are too few nodes for the {} replicas of each group; let another node join first, or run: \
+                 quorate group replicas N",
+                nodes.replication_factor
+            )),
+        }
+    }
+
+    /// Whether another node than this one may be about to leave.
+    fn is_dismissing(&self, node: NodeId) -> bool {
+        let is_other = |it: &Change| matches!(it, Change::Dismiss(other, _) if *other != node);
+        let has_applied = self.node.group(DIRECTORY).is_some_and(|it| it.applied().entry.index >= self.planner.dismissal);
+        !has_applied || self.view.wishes.iter().any(is_other)
     }
 
     /// The data folder of a replaced node is refused for ever, so it must be lost already.
     fn objection_to_replacing(&self, node: NodeId) -> Option<Objection> {
-        if !self.settings.nodes.iter().any(|it| it.node == node) {
-            let why = format!("there is no node {node}; the configuration files list the nodes");
-            return Some(Objection::Ever(why));
+        match self.view.record(node) {
+            Some(it) if it.incarnation.is_none() => return None,
+            None if !self.view.nodes().contains(&node) => return Some(Objection::Ever(no_node(node))),
+            _ => {}
         }
         // Perhaps the failure detector has not noticed yet that it does not.
         let why = || format!("node {node} runs with its data, so there is nothing to replace");
@@ -48,9 +98,13 @@ impl<S: Service> Driver<S> {
     }
 
     /// Below rules 5 a group begins with the members that have the first slots. If most of these were replaced, it would never get a
-    /// leader.
+    /// leader. Without a map it begins on all nodes.
     fn objection_to_creating(&self) -> Option<Objection> {
-        if self.directory().is_some_and(Directory::has_present_founders) {
+        let is_too_wide = self.settings.replication_factor.is_some_and(|it| usize::from(it) < self.settings.nodes.len());
+        if is_too_wide && self.view.map().is_none() {
+            return Some(Objection::Now(NO_MAP.to_owned()));
+        }
+        if !self.view.is_founder || self.view.map().is_some() || self.directory().is_some_and(Directory::has_present_founders) {
             return None;
         }
         let count = self.settings.nodes.len();

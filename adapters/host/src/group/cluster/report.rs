@@ -1,48 +1,75 @@
 //! What a node says about itself and its groups.
 
+use super::directory::DIRECTORY;
 use super::driver::Driver;
+use super::map::placement::Course;
 use super::state::State;
 use crate::observer::health::Readiness;
 use crate::service::Service;
 use crate::wire::protocol::{Member, Status};
 use quorate::StateMachine as _;
-use quorate::id::{GroupId, Slot};
+use quorate::id::{GroupId, NodeId, Slot};
 use quorate::replica::Replica;
+use quorate::rules::RulesNumber;
+
+/// The role of a node that has no replica of a group, or whose replica is not in the configuration.
+const NONE: &str = "none";
 
 impl<S: Service> Driver<S> {
-    pub(super) fn figures(&self, replica: &Replica<State<S>>) -> String {
-        let mut text: String = match replica.state() {
-            State::Directory(it) => {
-                let has_none = |group: &GroupId| {
-                    self.node.group(*group).is_none_or(|it| it.raft().leader().is_none())
-                };
-                let figures = [
-                    ("groups", it.groups().count()),
-                    ("groups_without_leader", it.groups().filter(has_none).count()),
-                    ("groups_changing", self.changing.len()),
-                    ("nodes", self.settings.nodes.len()),
-                    ("nodes_silent", self.silent.len()),
-                ];
-                figures.iter().map(|(name, value)| format!("{name} {value}\n")).collect()
-            }
-            State::Service(it) => {
-                it.figures().iter().map(|(name, value)| format!("{name} {value}\n")).collect()
-            }
+    pub(super) fn figures(&self, group: GroupId) -> String {
+        let state = self.node.group(group).map(Replica::state);
+        let mut text: String = match state {
+            Some(State::Service(it)) => it.figures().iter().map(|(name, value)| format!("{name} {value}\n")).collect(),
+            _ if group != DIRECTORY => String::new(),
+            _ => self.figures_of_cluster().iter().map(|(name, value)| format!("{name} {value}\n")).collect(),
         };
         let led = self.node.groups().filter(|group| self.takes_commands(*group));
         text += &format!("groups_led {}\n", led.count());
         let (ahead, behind) = self.clock_offsets();
-        text += &format!(
-            "clock_ahead_ms {}\nclock_behind_ms {}\n",
-            ahead.as_millis(),
-            behind.as_millis()
-        );
-        let node = |slot| self.settings.place(slot).map_or(0, |it| it.node.number());
-        let rules = replica.state().rules_number().map(|it| self.raising.agreement.standing(it));
+        text += &format!("clock_ahead_ms {}\nclock_behind_ms {}\n", ahead.as_millis(), behind.as_millis());
+        let node = |slot: Slot| self.settings.slots().find(|it| it.0 == slot).map_or(0, |it| it.1.number());
+        let of_map = self.view.membership().filter(|_| group == DIRECTORY).and(RulesNumber::new(super::map::RULES));
+        let rules = of_map.or_else(|| state?.rules_number()).map(|it| self.raising.agreement.standing(it));
         for (name, value) in rules.iter().flat_map(|it| it.figures(&node)) {
             text += &format!("{name} {value}\n");
         }
         text
+    }
+
+    fn figures_of_cluster(&self) -> [(&'static str, usize); 9] {
+        let own = || self.node.groups().filter(|it| *it != DIRECTORY);
+        let has_none = |group: &GroupId| self.node.group(*group).is_none_or(|it| it.raft().leader().is_none());
+        let (map, nodes) = (self.view.map(), self.view.membership().map(|it| &it.nodes));
+        let groups = map.map_or_else(|| own().count(), |it| it.groups.len().saturating_sub(1));
+        let moving = map.map_or(0, |it| it.groups.values().filter(|it| it.is_moving).count());
+        [
+            ("groups", groups),
+            ("groups_without_leader", own().filter(has_none).count()),
+            ("groups_changing", self.changing.len()),
+            ("groups_moving", moving),
+            ("replicas", own().count()),
+            ("replication_factor", map.map_or(self.frames.len() + 1, |it| it.membership.replication_factor.into())),
+            ("nodes", nodes.map_or(self.frames.len() + 1, |it| it.len())),
+            ("nodes_silent", self.frames.keys().filter(|it| self.is_silent(**it)).count()),
+            ("nodes_leaving", nodes.map_or(0, |it| it.values().filter(|it| it.leaves).count())),
+        ]
+    }
+
+    fn is_silent(&self, node: NodeId) -> bool {
+        self.silent.contains(&node) || self.node.detector().verdict(node).is_none() && !self.runs(node)
+    }
+
+    /// The lines about the keys of the file that have no effect.
+    pub(super) fn unused(&self) -> Vec<String> {
+        let both = self.settings.replication_factor.zip(self.view.membership());
+        let line = both.filter(|(own, it)| *own != it.replication_factor).map(|(own, it)| {
+            format!(
+                "`replication_factor` has no effect: the cluster has {} replicas of each group; correct the file, or run: quorate \
+                 group replicas {own}",
+                it.replication_factor
+            )
+        });
+        self.settings.unused.iter().cloned().chain(line).collect()
     }
 
     /// What keeps the node from working, if it knows of something.
@@ -67,30 +94,51 @@ impl<S: Service> Driver<S> {
         replica.is_some_and(|it| it.raft().leads() && it.applied().entry.term == it.raft().term())
     }
 
-    pub(super) fn status(&self, group: GroupId, replica: &Replica<State<S>>) -> Status {
-        let number = |slot: Slot| self.settings.place(slot).map(|it| it.node.number());
-        Status::of(replica, self.settings.me.number(), group, number)
+    pub(super) fn status(&self, group: GroupId) -> Status {
+        let (node, number) = (self.view.me.number(), |slot| self.node.node_in(group, slot).map(NodeId::number));
+        match self.node.group(group) {
+            Some(replica) => Status::of(replica, node, group, number),
+            None => Status {
+                node,
+                group: group.number(),
+                role: NONE.to_owned(),
+                term: 0,
+                leader: None,
+                first: 0,
+                last: 0,
+                durable: 0,
+                commit: 0,
+                applied: 0,
+                lag: 0,
+            },
+        }
     }
 
-    pub(super) fn members(&self, replica: &Replica<State<S>>) -> Vec<Member> {
-        let (raft, slots) = (replica.raft(), self.settings.slots());
-        let member = |(slot, _): (Slot, _)| {
-            let place = self.settings.place(slot)?;
-            let role = match slot {
-                _ if raft.leader() == Some(slot) => "leader",
-                _ if raft.configuration().electorate().contains(slot) => "voter",
-                _ if raft.configuration().learners().contains(slot) => "learner",
-                _ => "none",
+    /// The members of a group. For the directory these are all nodes of the cluster, also those without a replica of it.
+    pub(super) fn members(&self, group: GroupId) -> Vec<Member> {
+        let (raft, members) = (self.node.group(group).map(Replica::raft), self.members_of(group));
+        let all = self.view.membership().filter(|_| group == DIRECTORY).map(|it| it.nodes.keys().copied().collect());
+        let member = |node: NodeId| {
+            let slot = members.iter().find(|it| it.1 == node).map(|it| it.0);
+            let course = self.placement(group).and_then(|(it, nodes)| it.on(node, nodes)).map(|it| it.course);
+            let role = match slot.zip(raft) {
+                Some((slot, raft)) if raft.leader() == Some(slot) => "leader",
+                Some((slot, raft)) if raft.configuration().electorate().contains(slot) => "voter",
+                Some((slot, raft)) if raft.configuration().learners().contains(slot) => "learner",
+                None if course == Some(Course::Joins) => "learner",
+                None if course.is_some() => "voter",
+                _ => NONE,
             };
-            Some(Member {
-                node: place.node.number(),
-                life: None,
-                slot: slot.number(),
-                address: place.address.clone(),
+            let record = self.view.record(node);
+            Member {
+                node: node.number(),
+                life: record.and_then(|it| it.incarnation).map(|it| it.number()),
+                slot: slot.map_or(u8::MAX, Slot::number),
+                address: self.view.address(node),
                 role: role.to_owned(),
-                leaves: false,
-            })
+                leaves: record.is_some_and(|it| it.leaves) || group != DIRECTORY && course == Some(Course::Leaves),
+            }
         };
-        slots.filter_map(member).collect()
+        all.unwrap_or_else(|| self.nodes_of(group)).into_iter().map(member).collect()
     }
 }

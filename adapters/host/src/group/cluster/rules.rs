@@ -18,6 +18,11 @@ use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Span};
 use std::collections::BTreeSet;
 
+const _: () = assert!(
+    RulesNumber::NEWEST.number() == super::map::RULES,
+    "for a later number, the nodes of the map must agree, and the map must have the number"
+);
+
 /// How many groups a node raises at once, and the pause before the next ones. Each raise wakes a group that may be idle.
 const AT_ONCE: usize = 64;
 const PAUSE: Span = Span::millis(20);
@@ -31,8 +36,10 @@ pub(crate) struct Raising {
 }
 
 impl Raising {
-    pub(crate) fn new(me: Slot, policy: Policy) -> Self {
-        let agreement = Agreement::new(me, policy);
+    /// A host that makes its own handshakes cannot follow a map, so it agrees only to the rules before.
+    pub(crate) fn new(me: Slot, policy: Policy, is_server: bool) -> Self {
+        let most = RulesNumber::new(super::map::RULES - 1).filter(|_| !is_server);
+        let agreement = Agreement::new(me, policy).up_to(most.unwrap_or(RulesNumber::NEWEST));
         Self { agreement, behind: BTreeSet::new(), next_at: Instant::ORIGIN }
     }
 
@@ -63,7 +70,9 @@ impl<S: Service> Driver<S> {
 
     /// Takes the steps that are due.
     pub(super) fn follow_rules(&mut self, io: &mut impl Io) {
-        let Some(rules) = self.directory().and_then(Directory::rules_number) else { return };
+        // A node with a map may have no replica of the directory, or one that is still receiving its log.
+        let of_map = self.view.membership().and(RulesNumber::new(super::map::RULES));
+        let Some(rules) = of_map.or_else(|| self.directory()?.rules_number()) else { return };
         if !self.raising.agreement.is_settled(rules) {
             self.agree(rules, io);
         }

@@ -1,9 +1,10 @@
 //! What the groups of a node have in common, and how one of them is opened.
 
 use super::directory::{DIRECTORY, Directory};
+use super::map::membership::Membership;
+use super::map::placement::Placement;
 use super::state::{CommandOf, State};
 use super::{owners, slots};
-use crate::config::cluster::Place;
 use crate::service::{Service, rules};
 use crate::storage::shared_log::Image;
 use crate::storage::store::OpenError;
@@ -33,13 +34,16 @@ pub const LIMITS: Limits = Limits {
 /// What the groups of a node have in common.
 pub struct Settings<S> {
     pub(crate) me: NodeId,
-    /// All nodes, in the order of the configuration file.
-    pub(crate) nodes: Vec<Place>,
+    /// The founders, by rising number. They and their slots count only until the node has a map.
+    pub(crate) nodes: Vec<NodeId>,
     /// The nodes that were replaced, in order.
     pub(crate) replaced: Vec<NodeId>,
     /// The nodes by their slots.
     pub(crate) slots: Vec<Option<NodeId>>,
     pub(crate) election_timeout: Span,
+    /// For the first map.
+    pub(crate) replication_factor: Option<u8>,
+    pub(crate) evict_after: Option<Span>,
     pub(crate) limits: Limits,
     /// The lines about the keys of the file that have no effect.
     pub(crate) unused: Vec<String>,
@@ -61,23 +65,14 @@ impl<S: Service> Settings<S> {
         (0..).map(Slot::new).zip(&self.slots).filter_map(|(slot, node)| Some((slot, (*node)?)))
     }
 
-    /// The same in the order of the nodes, which no replacement changes.
-    pub(super) fn slots_by_node(&self) -> impl Iterator<Item = (Slot, NodeId)> + Clone {
-        self.nodes.iter().filter_map(|place| self.slots().find(|it| it.1 == place.node))
-    }
-
     /// The node that has or had each slot.
     pub(super) fn owners(&self) -> Vec<NodeId> {
-        owners(&self.numbers(), &self.replaced)
-    }
-
-    fn numbers(&self) -> Vec<NodeId> {
-        self.nodes.iter().map(|it| it.node).collect()
+        owners(&self.nodes, &self.replaced)
     }
 
     /// The slots that the nodes had after these replacements.
     pub(super) fn members_after(&self, replaced: &[NodeId]) -> Members {
-        let slots = (0..).map(Slot::new).zip(slots(&self.numbers(), replaced));
+        let slots = (0..).map(Slot::new).zip(slots(&self.nodes, replaced));
         slots.filter_map(|(slot, node)| node.map(|_| slot)).collect()
     }
 
@@ -95,32 +90,46 @@ impl<S: Service> Settings<S> {
         &self.slots
     }
 
-    /// The node that has a slot.
-    pub(crate) fn place(&self, slot: Slot) -> Option<&Place> {
-        let node = (*self.slots.get(slot.position())?)?;
-        self.nodes.iter().find(|it| it.node == node)
-    }
-
     /// Takes into account that nodes were replaced.
     pub(crate) fn replace(&mut self, replaced: &[NodeId]) {
-        self.slots = slots(&self.numbers(), replaced);
+        self.slots = slots(&self.nodes, replaced);
         self.replaced = replaced.to_vec();
     }
 
-    /// Opens a group: one that begins, or one from the log.
+    /// Opens a group that all nodes have: one that begins, or one from the log.
     pub(crate) fn open(
         &self,
         node: &mut Node<State<S>>,
         group: GroupId,
         image: Image,
     ) -> Result<(), OpenError> {
-        let replica = self.recover(group, image)?;
+        let me = self.slots().find(|it| it.1 == self.me).map_or(Slot::new(u8::MAX), |it| it.0);
+        let replica = self.recover(group, image, |founders| (me, founders, Index::ZERO, self.boot))?;
         node.open(group, replica, self.assignment())
             .map_err(|refused| OpenError::Groups(refused.to_string()))
     }
 
-    fn recover(&self, group: GroupId, image: Image) -> Result<Replica<State<S>>, OpenError> {
-        let me = self.slots().find(|it| it.1 == self.me).map_or(Slot::new(u8::MAX), |it| it.0);
+    /// Opens a group with the members that the map has, if this node is among them.
+    pub(crate) fn open_placed(
+        &self,
+        node: &mut Node<State<S>>,
+        (group, placement, nodes): (GroupId, &Placement, &Membership),
+        image: Image,
+    ) -> Result<(), OpenError> {
+        let Some(own) = placement.on(self.me, nodes) else { return Ok(()) };
+        // The disk may still confirm the writes of an earlier replica of the group.
+        let boot = self.boot.wrapping_add(own.epoch << 24);
+        let replica = self.recover(group, image, |_| (own.slot, placement.founders, own.since, boot))?;
+        node.open(group, replica, &placement.slots(nodes)).map_err(|refused| OpenError::Groups(refused.to_string()))
+    }
+
+    /// `member` takes the founders that the log names. It returns the slot, the founders, `since` and `boot` for Raft.
+    fn recover(
+        &self,
+        group: GroupId,
+        image: Image,
+        member: impl FnOnce(Members) -> (Slot, Members, Index, u64),
+    ) -> Result<Replica<State<S>>, OpenError> {
         let Image { snapshot, records } = image;
         let mut records = records.iter().map(|record| {
             let read = postcard::take_from_bytes::<Vec<LogWrite<CommandOf<S>>>>(record);
@@ -133,12 +142,13 @@ impl<S: Service> Settings<S> {
                 bits.try_into().map_err(|_| OpenError::Record)?,
             )),
         };
+        let (me, voters, since, boot) = member(voters);
         let config = replica::Config {
             raft: raft::Config {
                 me,
                 voters,
-                since: Index::ZERO,
-                boot: self.boot,
+                since,
+                boot,
                 seed: Rng::new(self.seed ^ group.number()).draw(),
                 election_timeout: self.election_timeout,
                 // A group that gets a command every 100 ms would otherwise send as many heartbeats as appends.

@@ -1,36 +1,38 @@
-//! Gives a node that returns its share of the leaders again.
+//! Hands the leadership of each group to its *home*, so that every node has its share of the leaders.
 //!
-//! The *home* of a group is the node that [campaigns first](super::successor) while all nodes run. When a node returns, each other
-//! one notes the groups that it leads and whose home that node is. It hands them over once, so a later transfer by the operator stays.
+//! A leader does that when the home returns, when the placement changes, and when it has won an election. It does not after another
+//! transfer, so a transfer by the operator stays.
 
 use super::Io;
-use super::directory::DIRECTORY;
 use super::driver::Driver;
 use crate::service::Service;
-use quorate::id::{GroupId, Incarnation, NodeId, Slot};
+use quorate::id::{GroupId, NodeId};
 use quorate::node::Input;
 use quorate::replica;
 use quorate::time::{Instant, Span};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 /// How long a node must have run before it gets leaders. One that crashes again and again would otherwise stop their groups each time.
-const STEADY: Span = Span::secs(5);
-/// How many groups a node hands to another one at once, and the pause before the next ones.
+pub(super) const STEADY: Span = Span::secs(5);
+/// How many groups a node hands over at once, and the pause before the next ones.
 const AT_ONCE: usize = 32;
 const PAUSE: Span = Span::millis(50);
+/// The pause after a home could not take its group.
+const AGAIN: Span = Span::secs(1);
 
-/// What a node owes to those that have returned.
+/// What a node owes to the others.
 #[derive(Default, Debug)]
 pub(super) struct Spreading {
-    /// The last start of each other node that was heard.
-    starts: BTreeMap<NodeId, Incarnation>,
-    /// When to hand over the next groups, and all that are left.
-    owed: BTreeMap<NodeId, (Instant, VecDeque<GroupId>)>,
+    /// From when on each other node may get leaders.
+    steady: BTreeMap<NodeId, Instant>,
+    /// When to hand over each group, and the next of these times.
+    owed: BTreeMap<GroupId, Instant>,
+    next_at: Option<Instant>,
 }
 
 impl Spreading {
-    pub(super) fn deadline(&self) -> Option<Instant> {
-        self.owed.values().map(|it| it.0).min()
+    pub(super) const fn deadline(&self) -> Option<Instant> {
+        self.next_at
     }
 }
 
@@ -40,55 +42,58 @@ impl<S: Service> Driver<S> {
         self.runs(node) && !self.has_wrong_clock(node)
     }
 
-    /// A message of this start of another node has arrived.
-    pub(super) fn hear_start(&mut self, node: NodeId, start: Incarnation) {
-        if self.spreading.starts.insert(node, start) != Some(start) {
-            self.has_returned(node);
-        }
-    }
-
     /// A node has started, answers again, or has a right clock again.
     pub(super) fn has_returned(&mut self, node: NodeId) {
-        let nodes = &self.settings.nodes;
-        let home =
-            |group: GroupId| nodes.get(group.number().checked_rem(nodes.len() as u64)? as usize);
-        let is_owed = |group: &GroupId| {
-            *group != DIRECTORY
-                && home(*group).is_some_and(|it| it.node == node)
-                && self.node.group(*group).is_some_and(|it| it.raft().leads())
-        };
-        let groups = VecDeque::from_iter(self.node.groups().filter(is_owed));
-        self.spreading.owed.insert(node, (self.now.mono.after(STEADY), groups));
+        self.spreading.steady.retain(|node, _| self.frames.contains_key(node));
+        self.spreading.steady.insert(node, self.now.mono.after(STEADY));
+        let groups = Vec::from_iter(self.node.groups().filter(|it| self.home(*it) == Some(node)));
+        groups.into_iter().for_each(|it| self.owe(it, STEADY));
+    }
+
+    /// If this node leads a group that has another home, it hands it over after this time.
+    pub(super) fn owe(&mut self, group: GroupId, delay: Span) {
+        let leads = self.node.group(group).is_some_and(|it| it.raft().leads());
+        if leads && self.home(group).is_some_and(|it| it != self.view.me) {
+            let at = self.now.mono.after(delay);
+            self.spreading.owed.insert(group, at);
+            self.spreading.next_at = Some(self.spreading.next_at.map_or(at, |it| it.min(at)));
+        }
     }
 
     /// Hands over the groups that are due.
     pub(super) fn spread(&mut self, io: &mut impl Io) {
         let now = self.now.mono;
-        if self.spreading.deadline().is_none_or(|at| at > now) {
+        if self.spreading.next_at.is_none_or(|at| at > now) {
             return;
         }
-        for (node, (mut at, mut groups)) in std::mem::take(&mut self.spreading.owed) {
-            if at <= now {
-                let slot = self.settings.slots().find(|it| it.1 == node && self.may_lead(node));
-                let Some((slot, _)) = slot else { continue };
-                at = now.after(PAUSE);
-                let next = Vec::from_iter(groups.drain(..groups.len().min(AT_ONCE)));
-                groups.extend(next.into_iter().filter(|it| !self.hand_home(*it, slot, io)));
-            }
-            if !groups.is_empty() {
-                self.spreading.owed.insert(node, (at, groups));
+        let mut left = AT_ONCE;
+        for group in Vec::from_iter(self.spreading.owed.iter().filter(|it| *it.1 <= now).map(|it| *it.0)) {
+            if left > 0 {
+                self.spreading.owed.remove(&group);
+                left -= usize::from(self.hand_home(group, io));
             }
         }
+        self.spreading.next_at = self.spreading.owed.values().min().map(|at| now.after(PAUSE).max(*at));
     }
 
-    /// Begins a transfer, if this node still leads. Returns `false` if it must wait until the other node votes in the group.
-    fn hand_home(&mut self, group: GroupId, home: Slot, io: &mut impl Io) -> bool {
+    /// Returns whether a transfer has begun. A transfer stops the group's commands, so it waits until the home can take over at once.
+    fn hand_home(&mut self, group: GroupId, io: &mut impl Io) -> bool {
         let raft = self.node.group(group).map(|it| it.raft()).filter(|it| it.leads());
-        let Some(now) = raft.map(|it| *it.configuration()) else { return true };
-        let may_begin = now.voters().contains(home) && !now.is_joint();
-        if may_begin {
-            self.step(Input::Group { group, input: replica::Input::Transfer(home) }, io);
+        let Some((raft, home)) = raft.zip(self.home(group).filter(|it| *it != self.view.me)) else { return false };
+        let (now, lag) = (raft.configuration(), self.settings.limits.batch as u64);
+        let peer = raft.peers().find(|it| self.node.node_in(group, it.0) == Some(home));
+        let slot = peer.filter(|it| now.voters().contains(it.0) && raft.commit().above(it.1.matched) <= lag);
+        let is_moving = now.is_joint() || self.placement(group).is_some_and(|it| it.0.is_moving);
+        let wait = self.spreading.steady.get(&home).map_or(Span::ZERO, |at| at.since(self.now.mono));
+        match slot.filter(|_| wait == Span::ZERO && !is_moving && self.may_lead(home)) {
+            Some((slot, _)) => {
+                self.step(Input::Group { group, input: replica::Input::Transfer(slot) }, io);
+                true
+            }
+            None => {
+                self.owe(group, if wait > Span::ZERO { wait } else { AGAIN });
+                false
+            }
         }
-        may_begin
     }
 }

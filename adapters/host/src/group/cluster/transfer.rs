@@ -1,7 +1,7 @@
 //! A [transfer](crate::wire::transfer) of the leadership of one group.
 
 use super::Io;
-use super::clients::{Body, refusal};
+use super::clients::Body;
 use super::driver::Driver;
 use crate::service::Service;
 use crate::wire::protocol::ReplyBody;
@@ -23,12 +23,12 @@ impl<S: Service> Driver<S> {
         let Some(replica) = self.node.group(group) else {
             return ReplyBody::NotLeader { leader: None };
         };
-        let node = self.settings.place(transfer.to).map(|it| it.node);
+        let node = self.node.node_in(group, transfer.to);
         let verdict = node.and_then(|node| self.node.detector().verdict(node));
         match transfer.step(replica, node, verdict != Some(Verdict::Alive)) {
             Step::Reply(body) => body,
             Step::Redirect => {
-                refusal(Refused::NotLeader { leader: replica.raft().leader() }, &self.settings)
+                self.refusal(group, Refused::NotLeader { leader: replica.raft().leader() })
             }
             Step::Begin => {
                 // If the replica refuses, the client learns that when it asks for the outcome.

@@ -35,6 +35,8 @@ pub enum Item<C> {
     Group(GroupId, MemberMessage<C>),
     /// The number of the last durable record in the sender's log.
     Last(u64),
+    /// A message of a group whose members have changed, with the epoch of its placement. Any other one has the epoch zero.
+    InEpoch(GroupId, u64, MemberMessage<C>),
 }
 
 /// What a node sends to another one at once.
@@ -81,13 +83,16 @@ impl Frames {
 
 /// Encodes a message of a group as an [`Item`], into a buffer that is reused.
 pub(super) fn encode_message<'a, C: Serialize + 'a>(
-    group: GroupId,
+    (group, epoch): (GroupId, u64),
     message: &Outgoing<'_, impl Iterator<Item = &'a Entry<C>> + Clone>,
     item: &mut Vec<u8>,
 ) -> Result<(), Error> {
     item.clear();
     // The number of the variant, and its content.
-    frame::append(&(1_u8, group), item)?;
+    match epoch {
+        0 => frame::append(&(1_u8, group), item)?,
+        _ => frame::append(&(3_u8, group, epoch), item)?,
+    }
     frame::append(message, item)
 }
 
@@ -100,6 +105,12 @@ pub(super) fn encode_item(item: &Item<()>) -> Vec<u8> {
 /// them, and no idle group wakes.
 pub(super) fn encode_beside(chunk: Vec<u8>) -> Vec<u8> {
     encode_item(&Item::Group(NODES, MemberMessage { header: BESIDE, entries: Vec::new(), chunk }))
+}
+
+/// The same for a message that begins with a mark.
+pub(super) fn encode_marked(mark: &[u8], message: &impl Serialize) -> Vec<u8> {
+    // Cannot fail, because every field can be encoded.
+    encode_beside(postcard::to_extend(message, mark.to_vec()).unwrap_or_default())
 }
 
 /// Reads a batch, using a buffer that is reused.
@@ -168,7 +179,7 @@ pub fn read_first(stream: &mut impl Read, buffer: &mut Vec<u8>) -> Result<First,
 }
 
 /// The same, from the body of a frame for this group.
-pub(crate) fn first_in(group: GroupId, body: &[u8]) -> Result<First, Error> {
+fn first_in(group: GroupId, body: &[u8]) -> Result<First, Error> {
     if group == NODES {
         return frame::decode(body).map(First::Node);
     }

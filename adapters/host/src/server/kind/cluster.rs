@@ -8,13 +8,15 @@ use crate::group::cluster::admission::Admission;
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::driver::{self, Driver};
 use crate::group::cluster::state::{OneOf, RequestOf};
-use crate::group::cluster::wire::{Item, NODES, batch_of, first_in, request_in};
+use crate::group::cluster::wire::{Item, NODES, batch_of, request_in};
+use crate::group::cluster::known::{Life, REPLACED};
+use crate::group::cluster::view::Gone;
 use crate::logging::{Level, Line};
 use crate::observer::health::DiskProbe;
 use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
 use crate::server::disks::{Durable, Shared};
-use crate::server::handshake::cluster::Nodes;
+use crate::server::handshake::cluster::{Nodes, hello_in};
 use crate::server::io::{Bytes, ConnectionId, Lane};
 use crate::server::{Io, Output};
 use crate::service::Service;
@@ -50,7 +52,13 @@ impl cluster::Io for Effects<'_> {
 
     fn disk(&mut self, task: Task) {
         let is_checked = matches!(task, Task::AcceptCopy(_));
-        self.0.disks.shared.waiting.push(task);
+        let waiting = &mut self.0.disks.shared.waiting;
+        let earlier = waiting.iter_mut().rev().find_map(|it| if let Task::View(bytes, _) = it { Some(bytes) } else { None });
+        match (task, earlier) {
+            // A view may be stored early, so a slow disk makes its queue no longer.
+            (Task::View(bytes, removed), Some(earlier)) if removed.is_empty() => *earlier = bytes,
+            (task, _) => waiting.push(task),
+        }
         if is_checked {
             self.1.end_doubt(self.0);
         }
@@ -72,6 +80,9 @@ pub(in crate::server) struct ClusterNode<S: Service> {
     admission: Option<Admission>,
     /// When the log says for whom the node waits.
     silent_until: Option<Instant>,
+    life: Life,
+    /// The revision of the view that the links have followed.
+    revision: u64,
     events: Vec<driver::Event<S>>,
     turn_at: Instant,
     /// Whether the node has heard more of the others' logs than it has written down, and when it may do that.
@@ -81,16 +92,13 @@ pub(in crate::server) struct ClusterNode<S: Service> {
 }
 
 impl<S: Service> ClusterNode<S> {
-    pub(in crate::server) const fn new(
-        now: Instant,
-        driver: Driver<S>,
-        nodes: Nodes,
-        admission: Admission,
-    ) -> Self {
+    pub(in crate::server) fn new(now: Instant, driver: Driver<S>, nodes: Nodes, life: Life) -> Self {
         Self {
+            admission: Some(Admission::new(&nodes.known, driver.view.others().into_iter())),
+            revision: driver.view.revision,
+            life,
             driver,
             nodes,
-            admission: Some(admission),
             silent_until: Some(now.after(SILENT)),
             events: Vec::new(),
             turn_at: Instant::ORIGIN,
@@ -111,7 +119,7 @@ impl<S: Service> ClusterNode<S> {
             Peer::Node(..) if group != NODES => return Err(frame::Error::Group { theirs: group }),
             // It connects again, and learns of its replacement from the refusal.
             Peer::Node(from, life) if !self.driver.is_present(from, life.start()) => {
-                return Err(frame::Error::Forbidden(format!("node {from} was replaced")));
+                return Err(frame::Error::Forbidden(format!("node {from} was replaced, or has left")));
             }
             Peer::Node(from, life) => {
                 let batch = batch_of::<S>(body)?;
@@ -140,7 +148,8 @@ impl<S: Service> ClusterNode<S> {
                     None => self.request(io, id, group, request),
                 }
             }
-            _ => self.nodes.admit(io, id, first_in(group, body)?)?,
+            _ if group == NODES => self.nodes.admit(io, &mut self.driver.view, id, hello_in(body)?)?,
+            _ => self.nodes.welcome(io, id, group, &frame::decode(body)?)?,
         }
         Ok(())
     }
@@ -162,21 +171,43 @@ impl<S: Service> ClusterNode<S> {
         }
     }
 
+    /// Stores the view, and lets the links follow it.
+    fn follow_view(&mut self, io: &mut Io) {
+        self.driver.follow_view(&mut Effects(io, &mut self.nodes));
+        let view = &mut self.driver.view;
+        if std::mem::replace(&mut self.revision, view.revision) != view.revision && self.nodes.end.is_none() {
+            self.nodes.follow(io, view);
+            self.admission.iter_mut().for_each(|it| it.follow(&self.nodes.known, view.others()));
+        }
+    }
+
+    /// Whether the node goes on.
+    fn goes_on(&mut self) -> Result<bool, Stopped> {
+        match (self.nodes.end.take(), self.driver.view.gone) {
+            (Some(why), _) => Err(why),
+            (_, Some(Gone::Replaced)) => Err(Stopped::for_good(REPLACED)),
+            (_, gone) => Ok(gone.is_none() && !self.must_stop),
+        }
+    }
+
     /// Lets the node take part once the others have accepted it.
     fn admit(&mut self, io: &mut Io) {
-        let accepted = self.nodes.accepted_by.drain(..);
-        let Some(admission) = &mut self.admission else { return };
-        accepted.for_each(|it| admission.accepted_by(it));
-        if admission.is_over(io.now.mono) {
+        let Some(admission) = &mut self.admission else { return self.nodes.accepted_by.clear() };
+        self.nodes.accepted_by.iter().for_each(|it| admission.accepted_by(*it));
+        let is_joining = self.driver.view.nodes().is_empty();
+        if !is_joining && admission.is_over(io.now.mono) {
             (self.admission, self.nodes.known.takes_part) = (None, true);
             self.nodes.save(io);
         } else if self.silent_until.take_if(|at| *at <= io.now.mono).is_some() {
-            let nodes = self.nodes.trial_needs(io).unwrap_or_else(|| admission.needs().collect());
+            let nodes = self.nodes.trial_needs(io, &self.driver.view).unwrap_or_else(|| admission.needs().collect());
             let nodes = Vec::from_iter(nodes.iter().map(ToString::to_string)).join(", ");
             let line = match self.nodes.known.copy.as_ref().map(|it| it.display()) {
                 Some(it) => {
                     format!("{it} is a copy and needs all nodes; waits for {nodes}; {IF_NEWEST}")
                 }
+                None if is_joining => "the node waits until a cluster has admitted it; check that the nodes of --join run, and that most \
+                    nodes of their cluster do".to_owned(),
+                None if nodes.is_empty() => return,
                 None => format!("the first start needs all nodes; waits for {nodes}"),
             };
             io.outputs.push(Output::Log(Line::new(Level::Warn, line).by(self.driver.me())));
@@ -192,7 +223,7 @@ impl<S: Service> Node for ClusterNode<S> {
                 read.err().into_iter().for_each(|error| io.fail(id, &error));
             }
             Event::Durable(Durable::Shared(Ok(Shared { done, last, stale, known }))) => {
-                self.nodes.finish(io, known);
+                self.nodes.finish(io, &mut self.driver.view, known);
                 if self.admission.is_none() {
                     self.events.push(driver::Event::Disk(done, last));
                     self.events.extend((!stale.is_empty()).then_some(driver::Event::Stale(stale)));
@@ -210,18 +241,26 @@ impl<S: Service> Node for ClusterNode<S> {
 
     fn settle(&mut self, io: &mut Io) -> Result<bool, Stopped> {
         let now = io.now.mono;
-        self.nodes.end.take().map_or(Ok(()), Err)?;
-        self.nodes.finish(io, 0);
+        self.follow_view(io);
+        if !self.goes_on()? {
+            return Ok(false);
+        }
+        self.nodes.finish(io, &mut self.driver.view, 0);
         self.admit(io);
-        if self.admission.is_some() || self.must_stop {
-            return Ok(!self.must_stop);
+        if self.admission.is_some() {
+            return Ok(true);
         }
         if self.turn_at == Instant::ORIGIN
             || self.events.len() >= EVENTS
             || self.deadline().is_some_and(|at| at <= now)
         {
             self.turn_at = now.after(PACE);
+            if self.driver.view.membership().is_none() {
+                self.driver.planner.lives.clone_from(&self.nodes.known.nodes);
+                self.driver.planner.lives.insert(self.driver.me(), self.life);
+            }
             self.driver.turn(io.now, self.events.drain(..), &mut Effects(io, &mut self.nodes));
+            self.follow_view(io);
             if self.driver.probe.as_mut().is_some_and(DiskProbe::is_wanted) {
                 io.disks.probe.waiting.push(());
             }
@@ -230,11 +269,12 @@ impl<S: Service> Node for ClusterNode<S> {
                 self.nodes.save(io);
             }
         }
-        self.nodes.end.take().map_or(Ok(!self.driver.has_handed_over(now)), Err)
+        Ok(self.goes_on()? && !self.driver.has_handed_over(now))
     }
 
     fn deadline(&self) -> Option<Instant> {
         match &self.admission {
+            Some(_) if self.driver.view.nodes().is_empty() => self.silent_until,
             Some(it) => it.deadline().filter(|_| it.needs().next().is_none()).or(self.silent_until),
             None if self.events.is_empty() => self.driver.deadline().map(|at| at.max(self.turn_at)),
             None => Some(self.turn_at),
@@ -242,11 +282,11 @@ impl<S: Service> Node for ClusterNode<S> {
     }
 
     fn greet(&mut self, io: &mut Io, attempt: Attempt, greeting: Greeting<'_>) -> Verdict {
-        self.nodes.greet(io, attempt, greeting)
+        self.nodes.greet(io, &mut self.driver.view, attempt, greeting)
     }
 
     fn miss(&mut self, io: &mut Io, link: LinkId, why: Miss) {
-        self.nodes.miss(io, link, why);
+        self.nodes.miss(io, &mut self.driver.view, link, why);
     }
 
     fn raft(&self) -> Option<&Raft> {

@@ -8,10 +8,10 @@ use quorate_host::group::cluster::HAS_MOVED;
 use quorate_host::group::cluster::directory::{self, Command, DIRECTORY};
 use quorate_host::wire::diagnostics::{FIGURES, named_in, request_under};
 use quorate_host::wire::frame::{self, Kind};
-use quorate_host::wire::protocol::{Reply, ReplyBody};
+use quorate_host::wire::protocol::{Ask, Member, Reply, ReplyBody, Request};
 
 impl World {
-    fn live(&self) -> Vec<u8> {
+    pub(crate) fn live(&self) -> Vec<u8> {
         self.nodes.iter().filter(|it| it.1.stopped.is_none()).map(|it| *it.0).collect()
     }
 
@@ -89,6 +89,27 @@ impl World {
         end.put(&request_under(number, DIRECTORY).unwrap());
         self.pass(2);
         named_in(end.take::<Reply<(), ()>>(Kind::Reply, DIRECTORY).body)
+    }
+
+    /// What a node answers to a request about a group. `None` if it does not at once.
+    pub(crate) fn admin(&mut self, id: u8, group: u64, ask: Ask<(), ()>) -> Option<ReplyBody<(), ()>> {
+        let (end, group) = (self.client(7_000 + u16::from(id)), GroupId::new(group));
+        end.send(Kind::Request, group, &Request { number: 1, ask });
+        self.pass(2);
+        Some(frame::value_of::<Reply<(), ()>>(&end.frame()?, Kind::Reply, group).unwrap().body)
+    }
+
+    /// The members of a group, as a node knows them that leads it.
+    pub(crate) fn members_in(&mut self, group: u64) -> Option<Vec<Member>> {
+        self.live().into_iter().find_map(|id| match self.admin(id, group, Ask::Members)? {
+            ReplyBody::Members(all) if all.iter().any(|it| it.node == u64::from(id) && it.role == "leader") => Some(all),
+            _ => None,
+        })
+    }
+
+    /// Tells the leader of the directory that a node must leave.
+    pub(crate) fn dismiss(&mut self, id: u8) -> Option<ReplyBody<(), ()>> {
+        self.admin(self.leader(), 0, Ask::Leave { node: NodeId::new(id.into()) })
     }
 
     /// One of the figures of a node.

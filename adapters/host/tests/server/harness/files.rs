@@ -16,8 +16,44 @@ use std::sync::LazyLock;
 pub(crate) enum Of {
     Raft(u8),
     Cluster(u8),
+    /// A cluster whose groups have three replicas. A node with a higher number than the founders joins.
+    Placed(Placed),
     Council,
     Hybrid,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Placed {
+    pub(crate) founders: u8,
+    /// Node N is in the zone N modulo this. Zero: the files name no zones.
+    pub(crate) zones: u8,
+    pub(crate) evict_after_ms: Option<u64>,
+    /// The nodes through which the others join, as bits. None: the founders.
+    pub(crate) seeds: u64,
+    /// Added to the port of this node, which other files do not know.
+    pub(crate) moved_by: u16,
+}
+
+impl Placed {
+    pub(crate) const fn of(founders: u8) -> Self {
+        Self { founders, zones: 0, evict_after_ms: None, seeds: 0, moved_by: 0 }
+    }
+
+    pub(crate) fn config(self, id: u8) -> cluster::Config {
+        let address = |it: u8| format!("127.0.0.1:{}", 7_000 + u16::from(it) + if it == id { self.moved_by } else { 0 });
+        let member = |id| format!("[[member]]\nid = {id}\naddress = '{}'\n", address(id));
+        let members: String = (1..=self.founders).filter(|_| id <= self.founders).map(member).collect();
+        let zone = id.checked_rem(self.zones).map_or(String::new(), |it| format!("zone = 'rack {it}'"));
+        let evicts = self.evict_after_ms.map_or(String::new(), |it| format!("evict_after_ms = {it}"));
+        let file = format!(
+            "[node]\nid = {id}\nlisten = '{}'\ndata = 'data'\n{zone}\n[groups]\n[consensus_group]\nreplication_factor = 3\n{evicts}\n{members}",
+            address(id)
+        );
+        let mut config = cluster::Config::parse("node.toml", &file, Path::new("/memory")).unwrap().unwrap();
+        let is_seed = |it: &u8| if self.seeds == 0 { *it <= self.founders && id > self.founders } else { self.seeds >> it & 1 == 1 };
+        config.join = (1..64).filter(|it| *it != id).filter(is_seed).map(address).collect();
+        config
+    }
 }
 
 /// The clients with keys. From the second one on they have the key [`SHARED`].
@@ -100,6 +136,7 @@ pub(crate) fn open(
         Of::Cluster(members) => {
             Builder::cluster(cluster_config(id, members), lease::table).open_on(computer, now)
         }
+        Of::Placed(it) => Builder::cluster(it.config(id), lease::table).open_on(computer, now),
         Of::Council => {
             Builder::council(council_config(id), settings, lease::table()).open_on(computer, now)
         }

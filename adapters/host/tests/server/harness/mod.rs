@@ -7,7 +7,7 @@ pub(crate) mod peers;
 pub(crate) mod pipe;
 
 pub(crate) use computer::Computer;
-pub(crate) use files::Of;
+pub(crate) use files::{Of, Placed};
 pub(crate) use pipe::End;
 
 use quorate::id::GroupId;
@@ -145,7 +145,10 @@ impl World {
 
     /// A group whose nodes have run for long enough to have a leader.
     pub(crate) fn running(kind: Of) -> Self {
-        let count = if let Of::Raft(count) | Of::Cluster(count) = kind { count } else { 4 };
+        let count = match kind {
+            Of::Raft(count) | Of::Cluster(count) | Of::Placed(Placed { founders: count, .. }) => count,
+            Of::Council | Of::Hybrid => 4,
+        };
         let mut it = Self::of(kind, 1..=count, Elsewhere::Refuses);
         it.pass(3_000);
         it
@@ -211,13 +214,18 @@ impl World {
         }
     }
 
+    /// How many bytes have moved through the connections that are open.
+    pub(crate) fn traffic(&self) -> usize {
+        self.nodes.values().flat_map(|it| it.streams.values()).map(|it| it.1.moved).sum()
+    }
+
     pub(crate) fn stop(&mut self, id: u8) {
         self[id].inputs.push(Input::stop());
         self.settle();
     }
 
     pub(crate) fn leader(&self) -> u8 {
-        let leads = |it: &Node| it.stopped.is_none() && it.server.raft().unwrap().leads();
+        let leads = |it: &Node| it.stopped.is_none() && it.server.raft().is_some_and(|it| it.leads());
         *self.nodes.iter().find(|it| leads(it.1)).expect("there is a leader").0
     }
 

@@ -103,6 +103,7 @@ pub(super) fn open(
     match kind {
         Of::Raft(count) => Builder::raft(raft_config(&raft_file(id, count)), settings, state),
         Of::Hybrid => Builder::hybrid(hybrid_config(id), settings, state),
+        Of::Placed(_) => unreachable!("no test has this kind"),
         Of::Council => Builder::council(council_config(id), settings, state),
         Of::Cluster(count) => {
             let mut config = cluster_config(id, count);

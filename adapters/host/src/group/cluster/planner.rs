@@ -1,0 +1,213 @@
+//! What the leader of the directory does: it makes the first map, evicts silent nodes, and submits the wishes of the nodes and the
+//! next steps of the [plan](quorate::membership::placement).
+
+use super::Io;
+use super::directory::{Command, DIRECTORY, Directory};
+use super::driver::Driver;
+use super::known::Life;
+use super::map::change::Change;
+use super::map::membership::{Description, Membership, Record};
+use super::map::placement::{Course, Placement};
+use super::map::{Map, RULES, parts};
+use super::state::OneOf;
+use crate::logging::{Level, Line};
+use crate::service::Service;
+use quorate::StateMachine as _;
+use quorate::id::{ClientId, GroupId, Index, Members, NodeId, Slot};
+use quorate::membership::placement::{self, Source, Step, plan};
+use quorate::node::Input;
+use quorate::replica::{self, Request};
+use quorate::time::{Instant, Span};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most members of the directory.
+const DIRECTORY_MEMBERS: u8 = 7;
+/// The most replicas that a node receives at a time.
+const AT_ONCE: u32 = 16;
+/// The shortest time between two changes of the map, and the longest between two looks at the nodes.
+const PAUSE: Span = Span::millis(20);
+const LOOK: Span = Span::millis(250);
+/// For how many election timeouts a node must be silent before the plan takes that into account.
+const PATIENCE: u64 = 5;
+
+#[derive(Default, Debug)]
+pub(crate) struct Planner {
+    /// The lives of all nodes, for the first map. Only a server knows them.
+    pub(crate) lives: BTreeMap<NodeId, Life>,
+    silent_since: BTreeMap<NodeId, Instant>,
+    /// What the last plan without a step was made from: the version of the map, the number of groups, and the silent nodes.
+    settled: Option<(u64, usize, BTreeSet<NodeId>)>,
+    /// The last entry and the last sequence number that this node has submitted.
+    submitted: Index,
+    sequence: u64,
+    /// The last such entry that dismisses a node.
+    pub(super) dismissal: Index,
+    next_at: Instant,
+    look_at: Option<Instant>,
+}
+
+impl Planner {
+    pub(super) const fn deadline(&self) -> Option<Instant> {
+        self.look_at
+    }
+}
+
+impl<S: Service> Driver<S> {
+    pub(super) fn plan(&mut self, io: &mut impl Io) {
+        let now = self.now.mono;
+        let has_rules = self.directory().and_then(Directory::rules_number).is_some_and(|it| it.number() >= RULES);
+        let Some(replica) = self.node.group(DIRECTORY).filter(|_| has_rules && self.takes_commands(DIRECTORY)) else {
+            self.planner.silent_since.clear();
+            (self.planner.submitted, self.planner.dismissal) = (Index::ZERO, Index::ZERO);
+            return self.planner.look_at = None;
+        };
+        if now < self.planner.next_at || replica.applied().entry.index < self.planner.submitted {
+            return self.planner.look_at = Some(now.after(PAUSE));
+        }
+        self.planner.look_at = Some(now.after(LOOK));
+        self.planner.next_at = now.after(PAUSE);
+        let mut changes = std::mem::take(&mut self.view.wishes);
+        if self.directory().and_then(Directory::map).is_none() {
+            return self.submit(Vec::from_iter(self.first_map()), io);
+        }
+        let silent = self.silent_nodes();
+        changes.extend(self.eviction(&silent, io));
+        let Some((directory, map)) = self.directory().and_then(|it| Some((it, it.map()?))) else { return };
+        let basis = Some((map.version, directory.count(), silent.clone()));
+        if self.planner.settled != basis {
+            let steps = next_steps(directory, map, &silent);
+            self.planner.settled = basis.filter(|_| steps.is_empty());
+            changes.extend(steps);
+        }
+        self.submit(changes, io);
+    }
+
+    /// `None` until this node has met the present incarnation of each node.
+    fn first_map(&self) -> Option<Change> {
+        let record = |(slot, node): (Slot, NodeId)| {
+            let incarnation = Some(self.planner.lives.get(&node).filter(|it| it.slot == slot)?.incarnation);
+            let description = Description { address: self.view.address(node), ..Description::default() };
+            Some((node, Record { incarnation, slot, since: 0, description, is_described: false, has_moved: false, leaves: false }))
+        };
+        let mut nodes: BTreeMap<_, _> = self.settings.slots().map(record).collect::<Option<_>>()?;
+        nodes.entry(self.view.me).and_modify(|it| (it.description, it.is_described) = (self.view.description(), true));
+        let membership = Membership {
+            identity: self.settings.seed,
+            version: 0,
+            replication_factor: self.settings.replication_factor.unwrap_or(nodes.len() as u8),
+            election_timeout_ms: self.settings.election_timeout.as_millis(),
+            nodes,
+        };
+        Some(Change::Begin { membership, replacements: self.settings.replaced.len() as u32 })
+    }
+
+    /// The nodes that have not answered for a while.
+    fn silent_nodes(&mut self) -> BTreeSet<NodeId> {
+        let (now, patience) = (self.now.mono, self.settings.election_timeout.times(PATIENCE));
+        let since = |node| (node, self.planner.silent_since.get(&node).copied().unwrap_or(now));
+        let all = self.view.membership().into_iter().flat_map(|it| it.nodes.keys().copied());
+        self.planner.silent_since = all.filter(|it| !self.runs(*it)).map(since).collect();
+        self.planner.silent_since.iter().filter(|it| now.since(*it.1) >= patience).map(|it| *it.0).collect()
+    }
+
+    /// Dismisses a node that has been silent for too long, if enough others answer to take its replicas.
+    fn eviction(&self, silent: &BTreeSet<NodeId>, io: &mut impl Io) -> Option<Change> {
+        let (longest, nodes) = (self.settings.evict_after?, self.view.membership()?);
+        let (node, record) = nodes.nodes.iter().find(|(node, it)| {
+            let is_overdue = self.planner.silent_since.get(node).is_some_and(|at| self.now.mono.since(*at) >= longest);
+            is_overdue && !it.leaves && nodes.can_spare(**node, |other| !silent.contains(&other) && self.runs(other))
+        })?;
+        let line = format!("node {node} is evicted, because it has been silent for {} ms", longest.as_millis());
+        io.log(&Line::new(Level::Warn, line).by(self.view.me));
+        Some(Change::Dismiss(*node, record.slot))
+    }
+
+    /// Submits as many of the changes as fit one batch. The others are made again.
+    fn submit(&mut self, mut changes: Vec<Change>, io: &mut impl Io) {
+        // The length of the list takes two bytes.
+        let mut size = 2;
+        let fits = |it: &&Change| {
+            size += postcard::to_stdvec(it).map_or(0, |it| it.len());
+            size <= parts::most_bytes(self.settings.limits.batch)
+        };
+        changes.truncate(changes.iter().take_while(fits).count());
+        if changes.is_empty() {
+            return;
+        }
+        // Sessions with the highest numbers belong to critical commands.
+        let client = ClientId::new(self.settings.seed >> 2);
+        let mut requests = vec![Request::Open { client }];
+        for part in parts::split(&postcard::to_stdvec(&changes).unwrap_or_default()) {
+            self.planner.sequence += 1;
+            let command = OneOf::Directory(Command::Part(part));
+            requests.push(Request::Command { client, sequence: self.planner.sequence, command });
+        }
+        self.step(Input::Group { group: DIRECTORY, input: replica::Input::Submit { requests: &requests } }, io);
+        self.planner.submitted = self.node.group(DIRECTORY).map_or(Index::ZERO, |it| it.raft().log().last().index);
+        self.planner.look_at = Some(self.planner.next_at);
+        if changes.iter().any(|it| matches!(it, Change::Dismiss(..))) {
+            self.planner.dismissal = self.planner.submitted;
+        }
+    }
+}
+
+/// The next steps of the plan, as changes of the map.
+fn next_steps(directory: &Directory, map: &Map, silent: &BTreeSet<NodeId>) -> Vec<Change> {
+    let (all, ids) = (&map.membership.nodes, Vec::from_iter(map.membership.nodes.keys().copied()));
+    let node = |(own, (id, record)): (u8, (&NodeId, &Record))| {
+        let zone = &record.description.zone;
+        // A node without a zone is in one of its own.
+        let first = all.values().position(|it| !zone.is_empty() && it.description.zone == *zone);
+        let mut it = placement::Node::in_zone(first.map_or(own, |it| it as u8));
+        (it.answers, it.has_disk, it.leaves) = (!silent.contains(id), record.incarnation.is_some(), record.leaves);
+        it
+    };
+    let nodes = Vec::from_iter((0..).zip(all).map(node));
+    let numbers = Vec::from_iter([DIRECTORY].into_iter().chain(directory.groups()));
+    let mut groups = Vec::from_iter(numbers.iter().map(|it| summary(*it, map, &ids)));
+    let (mut changes, id) = (Vec::new(), |place: Slot| ids.get(place.position()).copied());
+    plan(&nodes, &mut groups, AT_ONCE, |place, step| {
+        let Some(&group) = numbers.get(place) else { return };
+        changes.extend(match (step, map.groups.get(&group)) {
+            (Step::Found(nodes), None) => Some(Change::Found(group, nodes.iter().filter_map(id).collect())),
+            (Step::Home(node), _) => id(node).map(|it| Change::Home(group, it)),
+            (Step::Move { from, to }, Some(it)) => shift(group, it, &map.membership, (from, to), id),
+            _ => None,
+        });
+    });
+    changes
+}
+
+/// What the plan must know of a group. `ids` are the nodes, in order.
+fn summary(group: GroupId, map: &Map, ids: &[NodeId]) -> placement::Group {
+    let wanted = if group == DIRECTORY { DIRECTORY_MEMBERS } else { map.membership.replication_factor };
+    let mut it = placement::Group::wanting(wanted);
+    it.counts = group != DIRECTORY;
+    let Some(placed) = map.groups.get(&group) else { return it };
+    let place = |node| ids.binary_search(&node).ok().map(|at| Slot::new(at as u8));
+    let those = |course| -> Members {
+        placed.existing(&map.membership).filter(|it| it.course == course).filter_map(|it| place(it.node)).collect()
+    };
+    (it.joining, it.leaving) = (those(Course::Joins), those(Course::Leaves));
+    (it.nodes, it.home, it.is_moving) = (those(Course::Stays).and(it.joining), place(placed.home), placed.is_moving);
+    it.lost = (placed.members.iter().filter(|it| it.course != Course::Leaves).count() - it.nodes.len()) as u8;
+    it
+}
+
+/// `None` if the group has no slot left for the move.
+fn shift(
+    group: GroupId,
+    placed: &Placement,
+    nodes: &Membership,
+    (from, to): (Source, Option<Slot>),
+    id: impl Fn(Slot) -> Option<NodeId>,
+) -> Option<Change> {
+    let from = match from {
+        Source::Node(node) => Some(placed.on(id(node)?, nodes)?.slot),
+        Source::Lost => Some(placed.members.iter().find(|it| it.course != Course::Leaves && !it.exists(nodes))?.slot),
+        _ => None,
+    };
+    let to = to.and_then(id);
+    let has_slot = to.is_none_or(|it| placed.on(it, nodes).is_some() || placed.free_slot().is_some());
+    has_slot.then_some(Change::Move { group, epoch: placed.epoch, from, to })
+}

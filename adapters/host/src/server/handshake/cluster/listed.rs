@@ -1,0 +1,157 @@
+//! The handshake in a cluster that has a [map](crate::group::cluster::map). The membership says which data folder each node has, so
+//! a node that joins or succeeds another one needs only a majority of the directory.
+//!
+//! | the other node | this node |
+//! |---|---|
+//! | has another identity, or a mark for this node that it never had | logs that the other one is foreign, and believes nothing of it |
+//! | has a newer membership that lists this node | takes that membership |
+//! | has a newer one that does not | ends when most other nodes have one, or when it knows that it is leaving |
+//! | has an empty data folder, and applies | asks the directory to admit it |
+
+use super::frames::{Card, Claim, FOLLOWS, Listing, Said};
+use super::Nodes;
+use crate::group::Stopped;
+use crate::group::cluster::HAS_MOVED;
+use crate::group::cluster::known::{Answer, FORMAT, Hello, Refusal};
+use crate::group::cluster::map::change::{Application, Change};
+use crate::group::cluster::map::membership::{MOST, Membership};
+use crate::group::cluster::view::View;
+use crate::group::cluster::wire::NODES;
+use crate::server::Io;
+use crate::server::dialer::Failure;
+use crate::server::io::ConnectionId;
+use crate::wire::frame::{self, Kind};
+use quorate::id::{Incarnation, NodeId};
+
+const FOREIGN: &str = "it belongs to another cluster; stop it, or correct the address in the configuration file";
+const FORKED: &str = "it knows a copy of this node's data folder, so it belongs to a copy of this cluster, or this folder is an older \
+    copy; stop that node, or put the newest folder back";
+const DISMISSED: &str = "it says that this node has left or was replaced; this node waits until most other nodes say so, because that \
+    one may belong to another cluster";
+
+impl Nodes {
+    /// What this node adds to its hello to another one.
+    pub(super) fn card(&self, view: &View, to: NodeId) -> Option<Card> {
+        let claim = match view.membership() {
+            Some(it) => {
+                let mark = it.nodes.get(&to).map_or(0, |it| it.description.mark);
+                Claim::Member { identity: it.identity, version: it.version, mark }
+            }
+            None if self.known.takes_part => return None,
+            None if self.joins => Claim::Applicant { joins: true },
+            // One other node may be a foreign one, so a founder gives up its own cluster only for most of them.
+            None => {
+                let said = self.identities.get(&to)?;
+                let count = self.identities.values().filter(|it| *it == said).count();
+                (count > view.others().len() / 2).then_some(Claim::Applicant { joins: false })?
+            }
+        };
+        Some(Card { claim, description: view.description() })
+    }
+
+    /// Sends the answer to a hello, with the membership if this node has one.
+    pub(super) fn answer(&self, io: &mut Io, view: &View, id: ConnectionId, answer: Answer) {
+        let Some(membership) = view.membership().cloned() else { return io.answer(id, NODES, &answer) };
+        let own = (self.me, (self.life.start(), view.description().address));
+        let moved = view.moved().map(|(node, said)| (node, said.clone())).chain([own]).collect();
+        let said = Said::Listed(Box::new(Listing { from: self.me, answer, membership, moved }));
+        io.answer(id, NODES, &Answer::Refused(Refusal::Format(FOLLOWS)));
+        frame::encode(Kind::Reply, NODES, &said).into_iter().for_each(|it| io.reply(id, it));
+    }
+
+    /// Checks a hello, if either node has a membership or this one has none of its own to found.
+    pub(super) fn check_listed(&mut self, io: &mut Io, view: &mut View, hello: &Hello, card: Option<Card>) -> Result<(), Refusal> {
+        let unlisted = Refusal::Lost(self.life.incarnation);
+        let (claim, description) = card.map(|it| (it.claim, it.description)).unzip();
+        let description = description.unwrap_or_default();
+        if hello.format != FORMAT {
+            return Err(Refusal::Format(FORMAT));
+        }
+        if hello.to != self.me && hello.to != NodeId::ZERO {
+            return Err(Refusal::OtherNode(self.me));
+        }
+        let Some(own) = view.membership() else {
+            if self.known.takes_part && matches!(claim, Some(Claim::Member { .. })) {
+                self.search(io, view.addresses(hello.from));
+            }
+            return Err(unlisted);
+        };
+        let is_listed = own.lists(hello.from, hello.life.incarnation).is_some_and(|it| it.slot == hello.life.slot);
+        match claim {
+            Some(Claim::Member { identity, mark, .. }) if identity != own.identity || !view.has_had(mark) => return Err(unlisted),
+            Some(Claim::Member { version, .. }) if !is_listed && version > own.version => self.search(io, vec![description.address]),
+            Some(Claim::Member { .. }) if is_listed => view.hear(hello.from, (hello.life.start(), description.address)),
+            Some(Claim::Applicant { joins }) if !is_listed => {
+                let (node, incarnation, version) = (hello.from, hello.life.incarnation, own.version);
+                if objection(own, node, joins).is_none() {
+                    view.wish(Change::Admit(Application { node, incarnation, description, joins, version }));
+                }
+            }
+            _ => {}
+        }
+        if is_listed { Ok(()) } else { Err(unlisted) }
+    }
+
+    /// Takes the membership in the answer of another node, if this node may. Returns the answer if the handshake goes on.
+    pub(super) fn read_listing(&mut self, view: &mut View, listing: Listing) -> Result<Answer, Failure> {
+        let Listing { from, answer, membership: theirs, moved } = listing;
+        let refused = |why: &str| Err(Failure::Refused(why.to_owned()));
+        let sender = theirs.nodes.get(&from).and_then(|it| it.incarnation);
+        let own = theirs.lists(self.me, self.life.incarnation);
+        let is_ours = match view.membership() {
+            Some(it) => it.identity == theirs.identity,
+            None => own.is_some() || self.known.takes_part && self.known.nodes.get(&from).map(|it| it.incarnation) == sender,
+        };
+        if view.membership().is_none() && !self.known.takes_part && own.is_none() {
+            self.identities.extend(view.others().contains(&from).then_some((from, theirs.identity)));
+            return objection(&theirs, self.me, self.joins).map_or(Err(Failure::SILENT), |why| refused(&why));
+        }
+        if !is_ours {
+            return refused(FOREIGN);
+        }
+        if own.is_none() && view.membership().is_some_and(|it| it.version >= theirs.version) {
+            return Err(Failure::SILENT);
+        }
+        let Some(own) = own.filter(|it| view.has_had(it.description.mark)) else {
+            self.dismissed_by.extend(view.others().contains(&from).then_some(from));
+            let is_confirmed = self.dismissed_by.len() > view.others().len() / 2;
+            match own {
+                Some(_) if is_confirmed => self.end = Some(Stopped::for_good(Refusal::Outdated.explain(self.me))),
+                Some(_) => return refused(FORKED),
+                None if is_confirmed || view.record(self.me).is_some_and(|it| it.leaves) => view.adopt(&theirs),
+                None => return refused(DISMISSED),
+            }
+            return Err(Failure::SILENT);
+        };
+        self.dismissed_by.remove(&from);
+        if view.membership().is_none() && own.since > 0 {
+            self.end = Some(Stopped(HAS_MOVED.to_owned()));
+        }
+        view.adopt(&theirs);
+        moved.into_iter().for_each(|(node, said)| view.hear(node, said));
+        match answer {
+            // The other node has not known as much as this one does.
+            Answer::Refused(Refusal::Lost(_)) => Err(Failure::SILENT),
+            answer => Ok(answer),
+        }
+    }
+
+    /// Why the node with this data folder does not know the membership that this one has.
+    pub(super) fn unlisted(view: &View, node: NodeId, incarnation: Incarnation) -> Failure {
+        match view.record(node).and_then(|it| it.incarnation) {
+            Some(known) if known != incarnation => Failure::Refused(Refusal::Lost(known).explain(node)),
+            _ => Failure::SILENT,
+        }
+    }
+}
+
+/// Why a cluster does not admit a node with an empty data folder.
+fn objection(membership: &Membership, node: NodeId, joins: bool) -> Option<String> {
+    match membership.nodes.get(&node) {
+        Some(it) => it.incarnation.map(|it| Refusal::Lost(it).explain(node)),
+        None if !joins => Some(format!(
+            "its cluster has no node {node}; to join it, start this node with --join, or else correct the address in the configuration file"
+        )),
+        None => (membership.nodes.len() >= MOST).then(|| format!("its cluster has {MOST} nodes, and no room for more; let one leave first")),
+    }
+}
