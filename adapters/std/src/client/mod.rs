@@ -9,6 +9,7 @@ pub mod council;
 pub(crate) mod group;
 pub(crate) mod mismatch;
 mod outlet;
+mod shared;
 mod stream;
 
 use quorate::id::{GroupId, NodeId};
@@ -59,7 +60,10 @@ const LOOKS: usize = 4;
 /// ```
 pub struct Client<S: Service> {
     asking: Asking<S>,
-    connections: BTreeMap<u8, Connection>,
+    connections: BTreeMap<u8, Way>,
+    /// Set once it shares its connections.
+    shared: Option<shared::Connections>,
+    timeout: Duration,
     clock: Clock,
     identity: Option<Identity>,
 }
@@ -79,13 +83,36 @@ impl<S: Service> Client<S> {
     pub fn new(nodes: &[String], group: GroupId, timeout: Duration) -> Result<Self, Failure> {
         let asking = Asking::new(nodes, group, timeout)?;
         let (connections, clock) = (BTreeMap::new(), Clock::default());
-        Ok(Self { asking, connections, clock, identity: None })
+        Ok(Self { asking, connections, shared: None, timeout, clock, identity: None })
+    }
+
+    /// A client of another group of the same cluster, with the nodes, the timeout and the identity of this one. All clients that are
+    /// made in this way share one connection to each node, also across threads. Only two of the same group do not.
+    ///
+    /// ```
+    /// # use quorate::lease::Table;
+    /// # use quorate_std::{Client, Failure, GroupId};
+    /// fn for_shards(first: &mut Client<Table>) -> Result<Vec<Client<Table>>, Failure> {
+    ///     (2..=100).map(|shard| first.beside(GroupId::new(shard))).collect()
+    /// }
+    /// ```
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn beside<T: Service>(&mut self, group: GroupId) -> Result<Client<T>, Failure> {
+        if self.shared.is_none() {
+            self.connections.clear();
+        }
+        let nodes = Vec::from_iter(self.addresses().map(str::to_owned));
+        let other = Client::new(&nodes, group, self.timeout)?.with_identity(self.identity.clone());
+        Ok(Client { shared: Some(self.shared.get_or_insert_default().clone()), ..other })
     }
 
     /// Reaches the nodes over TLS, and shows them this identity.
     #[must_use]
     pub fn with_identity(mut self, identity: Option<Identity>) -> Self {
-        self.identity = identity;
+        // A shared connection has the role of the identity with which it was opened.
+        (self.identity, self.shared) = (identity, None);
         self
     }
 
@@ -182,14 +209,22 @@ impl<S: Service> Client<S> {
 
     fn send(&mut self, node: u8, frame: &[u8]) -> Heard<ReplyOf<S>> {
         let until = self.until();
-        let is_closed = self.connections.get_mut(&node).is_some_and(Connection::is_closed);
+        let is_closed = self.connections.get_mut(&node).is_some_and(Way::is_closed);
         if is_closed || self.asking.needs_new_connection() {
             self.connections.remove(&node);
         }
         if !self.connections.contains_key(&node) {
             let (address, group) = (self.asking.address(node), self.asking.group());
             let until = self.clock.at(self.asking.connect_by(node));
-            match Connection::open(address, group, until, self.identity.as_ref()) {
+            let identity = self.identity.as_ref();
+            let opened = match &self.shared {
+                Some(all) => {
+                    all.lane(address, group, until, identity).map(|(it, id)| (Way::Shared(it), id))
+                }
+                None => Connection::open(address, group, until, identity)
+                    .map(|(it, id)| (Way::Own(Box::new(it)), id)),
+            };
+            match opened {
                 Ok((connection, id)) => {
                     self.asking.reached(node, id);
                     self.connections.insert(node, connection);
@@ -218,7 +253,7 @@ impl<S: Service> Client<S> {
             thread::sleep(until.saturating_duration_since(Instant::now()));
             return Heard::Nothing;
         };
-        match connection.read(frame::Kind::Reply, group, until) {
+        match connection.reply(group, until) {
             Ok(reply) => reply.map_or(Heard::Nothing, Heard::Reply),
             Err(error) => self.lose(node, &error),
         }
@@ -264,15 +299,16 @@ pub(crate) fn exchange_in(
     let until = Instant::now().checked_add(timeout);
     let until = until.ok_or_else(|| Failure::Refused("the timeout is too long".to_owned()))?;
     let heard = || {
-        let (mut connection, _) =
+        let (connection, _) =
             Connection::open(address, group, until, identity).map_err(Heard::NotReached)?;
+        let mut connection = Way::Own(Box::new(connection));
         if let Some(known) = known {
             let answer = connection.identify::<(), ()>(group, until);
             answer.and_then(|it| known.admit(address, &it)).map_err(Heard::NotReached)?;
         }
         let lost = |error| Heard::Lost(Trouble::lost(&error));
         connection.write(&request.map_err(lost)?, until).map_err(lost)?;
-        let reply = connection.read(frame::Kind::Reply, group, until).map_err(lost)?;
+        let reply = connection.reply(group, until).map_err(lost)?;
         reply.map(Heard::Reply).ok_or(Heard::Nothing)
     };
     answer_to(heard().unwrap_or_else(|heard| heard), address, timeout)
@@ -319,6 +355,56 @@ pub(crate) fn inquire(
 /// Whether something accepts connections at this address.
 pub(crate) fn accepts(address: &str, until: Instant) -> bool {
     connect(address, until).is_ok()
+}
+
+/// How a client reaches a node.
+#[derive(Debug)]
+enum Way {
+    Own(Box<Connection>),
+    Shared(shared::Lane),
+}
+
+impl Way {
+    /// Asks the node for the identity of its group. Late replies to earlier attempts are dropped.
+    fn identify<R: DeserializeOwned, A: DeserializeOwned>(
+        &mut self,
+        group: GroupId,
+        until: Instant,
+    ) -> Result<ReplyBody<R, A>, Trouble> {
+        let lost = |error| Trouble::lost(&error);
+        self.write(&request_under(IDENTITY, group).map_err(lost)?, until).map_err(lost)?;
+        loop {
+            let reply = self.reply(group, until).map_err(lost)?;
+            if let Reply { number: IDENTITY, body } = reply.ok_or_else(Trouble::silence)? {
+                return Ok(body);
+            }
+        }
+    }
+
+    fn is_closed(&mut self) -> bool {
+        match self {
+            Self::Own(it) => it.is_closed(),
+            Self::Shared(it) => it.is_closed(),
+        }
+    }
+
+    fn write(&mut self, frame: &[u8], until: Instant) -> Result<(), frame::Error> {
+        match self {
+            Self::Own(it) => it.write(frame, until),
+            Self::Shared(it) => it.write(frame, until),
+        }
+    }
+
+    fn reply<T: DeserializeOwned>(
+        &mut self,
+        group: GroupId,
+        until: Instant,
+    ) -> Result<Option<T>, frame::Error> {
+        match self {
+            Self::Own(it) => it.read(frame::Kind::Reply, group, until),
+            Self::Shared(it) => it.read(until),
+        }
+    }
 }
 
 /// A connection to a node, after the handshake.
@@ -368,22 +454,6 @@ impl Connection {
         self.stream.tcp().set_nodelay(true)?;
         self.write(&frame::encode(frame::Kind::Hello, group, &Hello::Client)?, until)?;
         self.read(frame::Kind::Hello, group, until)
-    }
-
-    /// Asks the node for the identity of its group. Late replies to earlier attempts are dropped.
-    fn identify<R: DeserializeOwned, A: DeserializeOwned>(
-        &mut self,
-        group: GroupId,
-        until: Instant,
-    ) -> Result<ReplyBody<R, A>, Trouble> {
-        let lost = |error| Trouble::lost(&error);
-        self.write(&request_under(IDENTITY, group).map_err(lost)?, until).map_err(lost)?;
-        loop {
-            let reply = self.read(frame::Kind::Reply, group, until).map_err(lost)?;
-            if let Reply { number: IDENTITY, body } = reply.ok_or_else(Trouble::silence)? {
-                return Ok(body);
-            }
-        }
     }
 
     /// Whether the node has closed the connection. The outcome of a request that is sent on it would be unknown. Does not wait.
