@@ -284,6 +284,9 @@ pub(crate) enum Command {
         #[arg(long, value_name = "N", value_parser = count)]
         #[arg(conflicts_with_all = ["kills", "bft", "hybrid", "partition", "runtime"])]
         groups: Option<u32>,
+        /// Run 300 groups on nodes that join, leave, die and are cut off instead, and show how the replicas follow.
+        #[arg(long, conflicts_with_all = ["kills", "bft", "hybrid", "partition", "runtime", "groups"])]
+        cluster: bool,
         #[command(flatten)]
         runtime: RuntimeOption,
     },

@@ -4,6 +4,7 @@
 
 pub(crate) mod byzantine;
 mod clients;
+pub(crate) mod cluster;
 pub(crate) mod hybrid;
 mod ledger;
 pub(crate) mod many;

@@ -107,8 +107,12 @@ pub(crate) fn run(command: &GroupCommand) -> Verdict {
             let response = connect(nodes)?.command(Command::SetReplicationFactor(*count))?;
             drop(waiting);
             match response {
-                Response::Done { .. } => show(&format!("each group gets {count} replicas, as far as there are nodes for them")),
-                _ => Err(Failure::Refused("the cluster has not taken the number; try again later".to_owned())),
+                Response::Done { .. } => show(&format!(
+                    "each group gets {count} replicas, as far as there are nodes for them"
+                )),
+                _ => Err(Failure::Refused(
+                    "the cluster has not taken the number; try again later".to_owned(),
+                )),
             }
         }
         GroupCommand::List { nodes, json } => list(nodes, *json),

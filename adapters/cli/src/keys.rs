@@ -147,7 +147,7 @@ pub(crate) fn not_written(path: &Path, error: &dyn std::fmt::Display) -> Failure
 }
 
 /// Writes a file that only its owner can read. A process that reads it meanwhile sees the whole old or the whole new one.
-fn save(file: &Path, content: &[u8]) -> io::Result<()> {
+pub(crate) fn save(file: &Path, content: &[u8]) -> io::Result<()> {
     let temporary = file.with_extension("new");
     let _ = fs::remove_file(&temporary);
     let mut options = OpenOptions::new();

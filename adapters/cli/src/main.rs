@@ -96,6 +96,7 @@ fn main() -> ExitCode {
         Command::Top { group, every } => conclude(status::top(&group, every)),
         Command::Council(command) => council::run(command),
         Command::Evidence(command) => conclude(council::evidence::run(command)),
+        Command::Demo { cluster: true, .. } => demo::cluster::run(),
         Command::Demo { groups: Some(groups), .. } => demo::many::run(groups),
         Command::Demo { clients: Some(clients), .. } => demo::requests::run(clients),
         Command::Demo { kills, hybrid: true, .. } => demo::hybrid::run(kills),

@@ -185,7 +185,9 @@ fn on_groups(
     };
     log::info(match end {
         End::Signal => format!("node {id} has ended"),
-        End::Left => format!("node {id} has left its cluster and stops; to join again, it needs an empty data folder and --join"),
+        End::Left => format!(
+            "node {id} has left its cluster and stops; to join again, it needs an empty data folder and --join"
+        ),
     });
     Ok(())
 }

@@ -93,7 +93,8 @@ fn remarks(rows: &[Row]) -> Vec<String> {
     lines.extend(rows.iter().filter_map(degraded));
     lines.extend(rows.iter().filter_map(trouble));
     lines.extend(unused(rows));
-    let has_replica = given(rows).iter().any(|row| !row.status.as_ref().is_ok_and(|it| it.role == "none"));
+    let has_replica =
+        given(rows).iter().any(|row| !row.status.as_ref().is_ok_and(|it| it.role == "none"));
     if has_replica && leading(given(rows)) == Leading::None && leading(rows) != Leading::None {
         lines.push("none of the nodes that you gave knows a leader".to_owned());
     }

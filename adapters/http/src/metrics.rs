@@ -74,7 +74,8 @@ impl Collector for Node {
             gauge("certificate_expiry_timestamp_seconds", help, expiry.timestamp())?;
         }
         gauge("ready", "Whether /readyz answers 200", u64::from(self.is_up && self.is_ready))?;
-        if let Some(status) = &self.status {
+        // A node of a cluster may have no replica of the directory.
+        if let Some(status) = self.status.as_ref().filter(|it| it.role != "none") {
             gauge("term", "The newest term that the node knows", status.term)?;
             gauge(
                 "has_leader",
@@ -115,7 +116,7 @@ fn is_gauge(name: &str) -> bool {
     GAUGES.contains(&name) || name.starts_with("log_") || name.starts_with("council_")
 }
 
-const GAUGES: [&str; 24] = [
+const GAUGES: [&str; 29] = [
     "connections",
     "connections_limit",
     "data_bytes",
@@ -125,6 +126,11 @@ const GAUGES: [&str; 24] = [
     "groups",
     "groups_changing",
     "groups_led",
+    "groups_moving",
+    "leads_directory",
+    "nodes_leaving",
+    "replicas",
+    "replication_factor",
     "groups_without_leader",
     "has_primary",
     "is_joining",
@@ -147,7 +153,7 @@ fn help(name: &str) -> &'static str {
     HELP.iter().find(|it| it.0 == name).map_or("A figure of a later version", |it| it.1)
 }
 
-const HELP: [(&str, &str); 58] = [
+const HELP: [(&str, &str); 63] = [
     ("clock_ahead", "How far the clock of the node is ahead of the group's time"),
     ("clock_behind", "How far the clock of the node is behind the group's time"),
     ("connections", "The open connections of members and clients"),
@@ -173,7 +179,12 @@ const HELP: [(&str, &str); 58] = [
     ("groups", "The groups of the cluster, without the directory"),
     ("groups_changing", "The groups whose members this node changes as their leader"),
     ("groups_led", "The groups that the node leads, the directory included"),
-    ("groups_without_leader", "The groups for which the node knows no leader"),
+    ("groups_moving", "The groups of the cluster whose replicas are moving"),
+    ("groups_without_leader", "The groups of the node for which it knows no leader"),
+    ("leads_directory", "Whether the node leads the directory of its cluster"),
+    ("nodes_leaving", "The nodes of the cluster that are giving up their replicas"),
+    ("replicas", "The groups that the node has, without the directory"),
+    ("replication_factor", "How many nodes of the cluster should have each group"),
     ("has_primary", "Whether a view has begun for the member"),
     ("is_joining", "Whether the member has an empty log and waits for the others"),
     ("is_primary", "Whether the member is the primary"),

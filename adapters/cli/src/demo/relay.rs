@@ -96,9 +96,9 @@ impl Network for Relays {
 }
 
 /// A link to one node.
-struct Link {
+pub(super) struct Link {
     /// The address to use instead of the node's own.
-    address: SocketAddr,
+    pub(super) address: SocketAddr,
     is_cut: Arc<AtomicBool>,
     /// How long bytes wait before they are forwarded, in milliseconds.
     delay: Arc<AtomicU64>,
@@ -107,7 +107,7 @@ struct Link {
 
 impl Link {
     /// Opens a port that forwards to `target`.
-    fn open(target: SocketAddr) -> io::Result<Self> {
+    pub(super) fn open(target: SocketAddr) -> io::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let link = Self {
             address: listener.local_addr()?,
@@ -130,7 +130,7 @@ impl Link {
     }
 
     /// Cuts the link, and closes its open connections.
-    fn cut(&self) {
+    pub(super) fn cut(&self) {
         self.is_cut.store(true, Ordering::SeqCst);
         for stream in self.open.lock().unwrap_or_else(PoisonError::into_inner).drain(..) {
             let _ = stream.shutdown(Shutdown::Both);
@@ -143,7 +143,7 @@ impl Link {
     }
 
     /// Restores the link.
-    fn restore(&self) {
+    pub(super) fn restore(&self) {
         self.is_cut.store(false, Ordering::SeqCst);
     }
 }

@@ -118,12 +118,39 @@ fn watch_group(group: &Group, every: Duration, events: &SyncSender<Event>) {
         });
         committed = newest.map(|newest| (newest, now));
         let mut lines = table(&HEAD, &rows.iter().map(cells).collect::<Vec<_>>());
+        lines.extend(shares(&rows));
         lines.extend(remarks(&rows).into_iter().chain(speed));
         if events.send(Event::Lines(lines)).is_err() {
             return;
         }
         thread::sleep(every);
     }
+}
+
+/// For the directory of a cluster: what each node has of the groups, and the moves under way.
+fn shares(rows: &[Row]) -> Vec<String> {
+    let share = |row: &Row| {
+        let figure = |name: &str| row.figures.get(name).copied();
+        let leaders = figure("groups_led")?.saturating_sub(figure("leads_directory")?);
+        let all = [
+            row.status.as_ref().ok()?.node,
+            figure("replicas")?,
+            leaders,
+            figure("groups_changing")?,
+        ];
+        Some(all.map(|it| it.to_string()).to_vec())
+    };
+    let each = Vec::from_iter(rows.iter().filter_map(share));
+    if each.is_empty() {
+        return Vec::new();
+    }
+    let most = |name: &str| {
+        rows.iter().filter_map(|row| row.figures.get(name).copied()).max().unwrap_or(0)
+    };
+    let mut lines = table(&["NODE", "REPLICAS", "LEADS", "CHANGES"], &each);
+    let [groups, moving, leaving] = ["groups", "groups_moving", "nodes_leaving"].map(most);
+    lines.push(format!("groups: {groups}; moving: {moving}; nodes that leave: {leaving}"));
+    lines
 }
 
 fn cells(row: &Row) -> Vec<String> {
