@@ -82,7 +82,8 @@ fn a_node_that_joins_gets_its_share_and_nothing_else_moves() {
         let moves = settled(&apart(count), &mut groups);
         let count = usize::from(count);
         assert_eq!(moves, 960 * 3 / count, "with {count} nodes");
-        let (least, most) = range(count, |it| groups.iter().filter(|g| g.nodes.contains(it)).count());
+        let (least, most) =
+            range(count, |it| groups.iter().filter(|g| g.nodes.contains(it)).count());
         assert!(most - least <= 1);
         let (least, most) = range(count, |it| groups.iter().filter(|g| g.home == Some(it)).count());
         assert!(most - least <= 2, "{least} to {most} homes with {count} nodes");

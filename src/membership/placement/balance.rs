@@ -54,9 +54,12 @@ impl Tally {
     /// A silent node keeps its homes, so it gets its share of the leaders when it returns.
     pub(super) fn home(&self, _: usize, group: &Group) -> Option<Step> {
         let homes = |node: &Slot| self.share(*node).homes;
-        let to = group.nodes.shared(self.able()).iter().min_by_key(homes).filter(|_| group.counts)?;
+        let to =
+            group.nodes.shared(self.able()).iter().min_by_key(homes).filter(|_| group.counts)?;
         let moves = match group.home.filter(|it| group.nodes.contains(*it)) {
-            Some(from) => self.answering.contains(from) && homes(&from) > homes(&to).saturating_add(1),
+            Some(from) => {
+                self.answering.contains(from) && homes(&from) > homes(&to).saturating_add(1)
+            }
             None => true,
         };
         moves.then_some(Step::Home(to))

@@ -166,7 +166,8 @@ pub enum Step {
 /// A host may take only the first steps. No node receives more than `at_once` replicas at a time, and none drops more. Nodes beyond
 /// [`Members::MOST`] are ignored. The time is at most proportional to the number of groups times the number of moves.
 pub fn plan(nodes: &[Node], groups: &mut [Group], at_once: u32, mut emit: impl FnMut(usize, Step)) {
-    let mut planner = Planner { tally: Tally::new(nodes, groups, at_once), groups, emit: &mut emit };
+    let mut planner =
+        Planner { tally: Tally::new(nodes, groups, at_once), groups, emit: &mut emit };
     planner.for_each(Tally::founding);
     planner.for_each(Tally::repair);
     planner.for_each(Tally::spread_over_zones);

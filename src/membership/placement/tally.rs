@@ -66,7 +66,10 @@ impl Tally {
     }
 
     pub(super) fn occupy(&mut self, node: Slot) {
-        self.shares.get_mut(node.position()).into_iter().for_each(|it| it.busy = it.busy.saturating_add(1));
+        self.shares
+            .get_mut(node.position())
+            .into_iter()
+            .for_each(|it| it.busy = it.busy.saturating_add(1));
     }
 
     pub(super) fn share(&self, node: Slot) -> Share {

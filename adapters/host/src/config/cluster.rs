@@ -89,7 +89,8 @@ pub struct Config {
 impl Config {
     /// The address at which other nodes reach this one.
     pub(crate) fn address(&self) -> &str {
-        let listed = self.nodes.iter().find(|it| it.node.number() == self.node.id).map(|it| &it.address);
+        let listed =
+            self.nodes.iter().find(|it| it.node.number() == self.node.id).map(|it| &it.address);
         self.node.advertise.as_ref().or(listed).unwrap_or(&self.node.listen)
     }
 
@@ -119,7 +120,9 @@ pub(super) fn read(config: config::Config, tables: &File) -> Result<Option<Confi
     let Some(groups) = &tables.groups else { return Ok(None) };
     let timeout = read_shared(tables, groups.get_ref())?;
     if config.members.len() > NODES {
-        let what = format!("a cluster has at most {NODES} founders; remove some, and let them join with `quorate serve --join`");
+        let what = format!(
+            "a cluster has at most {NODES} founders; remove some, and let them join with `quorate serve --join`"
+        );
         return Err(wrong(groups, what));
     }
     let mut nodes: Vec<Place> = config
@@ -155,7 +158,12 @@ pub(super) fn read(config: config::Config, tables: &File) -> Result<Option<Confi
         return Err(wrong(&tables.node, what));
     }
     if address.len() > ADDRESS_BYTES {
-        return Err(wrong(&tables.node, format!("the address of the node has more than {ADDRESS_BYTES} bytes; give a shorter one")));
+        return Err(wrong(
+            &tables.node,
+            format!(
+                "the address of the node has more than {ADDRESS_BYTES} bytes; give a shorter one"
+            ),
+        ));
     }
     Ok(Some(config))
 }
@@ -165,15 +173,21 @@ fn read_zone(zone: &Spanned<String>) -> Result<String, Wrong> {
     let name = zone.get_ref().trim().to_lowercase();
     match name.len() {
         1..=ZONE_BYTES => Ok(name),
-        length => Err(wrong(zone, format!("the zone has {length} bytes; give a name of 1 to {ZONE_BYTES}, or remove it"))),
+        length => Err(wrong(
+            zone,
+            format!("the zone has {length} bytes; give a name of 1 to {ZONE_BYTES}, or remove it"),
+        )),
     }
 }
 
 fn read_factor(tables: &File) -> Result<Option<u8>, Wrong> {
-    let factor = tables.consensus_group.as_ref().and_then(|it| it.get_ref().replication_factor.as_ref());
+    let factor =
+        tables.consensus_group.as_ref().and_then(|it| it.get_ref().replication_factor.as_ref());
     let read = |it: &Spanned<usize>| {
         let factor = u8::try_from(*it.get_ref()).ok().filter(|it| usize::from(*it) <= NODES);
-        factor.ok_or_else(|| wrong(it, format!("replication_factor is {}; give one from 1 to {NODES}", it.get_ref())))
+        factor.ok_or_else(|| {
+            wrong(it, format!("replication_factor is {}; give one from 1 to {NODES}", it.get_ref()))
+        })
     };
     factor.map(read).transpose()
 }

@@ -583,7 +583,11 @@ fn read_node(
     Ok(NodeConfig { id: number, listen: read_address(listen)?, advertise, data })
 }
 
-fn read_group(table: Option<&Spanned<GroupTable>>, members: usize, voters: usize) -> Result<GroupConfig, Wrong> {
+fn read_group(
+    table: Option<&Spanned<GroupTable>>,
+    members: usize,
+    voters: usize,
+) -> Result<GroupConfig, Wrong> {
     let founders = u32::try_from(members).ok().filter(|founders| *founders > 0);
     let default = GroupConfig {
         id: 1,

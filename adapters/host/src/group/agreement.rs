@@ -103,7 +103,15 @@ pub(crate) struct Agreement {
 impl Agreement {
     pub(crate) fn new(me: Slot, policy: Policy) -> Self {
         let (decrees, held_by) = (BTreeMap::new(), Members::NONE);
-        Self { me, policy, most: RulesNumber::NEWEST, rules: RulesNumber::FIRST, round: None, decrees, held_by }
+        Self {
+            me,
+            policy,
+            most: RulesNumber::NEWEST,
+            rules: RulesNumber::FIRST,
+            round: None,
+            decrees,
+            held_by,
+        }
     }
 
     pub(crate) fn up_to(self, most: RulesNumber) -> Self {

@@ -620,8 +620,9 @@ fn cluster<S: Service, P: Platform>(
     choices.check(false, false)?;
     let commands = command_limit(config.max_command_bytes)?;
     let (data, me, mut lines) = (&config.node.data, NodeId::new(config.node.id), Vec::new());
-    let opened =
-        start::cluster::open_in(platform, (config, true), now, state, |line| lines.push(Output::Log(line)));
+    let opened = start::cluster::open_in(platform, (config, true), now, state, |line| {
+        lines.push(Output::Log(line))
+    });
     let start::cluster::Opened { mut driver, log, known, life, folder } =
         opened.map_err(StartError::Open)?;
     let mut disks =

@@ -71,7 +71,9 @@ impl Peer {
         match (self, other) {
             (Self::Stranger, Self::Stranger) | (Self::Client(_), Self::Client(_)) => true,
             (Self::Member(one, _), Self::Member(other, _)) => one == other,
-            (Self::Node(node, one), Self::Node(its, other)) => (node, one.slot) == (its, other.slot),
+            (Self::Node(node, one), Self::Node(its, other)) => {
+                (node, one.slot) == (its, other.slot)
+            }
             (Self::Signed(one, _), Self::Signed(other, _)) => one == other,
             _ => false,
         }

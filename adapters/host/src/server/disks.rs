@@ -266,7 +266,10 @@ impl Disks {
             );
             let known = tasks.iter().filter(|it| matches!(it, shared_log::Task::Known(_))).count();
             // Before the node takes part in its groups, they cannot write anything anew.
-            let takes_part = tasks.iter().any(|it| !matches!(it, shared_log::Task::Known(_) | shared_log::Task::View(..)));
+            let takes_part = tasks.iter().any(|it| match it {
+                shared_log::Task::View(_, removed) => !removed.is_empty(),
+                other => !matches!(other, shared_log::Task::Known(_)),
+            });
             let done = log.perform(tasks.into_iter())?;
             for task in accepted {
                 if let shared_log::Task::AcceptCopy(data) = task {

@@ -229,6 +229,13 @@ impl Server {
         self.node.raft()
     }
 
+    /// The Raft member that a node of a cluster has in one of its groups, for simulators and tests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn raft_in(&self, group: quorate::id::GroupId) -> Option<&quorate::raft::Raft> {
+        self.node.raft_in(group)
+    }
+
     /// The replica of a Raft node whose state is an `S`, for simulators and tests.
     #[doc(hidden)]
     #[must_use]

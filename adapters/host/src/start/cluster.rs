@@ -181,7 +181,8 @@ fn recover<S: Service, D: Disk>(
     }
     known.takes_part |= view.membership().is_some();
     let inherited = view.membership().filter(|_| config.inherits_timeout);
-    let election_timeout = inherited.map_or(config.election_timeout, |it| Span::millis(it.election_timeout_ms));
+    let election_timeout =
+        inherited.map_or(config.election_timeout, |it| Span::millis(it.election_timeout_ms));
     let mut settings = Settings {
         me,
         nodes: view.stored.founders.clone(),
@@ -220,17 +221,25 @@ fn recover<S: Service, D: Disk>(
         }
     }
     check_clock(&node, now)?;
-    let driver = Driver::new(node, settings, (view, life), Raising::new(slot, config.rules, is_server));
+    let driver =
+        Driver::new(node, settings, (view, life), Raising::new(slot, config.rules, is_server));
     Ok(Opened { driver, log, known, life, folder })
 }
 
 /// Refuses a node that can neither found a cluster nor join one, and a host that cannot follow a map.
-fn check_role(config: &Config, view: &View, takes_part: bool, is_server: bool) -> Result<(), OpenError> {
+fn check_role(
+    config: &Config,
+    view: &View,
+    takes_part: bool,
+    is_server: bool,
+) -> Result<(), OpenError> {
     let why = match view.membership() {
         None if view.is_founder || takes_part => return Ok(()),
         None if config.join.is_empty() => return Err(OpenError::NotJoined),
         _ if is_server => return Ok(()),
-        _ => "this program cannot run a node of a cluster whose nodes change; it must start it with `Builder::cluster`",
+        _ => {
+            "this program cannot run a node of a cluster whose nodes change; it must start it with `Builder::cluster`"
+        }
     };
     Err(OpenError::Groups(why.to_owned()))
 }

@@ -191,7 +191,10 @@ impl<D: Disk> SharedLog<D> {
         let here = log.segment();
         let (known, oldest) = (known.unwrap_or((here, Vec::new())), oldest.unwrap_or(here));
         let view = view.unwrap_or((here, Vec::new()));
-        Ok((Self { log, options, needs, needed, known, view, oldest, asked: BTreeSet::new() }, contents))
+        Ok((
+            Self { log, options, needs, needed, known, view, oldest, asked: BTreeSet::new() },
+            contents,
+        ))
     }
 
     /// Performs the tasks in order, and makes all of them durable with one sync. Returns what has become durable of

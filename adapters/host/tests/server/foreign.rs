@@ -29,9 +29,7 @@ fn stranger(replaced: &[u8]) -> Computer {
 
 #[test]
 fn a_foreign_node_ends_no_node_and_stops_no_group() {
-    for (replaced, line) in
-        [(&[][..], "belongs to another cluster"), (&[1, 2], "may belong to another cluster")]
-    {
+    for replaced in [&[][..], &[1, 2]] {
         let mut world = ours();
         // No clock is behind the log of the stranger.
         world.pass(30_000);
@@ -39,7 +37,8 @@ fn a_foreign_node_ends_no_node_and_stops_no_group() {
         world.start(KIND, 3, stranger(replaced));
         world.pass(5_000);
         assert!(
-            [1, 2].iter().all(|id| world[*id].stopped.is_none() && world[*id].said(line) == 1),
+            [1, 2].iter().all(|id| world[*id].stopped.is_none()
+                && world[*id].said("belongs to another cluster") == 1),
             "{:?}",
             world[1].log
         );

@@ -34,7 +34,10 @@ fn nodes_of(world: &mut World, group: u64) -> Vec<u64> {
 #[track_caller]
 fn assert_kept(world: &mut World, groups: u64) {
     for group in 1..=groups {
-        assert!(matches!(world.acquire_in(group, 7), Some(it) if !matches!(it, Response::Granted { .. })), "{group}");
+        assert!(
+            matches!(world.acquire_in(group, 7), Some(it) if !matches!(it, Response::Granted { .. })),
+            "{group}"
+        );
     }
 }
 
@@ -64,7 +67,9 @@ fn nodes_that_join_get_their_share_and_one_that_leaves_gives_it_back() {
 #[test]
 fn a_node_that_the_groups_need_may_not_leave() {
     let mut world = with_groups(THREE, 2);
-    assert!(matches!(world.dismiss(2), Some(ReplyBody::Rejected(it)) if it.contains("too few nodes")));
+    assert!(
+        matches!(world.dismiss(2), Some(ReplyBody::Rejected(it)) if it.contains("too few nodes"))
+    );
     assert!(matches!(world.dismiss(9), Some(ReplyBody::Rejected(it)) if it.contains("no node 9")));
     for (factor, size) in [(1, 1), (2, 2), (8, 3)] {
         world.direct(Command::SetReplicationFactor(factor));
@@ -143,7 +148,9 @@ fn a_node_without_a_replica_names_one_that_has_it() {
         let nodes = nodes_of(&mut world, group);
         for id in (1..=9).filter(|it| !nodes.contains(&u64::from(*it))) {
             let answer = world.admin(id, group, Ask::Members);
-            assert!(matches!(answer, Some(ReplyBody::NotLeader { leader: Some((it, _)) }) if nodes.contains(&it.number())));
+            assert!(
+                matches!(answer, Some(ReplyBody::NotLeader { leader: Some((it, _)) }) if nodes.contains(&it.number()))
+            );
         }
     }
     world.direct(Command::Remove { first: GroupId::new(1), last: GroupId::new(5) });
@@ -162,7 +169,10 @@ fn nodes_that_move_find_each_other_through_one_that_has_not() {
     let commit = world[leader].server.raft().unwrap().commit();
     [2, 3].into_iter().for_each(|id| world.restart(moved, id));
     world.pass(3_000);
-    assert!(world[world.leader()].server.raft().unwrap().commit() > commit, "the addresses are stored");
+    assert!(
+        world[world.leader()].server.raft().unwrap().commit() > commit,
+        "the addresses are stored"
+    );
 }
 
 #[test]
@@ -196,7 +206,11 @@ fn a_node_of_a_copy_of_the_cluster_stops_no_node() {
     let own = world.crash(3);
     world.start(THREE, 3, clone.crash(3));
     world.serve(THREE, 5_000);
-    assert!([1, 2].iter().all(|id| world[*id].said("a copy of this cluster") == 1), "{:?}", world[1].log);
+    assert!(
+        [1, 2].iter().all(|id| world[*id].said("a copy of this cluster") == 1),
+        "{:?}",
+        world[1].log
+    );
     assert_kept(&mut world, 2);
     world.start(THREE, 3, own);
     world.crash(1);
@@ -209,17 +223,22 @@ fn an_idle_node_sends_no_more_in_a_larger_cluster_and_a_new_one_takes_only_its_s
     let mut world = World::running(THREE);
     world.create(1, 96);
     let mut rates = Vec::new();
+    let replicas = |world: &World| {
+        let all =
+            world.live().into_iter().flat_map(|id| (1..=96).map(move |it| (id, GroupId::new(it))));
+        std::collections::BTreeSet::from_iter(
+            all.filter(|(id, group)| world[*id].server.raft_in(*group).is_some()),
+        )
+    };
     for count in [8, 16, 32] {
         let first = world.live().len() as u8 + 1;
         join(&mut world, THREE, first..count);
-        world.serve(THREE, 8_000);
-        let before = Vec::from_iter((1..=96).map(|it| nodes_of(&mut world, it)));
+        let before = replicas(&world);
         join(&mut world, THREE, [count]);
-        let new = (1..).zip(before).map(|(group, old)| nodes_of(&mut world, group).iter().filter(|it| !old.contains(it)).count());
-        assert!(new.sum::<usize>() <= 96 * 3 / usize::from(count));
+        assert_eq!(replicas(&world).difference(&before).count(), 96 * 3 / usize::from(count));
         let sent = world.traffic();
-        world.pass(10_000);
-        rates.push((world.traffic() - sent) / usize::from(count) / 10);
+        world.pass(5_000);
+        rates.push((world.traffic() - sent) / usize::from(count) / 5);
     }
     println!("bytes a second from and to an idle node, with 8, 16 and 32 nodes: {rates:?}");
     assert!(rates[1] <= rates[0] && rates[2] <= rates[1] * 5 / 4, "{rates:?}");

@@ -3,6 +3,7 @@
 
 use super::Io;
 use super::clients::{Body, Reading, reply};
+use super::directory::DIRECTORY;
 use super::driver::{Driver, Piece};
 use super::state::{CommandOf, Inner, QueryOf};
 use crate::logging::{Level, Line};
@@ -12,7 +13,6 @@ use crate::wire::diagnostics;
 use crate::wire::protocol::{Ask, ReplyBody};
 use crate::wire::read_lease;
 use crate::wire::transfer::Transfer;
-use super::directory::DIRECTORY;
 use quorate::Refused;
 use quorate::id::{GroupId, Slot};
 use quorate::node::Input;
@@ -88,10 +88,13 @@ impl<S: Service> Driver<S> {
         io: &mut impl Io,
     ) {
         let is_placed = self.placement(group).is_some();
-        let is_of_group = diagnostics::part_asked(from.1).is_some() || Transfer::asked(from.1).is_some();
+        let is_of_group =
+            diagnostics::part_asked(from.1).is_some() || Transfer::asked(from.1).is_some();
         match ask {
             Ask::Status if is_placed && !is_of_group => self.answer(group, from, Ask::Status, io),
-            Ask::Members if is_placed && group == DIRECTORY => self.answer(group, from, Ask::Members, io),
+            Ask::Members if is_placed && group == DIRECTORY => {
+                self.answer(group, from, Ask::Members, io)
+            }
             _ => {
                 let leader = self.redirection(if is_placed { group } else { DIRECTORY });
                 reply::<S>(group, from, ReplyBody::NotLeader { leader }, io);
@@ -102,7 +105,9 @@ impl<S: Service> Driver<S> {
     /// The reply to a request that a group has refused.
     pub(super) fn refusal(&self, group: GroupId, refused: Refused) -> Body<S> {
         match refused {
-            Refused::NotLeader { leader } => ReplyBody::NotLeader { leader: leader.and_then(|it| self.place(group, it)) },
+            Refused::NotLeader { leader } => {
+                ReplyBody::NotLeader { leader: leader.and_then(|it| self.place(group, it)) }
+            }
             Refused::Meaningless | Refused::Unfit(_) => ReplyBody::Rejected(refused.to_string()),
             _ => ReplyBody::Busy(refused.to_string()),
         }
@@ -151,8 +156,14 @@ impl<S: Service> Driver<S> {
                     return self.wait(wanted, Piece::Request(connection, request), io);
                 }
                 if self.directory().is_some_and(|it| it.has(wanted)) {
-                    let why = format!("group {wanted} is being placed on its nodes; try again later");
-                    return reply::<S>(wanted, (connection, request.number), ReplyBody::Busy(why), io);
+                    let why =
+                        format!("group {wanted} is being placed on its nodes; try again later");
+                    return reply::<S>(
+                        wanted,
+                        (connection, request.number),
+                        ReplyBody::Busy(why),
+                        io,
+                    );
                 }
                 let was_removed = self.directory().is_some_and(|it| it.was_removed(wanted));
                 let why = if was_removed {

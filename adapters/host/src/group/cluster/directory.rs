@@ -3,8 +3,8 @@
 //! From rules 6 on it also keeps the map of the cluster, and at most seven nodes replicate it. A number is used for one group only: requests and messages name nothing but the
 //! number, so a client of a removed group could otherwise change another one that got its number.
 
-pub use crate::config::cluster::REPLACEMENTS;
 pub use super::map::parts::Part;
+pub use crate::config::cluster::REPLACEMENTS;
 
 use super::map::Map;
 use super::map::change::{Change, Master};
@@ -138,7 +138,10 @@ impl Directory {
         if let Some(Change::Begin { membership, replacements }) = changes.pop()
             && replacements as usize == self.replaced.len()
         {
-            let founders = [DIRECTORY].into_iter().chain(self.groups()).map(|it| (it, self.replaced_before(it)));
+            let founders = [DIRECTORY]
+                .into_iter()
+                .chain(self.groups())
+                .map(|it| (it, self.replaced_before(it)));
             self.master = Some(Box::new(Master::begin(membership, &self.replaced, founders)));
             self.founded_after.clear();
         }
@@ -147,7 +150,9 @@ impl Directory {
     fn replace(&mut self, node: NodeId) -> Response {
         let is_done = match &mut self.master {
             Some(master) => master.replace(node),
-            None => (self.replaced.len() < REPLACEMENTS).then(|| self.replaced.push(node)).is_some(),
+            None => {
+                (self.replaced.len() < REPLACEMENTS).then(|| self.replaced.push(node)).is_some()
+            }
         };
         if is_done { Response::Done { changed: 1 } } else { Response::TooManyReplacements }
     }
@@ -209,7 +214,11 @@ impl Directory {
         if let Some(removed) = numbers.clone().map(GroupId::new).find(|it| self.was_removed(*it)) {
             return Response::WasRemoved(removed);
         }
-        let replaced = if self.has_present_founders() && self.master.is_none() { self.replaced.len() as u32 } else { 0 };
+        let replaced = if self.has_present_founders() && self.master.is_none() {
+            self.replaced.len() as u32
+        } else {
+            0
+        };
         for number in numbers {
             if self.groups.insert(GroupId::new(number)) && replaced > 0 {
                 self.founded_after.insert(number, replaced);
@@ -264,7 +273,9 @@ impl StateMachine for Directory {
                 master.set_replication_factor(factor);
                 return Response::Done { changed: self.groups.len() as u32 };
             }
-            Command::Part(_) if self.rules.number() < super::map::RULES => return Response::Invalid,
+            Command::Part(_) if self.rules.number() < super::map::RULES => {
+                return Response::Invalid;
+            }
             Command::Part(part) => {
                 part.join(&mut self.parts).into_iter().for_each(|it| self.change(it));
                 return Response::Done { changed: 0 };
@@ -303,7 +314,8 @@ impl StateMachine for Directory {
         self.rules.encode_at_end(sink)?;
         if self.rules.number() >= super::map::RULES {
             self.founded_after.encode(sink)?;
-            return sink.put(&postcard::to_stdvec(&(&self.master, &self.parts)).map_err(|_| NoRoom)?);
+            return sink
+                .put(&postcard::to_stdvec(&(&self.master, &self.parts)).map_err(|_| NoRoom)?);
         }
         // Empty below rules 5, so an older program reads the same bytes as before.
         if self.founded_after.is_empty() { Ok(()) } else { self.founded_after.encode(sink) }

@@ -17,15 +17,15 @@ use super::clocks::Clocks;
 use super::directory::DIRECTORY;
 use super::exchange::Exchange;
 use super::floors::Floors;
-use super::liveness::Liveness;
-use super::planner::Planner;
-use super::view::View;
 use super::known::Life;
+use super::liveness::Liveness;
 use super::objections::Objection;
+use super::planner::Planner;
 use super::rules::Raising;
 use super::settings::Settings;
 use super::spreading::{STEADY, Spreading};
 use super::state::{CommandOf, RequestOf, State};
+use super::view::View;
 use super::wire::{Batch, Frames, Item, NODES, encode_item, encode_message};
 use crate::group::raft::driver::BESIDE;
 use crate::logging::{Level, Line};
@@ -172,8 +172,10 @@ impl<S: Service> Driver<S> {
         (view, life): (View, Life),
         raising: Raising,
     ) -> Self {
-        let own = |group| view.map().and_then(|it| it.groups.get(&group)?.on(view.me, &it.membership));
-        let groups = node.groups().map(|it| (it, Group::since(own(it).map_or(0, |it| it.epoch)))).collect();
+        let own =
+            |group| view.map().and_then(|it| it.groups.get(&group)?.on(view.me, &it.membership));
+        let groups =
+            node.groups().map(|it| (it, Group::since(own(it).map_or(0, |it| it.epoch)))).collect();
         let present = view.membership().into_iter().flat_map(|it| it.present());
         Self {
             frames: view.others().into_iter().map(|node| (node, Frames::default())).collect(),
@@ -225,8 +227,15 @@ impl<S: Service> Driver<S> {
         }
         let change_at = (!self.changing.is_empty()).then_some(self.change_at);
         let floors = self.floors.as_ref().map(Floors::deadline);
-        let others =
-            [self.leaving, change_at, self.raising.deadline(), floors, self.spreading.deadline(), self.planner.deadline(), self.liveness.deadline()];
+        let others = [
+            self.leaving,
+            change_at,
+            self.raising.deadline(),
+            floors,
+            self.spreading.deadline(),
+            self.planner.deadline(),
+            self.liveness.deadline(),
+        ];
         self.node.deadline().into_iter().chain(others.into_iter().flatten()).min()
     }
 
@@ -450,7 +459,9 @@ impl<S: Service> Driver<S> {
     pub(crate) fn is_present(&self, node: NodeId, incarnation: Incarnation) -> bool {
         let has = |slot: Slot| Life::slot_in(incarnation) == u64::from(slot.number());
         match self.view.membership() {
-            Some(it) => it.nodes.get(&node).is_some_and(|it| it.incarnation.is_some() && has(it.slot)),
+            Some(it) => {
+                it.nodes.get(&node).is_some_and(|it| it.incarnation.is_some() && has(it.slot))
+            }
             None => self.settings.slots().any(|(slot, it)| it == node && has(slot)),
         }
     }
@@ -521,7 +532,8 @@ impl<S: Service> Driver<S> {
                 io.disk(Task::Group(group, store::Task::Write { receipt, record, rebase }));
             }
             replica::Output::Send { to, header } => {
-                let epoch = self.view.map().and_then(|it| it.groups.get(&group)).map_or(0, |it| it.epoch);
+                let epoch =
+                    self.view.map().and_then(|it| it.groups.get(&group)).map_or(0, |it| it.epoch);
                 for header in parts_of(header) {
                     let entries = replica.entries_of(&header);
                     let message = Outgoing { header, entries, chunk: replica.chunk_of(&header) };

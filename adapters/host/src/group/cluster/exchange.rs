@@ -45,10 +45,13 @@ impl<S: Service> Driver<S> {
         match bytes.strip_prefix(MARK).and_then(|it| postcard::from_bytes(it).ok()) {
             Some(Message::Has(version)) => self.hear_version(from, version),
             Some(Message::Wants(after)) => {
-                let update = self.view.map().filter(|it| it.version > after).map(|it| it.since(after));
+                let update =
+                    self.view.map().filter(|it| it.version > after).map(|it| it.since(after));
                 update.into_iter().for_each(|it| self.send_map(&[from], &Message::Update(it)));
             }
-            Some(Message::Update(it)) if it.after > self.view.version() => self.hear_version(from, it.changed.version),
+            Some(Message::Update(it)) if it.after > self.view.version() => {
+                self.hear_version(from, it.changed.version)
+            }
             Some(Message::Update(update)) => self.take_update(update, io),
             Some(Message::Wishes(all)) if self.takes_commands(DIRECTORY) => {
                 all.into_iter().for_each(|it| self.view.wish(it));
@@ -75,7 +78,9 @@ impl<S: Service> Driver<S> {
     /// Takes the map from this node's own replica of the directory, if that is ahead.
     pub(super) fn take_from_directory(&mut self, io: &mut impl Io) {
         let (own, map) = (self.view.version(), self.directory().and_then(Directory::map));
-        let Some(update) = map.filter(|it| it.version > own).map(|it| it.since(own)) else { return };
+        let Some(update) = map.filter(|it| it.version > own).map(|it| it.since(own)) else {
+            return;
+        };
         if self.takes_commands(DIRECTORY) {
             self.send_map(&self.view.others(), &Message::Update(update.clone()));
         }

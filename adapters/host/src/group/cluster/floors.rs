@@ -223,7 +223,10 @@ impl<S: Service> Driver<S> {
         if copy.stage == Stage::Groups {
             copy.floors.retain(|group, floor| match self.node.group(*group) {
                 Some(replica) => !floor.is_reached(replica.raft().log().last()),
-                None => self.view.map().is_none() && !self.directory().is_some_and(|it| it.was_removed(*group)),
+                None => {
+                    self.view.map().is_none()
+                        && !self.directory().is_some_and(|it| it.was_removed(*group))
+                }
             });
             if copy.floors.is_empty() {
                 let line = format!(

@@ -52,7 +52,9 @@ impl<S: Service> Driver<S> {
         self.view.is_stored = true;
         for group in outdated {
             match self.placement(group).map(|_| self.redirection(group)) {
-                Some(leader) => self.close(group, || ReplyBody::NotLeader { leader: leader.clone() }, io),
+                Some(leader) => {
+                    self.close(group, || ReplyBody::NotLeader { leader: leader.clone() }, io)
+                }
                 None => self.close_removed(group, io),
             }
         }
@@ -81,17 +83,32 @@ impl<S: Service> Driver<S> {
 
     /// Opens a group that this node should have, or tells an open one its members.
     fn follow_placement(&mut self, group: GroupId, io: &mut impl Io) {
-        let Some((placement, nodes)) = self.view.map().and_then(|it| Some((it.groups.get(&group)?, &it.membership))) else { return };
+        let Some((placement, nodes)) =
+            self.view.map().and_then(|it| Some((it.groups.get(&group)?, &it.membership)))
+        else {
+            return;
+        };
         let Some(own) = placement.on(self.view.me, nodes) else { return };
         let outcome = match self.groups.contains_key(&group) {
-            true => self.node.assign_slots(group, &placement.slots(nodes)).map_err(|it| it.to_string()),
+            true => {
+                self.node.assign_slots(group, &placement.slots(nodes)).map_err(|it| it.to_string())
+            }
             false => {
-                let opened = self.settings.open_placed(&mut self.node, (group, placement, nodes), Image::default());
-                opened.map(|()| drop(self.groups.insert(group, Group::since(own.epoch)))).map_err(|it| it.to_string())
+                let opened = self.settings.open_placed(
+                    &mut self.node,
+                    (group, placement, nodes),
+                    Image::default(),
+                );
+                opened
+                    .map(|()| drop(self.groups.insert(group, Group::since(own.epoch))))
+                    .map_err(|it| it.to_string())
             }
         };
         if let Err(why) = outcome {
-            io.log(&Line::new(Level::Error, format!("group {group} cannot be opened: {why}")).by(self.view.me));
+            io.log(
+                &Line::new(Level::Error, format!("group {group} cannot be opened: {why}"))
+                    .by(self.view.me),
+            );
         }
         self.changing.insert(group);
         self.owe(group, quorate::time::Span::ZERO);

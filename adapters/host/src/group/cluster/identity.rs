@@ -31,7 +31,11 @@ impl<S: Service> Driver<S> {
             let other = self.view.record(node).map_or(met, |it| it.incarnation);
             (if node == me { known.own } else { other }).map(Incarnation::number)
         };
-        let listed = self.view.nodes().into_iter().map(|node| Listed { node, mark: mark(node), address: self.view.address(node) });
+        let listed = self.view.nodes().into_iter().map(|node| Listed {
+            node,
+            mark: mark(node),
+            address: self.view.address(node),
+        });
         let marks: Option<Vec<_>> =
             listed.clone().map(|it| it.mark.map(u64::to_le_bytes)).collect();
         let hash = marks.filter(|it| !it.is_empty()).map(|marks| digest(marks.as_flattened()));

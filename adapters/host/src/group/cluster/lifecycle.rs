@@ -133,8 +133,10 @@ impl<S: Service> Driver<S> {
         let timeout = self.settings.election_timeout;
         self.leaving = Some(self.now.mono.after(timeout.times(2)));
         let is_other = |node| node != self.settings.me && self.may_lead(node);
-        let others_in = |group| self.members_of(group).into_iter().filter(|it| is_other(it.1)).map(|it| it.0);
-        let led: Vec<(GroupId, Vec<Slot>)> = led.into_iter().map(|it| (it, others_in(it).collect())).collect();
+        let others_in =
+            |group| self.members_of(group).into_iter().filter(|it| is_other(it.1)).map(|it| it.0);
+        let led: Vec<(GroupId, Vec<Slot>)> =
+            led.into_iter().map(|it| (it, others_in(it).collect())).collect();
         for (group, others) in led {
             // Spreads the groups over the others. A refused transfer changes nothing.
             let first = usize::try_from(group.number()).unwrap_or(0) % others.len().max(1);

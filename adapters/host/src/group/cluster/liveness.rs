@@ -78,7 +78,10 @@ impl<S: Service> Driver<S> {
         match self.node.detector().verdict(node) {
             _ if node == self.view.me => true,
             Some(verdict) => verdict == Verdict::Alive,
-            None => self.view.reached.contains_key(&node) && self.liveness.state(node).is_some_and(|it| !it.is_departed()),
+            None => {
+                self.view.reached.contains_key(&node)
+                    && self.liveness.state(node).is_some_and(|it| !it.is_departed())
+            }
         }
     }
 
@@ -93,17 +96,23 @@ impl<S: Service> Driver<S> {
 
     /// The start of a node that needs no ping: it is connected, no node suspects it, and it has answered its last probe.
     pub(super) fn vouches_for(&self, node: NodeId) -> Option<Incarnation> {
-        let (start, at) = *self.liveness.heard.get(&node).filter(|_| self.frames.len() >= PINGED)?;
+        let (start, at) =
+            *self.liveness.heard.get(&node).filter(|_| self.frames.len() >= PINGED)?;
         // Each round probes every node once, in another order.
         let rounds = self.settings.election_timeout.times(INTERVAL * 2 * self.frames.len() as u64);
-        let is_well = self.view.reached.contains_key(&node) && self.liveness.state(node) == Some(State::Alive);
+        let is_well = self.view.reached.contains_key(&node)
+            && self.liveness.state(node) == Some(State::Alive);
         let is_alive = self.node.detector().verdict(node) == Some(Verdict::Alive);
         (is_well && is_alive && self.now.mono.since(at) < rounds).then_some(start)
     }
 
     /// Handles these bytes of another node, if they are gossip.
     pub(super) fn hear_gossip(&mut self, from: NodeId, bytes: &[u8]) {
-        let Some(Message { message, updates, version, moved }) = bytes.strip_prefix(MARK).and_then(|it| postcard::from_bytes(it).ok()) else { return };
+        let Some(Message { message, updates, version, moved }) =
+            bytes.strip_prefix(MARK).and_then(|it| postcard::from_bytes(it).ok())
+        else {
+            return;
+        };
         self.hear_version(from, version);
         moved.into_iter().for_each(|(node, said)| self.view.hear(node, said));
         self.step_gossip(Input::Message { from: address_of(from), message, updates: &updates });
@@ -114,8 +123,11 @@ impl<S: Service> Driver<S> {
         let now = self.now.mono;
         if self.view.membership().is_some() && now >= self.liveness.look_at {
             self.liveness.look_at = now.after(self.settings.election_timeout);
-            let is_missing = |node: &&NodeId| self.liveness.state(**node).is_none_or(State::is_departed);
-            let seeds = Vec::from_iter(self.view.reached.keys().filter(is_missing).take(SEEDS).map(|it| address_of(*it)));
+            let is_missing =
+                |node: &&NodeId| self.liveness.state(**node).is_none_or(State::is_departed);
+            let seeds = Vec::from_iter(
+                self.view.reached.keys().filter(is_missing).take(SEEDS).map(|it| address_of(*it)),
+            );
             if !seeds.is_empty() || self.liveness.deadline().is_none() {
                 self.step_gossip(Input::Join { seeds: &seeds });
             }
@@ -131,7 +143,10 @@ impl<S: Service> Driver<S> {
         let _ = self.liveness.gossip.step(self.now, input, &mut outputs);
         for output in outputs {
             let Output::Send { to, message, updates } = output else { continue };
-            let Some((_, frames)) = self.frames.iter_mut().find(|it| address_of(*it.0) == to) else { continue };
+            let Some((_, frames)) = self.frames.iter_mut().find(|it| address_of(*it.0) == to)
+            else {
+                continue;
+            };
             let moved = self.view.moved().map(|(node, said)| (node, said.clone())).collect();
             let (updates, version) = (updates.iter().copied().collect(), self.view.version());
             frames.push(&encode_marked(MARK, &Message { message, updates, version, moved }));

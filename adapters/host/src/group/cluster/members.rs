@@ -49,7 +49,9 @@ impl<S: Service> Driver<S> {
             if !raft.leads() {
                 // The next leader goes on. A quiesced group that a replaced node has led must wake up to get one: the
                 // detector, which watches nodes and no slots, may hear the node again.
-                if let Some(gone) = raft.leader().filter(|it| self.node.node_in(group, *it).is_none()) {
+                if let Some(gone) =
+                    raft.leader().filter(|it| self.node.node_in(group, *it).is_none())
+                {
                     self.step(Input::Group { group, input: replica::Input::Suspect(gone) }, io);
                 }
                 continue;

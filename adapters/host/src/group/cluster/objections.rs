@@ -3,18 +3,19 @@
 
 use super::clients::Body;
 use super::directory::{Command, DIRECTORY, Directory};
-use super::map::change::Change;
-use crate::config::cluster::NODES;
-use crate::wire::protocol::ReplyBody;
-use quorate::Refused;
 use super::driver::Driver;
+use super::map::change::Change;
 use super::state::{OneOf, RequestOf};
+use crate::config::cluster::NODES;
 use crate::service::Service;
 use crate::wire::protocol::Ask;
+use crate::wire::protocol::ReplyBody;
+use quorate::Refused;
 use quorate::id::NodeId;
 use quorate::replica::Request::Command as Submitted;
 
-const NO_MAP: &str = "this needs rules 6; `quorate status --group 0` shows which node holds them back";
+const NO_MAP: &str =
+    "this needs rules 6; `quorate status --group 0` shows which node holds them back";
 
 fn no_node(node: NodeId) -> String {
     format!("there is no node {node}; `quorate members --group 0` lists the nodes")
@@ -41,15 +42,16 @@ impl<S: Service> Driver<S> {
             Ask::Submit(Submitted { command: OneOf::Directory(Command::Part(_)), .. }) => {
                 Some(Objection::Ever("only the nodes of a cluster change its map".to_owned()))
             }
-            Ask::Submit(Submitted { command: OneOf::Directory(Command::SetReplicationFactor(factor)), .. }) => {
-                match self.view.map() {
-                    _ if !(1..=NODES).contains(&(*factor).into()) => {
-                        Some(Objection::Ever(format!("a group cannot have {factor} replicas; give a number from 1 to {NODES}")))
-                    }
-                    None => Some(Objection::Now(NO_MAP.to_owned())),
-                    Some(_) => None,
-                }
-            }
+            Ask::Submit(Submitted {
+                command: OneOf::Directory(Command::SetReplicationFactor(factor)),
+                ..
+            }) => match self.view.map() {
+                _ if !(1..=NODES).contains(&(*factor).into()) => Some(Objection::Ever(format!(
+                    "a group cannot have {factor} replicas; give a number from 1 to {NODES}"
+                ))),
+                None => Some(Objection::Now(NO_MAP.to_owned())),
+                Some(_) => None,
+            },
             _ => None,
         }
     }
@@ -65,7 +67,9 @@ impl<S: Service> Driver<S> {
             None => ReplyBody::Rejected(no_node(node)),
             Some(it) if it.leaves => ReplyBody::Leaving,
             // A client that was told that the node leaves takes any later refusal for the end. So two such requests must not overlap.
-            Some(_) if self.is_dismissing(node) => ReplyBody::Busy("the nodes are changing; try again later".to_owned()),
+            Some(_) if self.is_dismissing(node) => {
+                ReplyBody::Busy("the nodes are changing; try again later".to_owned())
+            }
             Some(it) if nodes.can_spare(node, |_| true) => {
                 self.view.wish(Change::Dismiss(node, it.slot));
                 ReplyBody::Leaving
@@ -81,7 +85,10 @@ impl<S: Service> Driver<S> {
     /// Whether another node than this one may be about to leave.
     fn is_dismissing(&self, node: NodeId) -> bool {
         let is_other = |it: &Change| matches!(it, Change::Dismiss(other, _) if *other != node);
-        let has_applied = self.node.group(DIRECTORY).is_some_and(|it| it.applied().entry.index >= self.planner.dismissal);
+        let has_applied = self
+            .node
+            .group(DIRECTORY)
+            .is_some_and(|it| it.applied().entry.index >= self.planner.dismissal);
         !has_applied || self.view.wishes.iter().any(is_other)
     }
 
@@ -89,7 +96,9 @@ impl<S: Service> Driver<S> {
     fn objection_to_replacing(&self, node: NodeId) -> Option<Objection> {
         match self.view.record(node) {
             Some(it) if it.incarnation.is_none() => return None,
-            None if !self.view.nodes().contains(&node) => return Some(Objection::Ever(no_node(node))),
+            None if !self.view.nodes().contains(&node) => {
+                return Some(Objection::Ever(no_node(node)));
+            }
             _ => {}
         }
         // Perhaps the failure detector has not noticed yet that it does not.
@@ -100,11 +109,17 @@ impl<S: Service> Driver<S> {
     /// Below rules 5 a group begins with the members that have the first slots. If most of these were replaced, it would never get a
     /// leader. Without a map it begins on all nodes.
     fn objection_to_creating(&self) -> Option<Objection> {
-        let is_too_wide = self.settings.replication_factor.is_some_and(|it| usize::from(it) < self.settings.nodes.len());
+        let is_too_wide = self
+            .settings
+            .replication_factor
+            .is_some_and(|it| usize::from(it) < self.settings.nodes.len());
         if is_too_wide && self.view.map().is_none() {
             return Some(Objection::Now(NO_MAP.to_owned()));
         }
-        if !self.view.is_founder || self.view.map().is_some() || self.directory().is_some_and(Directory::has_present_founders) {
+        if !self.view.is_founder
+            || self.view.map().is_some()
+            || self.directory().is_some_and(Directory::has_present_founders)
+        {
             return None;
         }
         let count = self.settings.nodes.len();

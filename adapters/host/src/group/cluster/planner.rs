@@ -55,8 +55,13 @@ impl Planner {
 impl<S: Service> Driver<S> {
     pub(super) fn plan(&mut self, io: &mut impl Io) {
         let now = self.now.mono;
-        let has_rules = self.directory().and_then(Directory::rules_number).is_some_and(|it| it.number() >= RULES);
-        let Some(replica) = self.node.group(DIRECTORY).filter(|_| has_rules && self.takes_commands(DIRECTORY)) else {
+        let has_rules = self
+            .directory()
+            .and_then(Directory::rules_number)
+            .is_some_and(|it| it.number() >= RULES);
+        let Some(replica) =
+            self.node.group(DIRECTORY).filter(|_| has_rules && self.takes_commands(DIRECTORY))
+        else {
             self.planner.silent_since.clear();
             (self.planner.submitted, self.planner.dismissal) = (Index::ZERO, Index::ZERO);
             return self.planner.look_at = None;
@@ -72,7 +77,9 @@ impl<S: Service> Driver<S> {
         }
         let silent = self.silent_nodes();
         changes.extend(self.eviction(&silent, io));
-        let Some((directory, map)) = self.directory().and_then(|it| Some((it, it.map()?))) else { return };
+        let Some((directory, map)) = self.directory().and_then(|it| Some((it, it.map()?))) else {
+            return;
+        };
         let basis = Some((map.version, directory.count(), silent.clone()));
         if self.planner.settled != basis {
             let steps = next_steps(directory, map, &silent);
@@ -85,12 +92,27 @@ impl<S: Service> Driver<S> {
     /// `None` until this node has met the present incarnation of each node.
     fn first_map(&self) -> Option<Change> {
         let record = |(slot, node): (Slot, NodeId)| {
-            let incarnation = Some(self.planner.lives.get(&node).filter(|it| it.slot == slot)?.incarnation);
-            let description = Description { address: self.view.address(node), ..Description::default() };
-            Some((node, Record { incarnation, slot, since: 0, description, is_described: false, has_moved: false, leaves: false }))
+            let incarnation =
+                Some(self.planner.lives.get(&node).filter(|it| it.slot == slot)?.incarnation);
+            let description =
+                Description { address: self.view.address(node), ..Description::default() };
+            Some((
+                node,
+                Record {
+                    incarnation,
+                    slot,
+                    since: 0,
+                    description,
+                    is_described: false,
+                    has_moved: false,
+                    leaves: false,
+                },
+            ))
         };
         let mut nodes: BTreeMap<_, _> = self.settings.slots().map(record).collect::<Option<_>>()?;
-        nodes.entry(self.view.me).and_modify(|it| (it.description, it.is_described) = (self.view.description(), true));
+        nodes
+            .entry(self.view.me)
+            .and_modify(|it| (it.description, it.is_described) = (self.view.description(), true));
         let membership = Membership {
             identity: self.settings.seed,
             version: 0,
@@ -107,17 +129,31 @@ impl<S: Service> Driver<S> {
         let since = |node| (node, self.planner.silent_since.get(&node).copied().unwrap_or(now));
         let all = self.view.membership().into_iter().flat_map(|it| it.nodes.keys().copied());
         self.planner.silent_since = all.filter(|it| !self.runs(*it)).map(since).collect();
-        self.planner.silent_since.iter().filter(|it| now.since(*it.1) >= patience).map(|it| *it.0).collect()
+        self.planner
+            .silent_since
+            .iter()
+            .filter(|it| now.since(*it.1) >= patience)
+            .map(|it| *it.0)
+            .collect()
     }
 
     /// Dismisses a node that has been silent for too long, if enough others answer to take its replicas.
     fn eviction(&self, silent: &BTreeSet<NodeId>, io: &mut impl Io) -> Option<Change> {
         let (longest, nodes) = (self.settings.evict_after?, self.view.membership()?);
         let (node, record) = nodes.nodes.iter().find(|(node, it)| {
-            let is_overdue = self.planner.silent_since.get(node).is_some_and(|at| self.now.mono.since(*at) >= longest);
-            is_overdue && !it.leaves && nodes.can_spare(**node, |other| !silent.contains(&other) && self.runs(other))
+            let is_overdue = self
+                .planner
+                .silent_since
+                .get(node)
+                .is_some_and(|at| self.now.mono.since(*at) >= longest);
+            is_overdue
+                && !it.leaves
+                && nodes.can_spare(**node, |other| !silent.contains(&other) && self.runs(other))
         })?;
-        let line = format!("node {node} is evicted, because it has been silent for {} ms", longest.as_millis());
+        let line = format!(
+            "node {node} is evicted, because it has been silent for {} ms",
+            longest.as_millis()
+        );
         io.log(&Line::new(Level::Warn, line).by(self.view.me));
         Some(Change::Dismiss(*node, record.slot))
     }
@@ -142,8 +178,15 @@ impl<S: Service> Driver<S> {
             let command = OneOf::Directory(Command::Part(part));
             requests.push(Request::Command { client, sequence: self.planner.sequence, command });
         }
-        self.step(Input::Group { group: DIRECTORY, input: replica::Input::Submit { requests: &requests } }, io);
-        self.planner.submitted = self.node.group(DIRECTORY).map_or(Index::ZERO, |it| it.raft().log().last().index);
+        self.step(
+            Input::Group {
+                group: DIRECTORY,
+                input: replica::Input::Submit { requests: &requests },
+            },
+            io,
+        );
+        self.planner.submitted =
+            self.node.group(DIRECTORY).map_or(Index::ZERO, |it| it.raft().log().last().index);
         self.planner.look_at = Some(self.planner.next_at);
         if changes.iter().any(|it| matches!(it, Change::Dismiss(..))) {
             self.planner.dismissal = self.planner.submitted;
@@ -159,7 +202,8 @@ fn next_steps(directory: &Directory, map: &Map, silent: &BTreeSet<NodeId>) -> Ve
         // A node without a zone is in one of its own.
         let first = all.values().position(|it| !zone.is_empty() && it.description.zone == *zone);
         let mut it = placement::Node::in_zone(first.map_or(own, |it| it as u8));
-        (it.answers, it.has_disk, it.leaves) = (!silent.contains(id), record.incarnation.is_some(), record.leaves);
+        (it.answers, it.has_disk, it.leaves) =
+            (!silent.contains(id), record.incarnation.is_some(), record.leaves);
         it
     };
     let nodes = Vec::from_iter((0..).zip(all).map(node));
@@ -169,9 +213,13 @@ fn next_steps(directory: &Directory, map: &Map, silent: &BTreeSet<NodeId>) -> Ve
     plan(&nodes, &mut groups, AT_ONCE, |place, step| {
         let Some(&group) = numbers.get(place) else { return };
         changes.extend(match (step, map.groups.get(&group)) {
-            (Step::Found(nodes), None) => Some(Change::Found(group, nodes.iter().filter_map(id).collect())),
+            (Step::Found(nodes), None) => {
+                Some(Change::Found(group, nodes.iter().filter_map(id).collect()))
+            }
             (Step::Home(node), _) => id(node).map(|it| Change::Home(group, it)),
-            (Step::Move { from, to }, Some(it)) => shift(group, it, &map.membership, (from, to), id),
+            (Step::Move { from, to }, Some(it)) => {
+                shift(group, it, &map.membership, (from, to), id)
+            }
             _ => None,
         });
     });
@@ -180,17 +228,24 @@ fn next_steps(directory: &Directory, map: &Map, silent: &BTreeSet<NodeId>) -> Ve
 
 /// What the plan must know of a group. `ids` are the nodes, in order.
 fn summary(group: GroupId, map: &Map, ids: &[NodeId]) -> placement::Group {
-    let wanted = if group == DIRECTORY { DIRECTORY_MEMBERS } else { map.membership.replication_factor };
+    let wanted =
+        if group == DIRECTORY { DIRECTORY_MEMBERS } else { map.membership.replication_factor };
     let mut it = placement::Group::wanting(wanted);
     it.counts = group != DIRECTORY;
     let Some(placed) = map.groups.get(&group) else { return it };
     let place = |node| ids.binary_search(&node).ok().map(|at| Slot::new(at as u8));
     let those = |course| -> Members {
-        placed.existing(&map.membership).filter(|it| it.course == course).filter_map(|it| place(it.node)).collect()
+        placed
+            .existing(&map.membership)
+            .filter(|it| it.course == course)
+            .filter_map(|it| place(it.node))
+            .collect()
     };
     (it.joining, it.leaving) = (those(Course::Joins), those(Course::Leaves));
-    (it.nodes, it.home, it.is_moving) = (those(Course::Stays).and(it.joining), place(placed.home), placed.is_moving);
-    it.lost = (placed.members.iter().filter(|it| it.course != Course::Leaves).count() - it.nodes.len()) as u8;
+    (it.nodes, it.home, it.is_moving) =
+        (those(Course::Stays).and(it.joining), place(placed.home), placed.is_moving);
+    it.lost = (placed.members.iter().filter(|it| it.course != Course::Leaves).count()
+        - it.nodes.len()) as u8;
     it
 }
 
@@ -204,10 +259,13 @@ fn shift(
 ) -> Option<Change> {
     let from = match from {
         Source::Node(node) => Some(placed.on(id(node)?, nodes)?.slot),
-        Source::Lost => Some(placed.members.iter().find(|it| it.course != Course::Leaves && !it.exists(nodes))?.slot),
+        Source::Lost => Some(
+            placed.members.iter().find(|it| it.course != Course::Leaves && !it.exists(nodes))?.slot,
+        ),
         _ => None,
     };
     let to = to.and_then(id);
-    let has_slot = to.is_none_or(|it| placed.on(it, nodes).is_some() || placed.free_slot().is_some());
+    let has_slot =
+        to.is_none_or(|it| placed.on(it, nodes).is_some() || placed.free_slot().is_some());
     has_slot.then_some(Change::Move { group, epoch: placed.epoch, from, to })
 }

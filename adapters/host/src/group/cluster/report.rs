@@ -19,26 +19,44 @@ impl<S: Service> Driver<S> {
     pub(super) fn figures(&self, group: GroupId) -> String {
         let state = self.node.group(group).map(Replica::state);
         let mut text: String = match state {
-            Some(State::Service(it)) => it.figures().iter().map(|(name, value)| format!("{name} {value}\n")).collect(),
+            Some(State::Service(it)) => {
+                it.figures().iter().map(|(name, value)| format!("{name} {value}\n")).collect()
+            }
             _ if group != DIRECTORY => String::new(),
-            _ => self.figures_of_cluster().iter().map(|(name, value)| format!("{name} {value}\n")).collect(),
+            _ => self
+                .figures_of_cluster()
+                .iter()
+                .map(|(name, value)| format!("{name} {value}\n"))
+                .collect(),
         };
         let led = self.node.groups().filter(|group| self.takes_commands(*group));
         text += &format!("groups_led {}\n", led.count());
         let (ahead, behind) = self.clock_offsets();
-        text += &format!("clock_ahead_ms {}\nclock_behind_ms {}\n", ahead.as_millis(), behind.as_millis());
-        let node = |slot: Slot| self.settings.slots().find(|it| it.0 == slot).map_or(0, |it| it.1.number());
-        let of_map = self.view.membership().filter(|_| group == DIRECTORY).and(RulesNumber::new(super::map::RULES));
-        let rules = of_map.or_else(|| state?.rules_number()).map(|it| self.raising.agreement.standing(it));
+        text += &format!(
+            "clock_ahead_ms {}\nclock_behind_ms {}\n",
+            ahead.as_millis(),
+            behind.as_millis()
+        );
+        let node = |slot: Slot| {
+            self.settings.slots().find(|it| it.0 == slot).map_or(0, |it| it.1.number())
+        };
+        let of_map = self
+            .view
+            .membership()
+            .filter(|_| group == DIRECTORY)
+            .and(RulesNumber::new(super::map::RULES));
+        let rules =
+            of_map.or_else(|| state?.rules_number()).map(|it| self.raising.agreement.standing(it));
         for (name, value) in rules.iter().flat_map(|it| it.figures(&node)) {
             text += &format!("{name} {value}\n");
         }
         text
     }
 
-    fn figures_of_cluster(&self) -> [(&'static str, usize); 9] {
+    fn figures_of_cluster(&self) -> [(&'static str, usize); 10] {
         let own = || self.node.groups().filter(|it| *it != DIRECTORY);
-        let has_none = |group: &GroupId| self.node.group(*group).is_none_or(|it| it.raft().leader().is_none());
+        let has_none =
+            |group: &GroupId| self.node.group(*group).is_none_or(|it| it.raft().leader().is_none());
         let (map, nodes) = (self.view.map(), self.view.membership().map(|it| &it.nodes));
         let groups = map.map_or_else(|| own().count(), |it| it.groups.len().saturating_sub(1));
         let moving = map.map_or(0, |it| it.groups.values().filter(|it| it.is_moving).count());
@@ -47,8 +65,12 @@ impl<S: Service> Driver<S> {
             ("groups_without_leader", own().filter(has_none).count()),
             ("groups_changing", self.changing.len()),
             ("groups_moving", moving),
+            ("leads_directory", self.takes_commands(DIRECTORY).into()),
             ("replicas", own().count()),
-            ("replication_factor", map.map_or(self.frames.len() + 1, |it| it.membership.replication_factor.into())),
+            (
+                "replication_factor",
+                map.map_or(self.frames.len() + 1, |it| it.membership.replication_factor.into()),
+            ),
             ("nodes", nodes.map_or(self.frames.len() + 1, |it| it.len())),
             ("nodes_silent", self.frames.keys().filter(|it| self.is_silent(**it)).count()),
             ("nodes_leaving", nodes.map_or(0, |it| it.values().filter(|it| it.leaves).count())),
@@ -56,7 +78,8 @@ impl<S: Service> Driver<S> {
     }
 
     fn is_silent(&self, node: NodeId) -> bool {
-        self.silent.contains(&node) || self.node.detector().verdict(node).is_none() && !self.runs(node)
+        self.silent.contains(&node)
+            || self.node.detector().verdict(node).is_none() && !self.runs(node)
     }
 
     /// The lines about the keys of the file that have no effect.
@@ -95,7 +118,8 @@ impl<S: Service> Driver<S> {
     }
 
     pub(super) fn status(&self, group: GroupId) -> Status {
-        let (node, number) = (self.view.me.number(), |slot| self.node.node_in(group, slot).map(NodeId::number));
+        let (node, number) =
+            (self.view.me.number(), |slot| self.node.node_in(group, slot).map(NodeId::number));
         match self.node.group(group) {
             Some(replica) => Status::of(replica, node, group, number),
             None => Status {
@@ -117,10 +141,17 @@ impl<S: Service> Driver<S> {
     /// The members of a group. For the directory these are all nodes of the cluster, also those without a replica of it.
     pub(super) fn members(&self, group: GroupId) -> Vec<Member> {
         let (raft, members) = (self.node.group(group).map(Replica::raft), self.members_of(group));
-        let all = self.view.membership().filter(|_| group == DIRECTORY).map(|it| it.nodes.keys().copied().collect());
+        let all = self
+            .view
+            .membership()
+            .filter(|_| group == DIRECTORY)
+            .map(|it| it.nodes.keys().copied().collect());
         let member = |node: NodeId| {
             let slot = members.iter().find(|it| it.1 == node).map(|it| it.0);
-            let course = self.placement(group).and_then(|(it, nodes)| it.on(node, nodes)).map(|it| it.course);
+            let course = self
+                .placement(group)
+                .and_then(|(it, nodes)| it.on(node, nodes))
+                .map(|it| it.course);
             let role = match slot.zip(raft) {
                 Some((slot, raft)) if raft.leader() == Some(slot) => "leader",
                 Some((slot, raft)) if raft.configuration().electorate().contains(slot) => "voter",
@@ -136,7 +167,8 @@ impl<S: Service> Driver<S> {
                 slot: slot.map_or(u8::MAX, Slot::number),
                 address: self.view.address(node),
                 role: role.to_owned(),
-                leaves: record.is_some_and(|it| it.leaves) || group != DIRECTORY && course == Some(Course::Leaves),
+                leaves: record.is_some_and(|it| it.leaves)
+                    || group != DIRECTORY && course == Some(Course::Leaves),
             }
         };
         all.unwrap_or_else(|| self.nodes_of(group)).into_iter().map(member).collect()

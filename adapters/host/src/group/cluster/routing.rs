@@ -33,7 +33,8 @@ impl<S: Service> Driver<S> {
             return Some(self.placement(group)?.0.home).filter(|it| *it != NodeId::ZERO);
         }
         let nodes = &self.settings.nodes;
-        let at = group.number().checked_rem(nodes.len() as u64).filter(|_| group != GroupId::ZERO)?;
+        let at =
+            group.number().checked_rem(nodes.len() as u64).filter(|_| group != GroupId::ZERO)?;
         nodes.get(at as usize).copied()
     }
 
@@ -45,8 +46,10 @@ impl<S: Service> Driver<S> {
     /// For a group that this node does not have: a member that runs, if possible the one that should lead.
     pub(super) fn redirection(&self, group: GroupId) -> Option<(NodeId, String)> {
         let (placement, nodes) = self.placement(group)?;
-        let running = placement.existing(nodes).filter(|it| it.node != self.view.me && self.runs(it.node));
-        let best = running.max_by_key(|it| (it.course == Course::Stays, it.node == placement.home))?;
+        let running =
+            placement.existing(nodes).filter(|it| it.node != self.view.me && self.runs(it.node));
+        let best =
+            running.max_by_key(|it| (it.course == Course::Stays, it.node == placement.home))?;
         Some((best.node, self.view.address(best.node)))
     }
 
@@ -55,7 +58,11 @@ impl<S: Service> Driver<S> {
         self.hear_version(from, epoch);
         match self.placement(group) {
             Some((it, nodes)) => it.admits(epoch, [from, self.view.me], nodes),
-            None => epoch == 0 && self.view.map().is_none() && self.view.record(from).is_none_or(|it| it.since == 0),
+            None => {
+                epoch == 0
+                    && self.view.map().is_none()
+                    && self.view.record(from).is_none_or(|it| it.since == 0)
+            }
         }
     }
 }

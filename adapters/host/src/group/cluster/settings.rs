@@ -104,7 +104,8 @@ impl<S: Service> Settings<S> {
         image: Image,
     ) -> Result<(), OpenError> {
         let me = self.slots().find(|it| it.1 == self.me).map_or(Slot::new(u8::MAX), |it| it.0);
-        let replica = self.recover(group, image, |founders| (me, founders, Index::ZERO, self.boot))?;
+        let replica =
+            self.recover(group, image, |founders| (me, founders, Index::ZERO, self.boot))?;
         node.open(group, replica, self.assignment())
             .map_err(|refused| OpenError::Groups(refused.to_string()))
     }
@@ -119,8 +120,10 @@ impl<S: Service> Settings<S> {
         let Some(own) = placement.on(self.me, nodes) else { return Ok(()) };
         // The disk may still confirm the writes of an earlier replica of the group.
         let boot = self.boot.wrapping_add(own.epoch << 24);
-        let replica = self.recover(group, image, |_| (own.slot, placement.founders, own.since, boot))?;
-        node.open(group, replica, &placement.slots(nodes)).map_err(|refused| OpenError::Groups(refused.to_string()))
+        let replica =
+            self.recover(group, image, |_| (own.slot, placement.founders, own.since, boot))?;
+        node.open(group, replica, &placement.slots(nodes))
+            .map_err(|refused| OpenError::Groups(refused.to_string()))
     }
 
     /// `member` takes the founders that the log names. It returns the slot, the founders, `since` and `boot` for Raft.

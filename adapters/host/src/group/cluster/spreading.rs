@@ -67,24 +67,31 @@ impl<S: Service> Driver<S> {
             return;
         }
         let mut left = AT_ONCE;
-        for group in Vec::from_iter(self.spreading.owed.iter().filter(|it| *it.1 <= now).map(|it| *it.0)) {
+        for group in
+            Vec::from_iter(self.spreading.owed.iter().filter(|it| *it.1 <= now).map(|it| *it.0))
+        {
             if left > 0 {
                 self.spreading.owed.remove(&group);
                 left -= usize::from(self.hand_home(group, io));
             }
         }
-        self.spreading.next_at = self.spreading.owed.values().min().map(|at| now.after(PAUSE).max(*at));
+        self.spreading.next_at =
+            self.spreading.owed.values().min().map(|at| now.after(PAUSE).max(*at));
     }
 
     /// Returns whether a transfer has begun. A transfer stops the group's commands, so it waits until the home can take over at once.
     fn hand_home(&mut self, group: GroupId, io: &mut impl Io) -> bool {
         let raft = self.node.group(group).map(|it| it.raft()).filter(|it| it.leads());
-        let Some((raft, home)) = raft.zip(self.home(group).filter(|it| *it != self.view.me)) else { return false };
+        let Some((raft, home)) = raft.zip(self.home(group).filter(|it| *it != self.view.me)) else {
+            return false;
+        };
         let (now, lag) = (raft.configuration(), self.settings.limits.batch as u64);
         let peer = raft.peers().find(|it| self.node.node_in(group, it.0) == Some(home));
-        let slot = peer.filter(|it| now.voters().contains(it.0) && raft.commit().above(it.1.matched) <= lag);
+        let slot = peer
+            .filter(|it| now.voters().contains(it.0) && raft.commit().above(it.1.matched) <= lag);
         let is_moving = now.is_joint() || self.placement(group).is_some_and(|it| it.0.is_moving);
-        let wait = self.spreading.steady.get(&home).map_or(Span::ZERO, |at| at.since(self.now.mono));
+        let wait =
+            self.spreading.steady.get(&home).map_or(Span::ZERO, |at| at.since(self.now.mono));
         match slot.filter(|_| wait == Span::ZERO && !is_moving && self.may_lead(home)) {
             Some((slot, _)) => {
                 self.step(Input::Group { group, input: replica::Input::Transfer(slot) }, io);

@@ -22,9 +22,13 @@ impl<S: Service> Driver<S> {
         }
         let Some(replica) = self.node.group(group) else { return false };
         let voters = replica.raft().configuration().electorate();
-        let able = self.members_of(group).into_iter().filter(|it| voters.contains(it.0) && self.may_lead(it.1));
+        let able = self
+            .members_of(group)
+            .into_iter()
+            .filter(|it| voters.contains(it.0) && self.may_lead(it.1));
         let able = Vec::from_iter(able.map(|it| it.1));
-        let by_number = group.number().checked_rem(able.len() as u64).and_then(|it| able.get(it as usize));
+        let by_number =
+            group.number().checked_rem(able.len() as u64).and_then(|it| able.get(it as usize));
         let first = able.iter().find(|it| Some(**it) == self.home(group)).or(by_number);
         let (now, Some(it)) = (self.now.mono, self.groups.get_mut(&group)) else { return false };
         let waited = now.since(*it.holds_back.get_or_insert(now));

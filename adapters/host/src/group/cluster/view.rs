@@ -58,7 +58,12 @@ pub(crate) struct View {
 }
 
 impl View {
-    pub(crate) fn new(config: &Config, incarnation: Incarnation, mut stored: Stored, takes_part: bool) -> Self {
+    pub(crate) fn new(
+        config: &Config,
+        incarnation: Incarnation,
+        mut stored: Stored,
+        takes_part: bool,
+    ) -> Self {
         let me = NodeId::new(config.node.id);
         if stored.map.is_none() && (takes_part || config.join.is_empty()) {
             stored.founders = config.nodes.iter().map(|it| it.node).collect();
@@ -137,7 +142,9 @@ impl View {
         }
         match newer.lists(self.me, self.incarnation) {
             None => return self.gone = Some(Self::gone_in(self.me, newer)),
-            Some(own) if own.since > 0 => (self.is_founder, self.stored.founders) = (false, Vec::new()),
+            Some(own) if own.since > 0 => {
+                (self.is_founder, self.stored.founders) = (false, Vec::new())
+            }
             Some(_) => {}
         }
         match &mut self.stored.map {
@@ -161,7 +168,8 @@ impl View {
 
     /// Takes what a node has said about its address, at first or second hand.
     pub(crate) fn hear(&mut self, node: NodeId, said: Whereabouts) {
-        if self.record(node).is_some() && self.whereabouts.get(&node).is_none_or(|it| it.0 < said.0) {
+        if self.record(node).is_some() && self.whereabouts.get(&node).is_none_or(|it| it.0 < said.0)
+        {
             let before = self.addresses(node);
             self.whereabouts.insert(node, said);
             self.revision += u64::from(self.addresses(node) != before);
@@ -170,8 +178,13 @@ impl View {
 
     /// The nodes that have another address than the directory knows. Without a quorum it cannot learn of it, so nodes tell each other.
     pub(crate) fn moved(&self) -> impl Iterator<Item = (NodeId, &Whereabouts)> {
-        let differs = |node, address| self.record(node).is_some_and(|it| it.is_described && it.description.address != address);
-        self.whereabouts.iter().map(|(node, it)| (*node, it)).filter(move |it| differs(it.0, it.1.1.as_str()))
+        let differs = |node, address| {
+            self.record(node).is_some_and(|it| it.is_described && it.description.address != address)
+        };
+        self.whereabouts
+            .iter()
+            .map(|(node, it)| (*node, it))
+            .filter(move |it| differs(it.0, it.1.1.as_str()))
     }
 
     /// Where another node may be, the likeliest first. Until a node has moved only the file counts, because that may name a proxy.
@@ -180,7 +193,9 @@ impl View {
         let recorded = self.record(node).filter(|it| it.has_moved || listed.is_none());
         let said = self.moved().find(|it| it.0 == node).map(|it| &it.1.1);
         let mut all = Vec::new();
-        for address in [said, recorded.map(|it| &it.description.address), listed].into_iter().flatten() {
+        for address in
+            [said, recorded.map(|it| &it.description.address), listed].into_iter().flatten()
+        {
             if !all.contains(address) {
                 all.push(address.clone());
             }

@@ -7,10 +7,10 @@ use crate::group::cluster;
 use crate::group::cluster::admission::Admission;
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::driver::{self, Driver};
-use crate::group::cluster::state::{OneOf, RequestOf};
-use crate::group::cluster::wire::{Item, NODES, batch_of, request_in};
 use crate::group::cluster::known::{Life, REPLACED};
+use crate::group::cluster::state::{OneOf, RequestOf};
 use crate::group::cluster::view::Gone;
+use crate::group::cluster::wire::{Item, NODES, batch_of, request_in};
 use crate::logging::{Level, Line};
 use crate::observer::health::DiskProbe;
 use crate::server::connections::Peer;
@@ -53,7 +53,10 @@ impl cluster::Io for Effects<'_> {
     fn disk(&mut self, task: Task) {
         let is_checked = matches!(task, Task::AcceptCopy(_));
         let waiting = &mut self.0.disks.shared.waiting;
-        let earlier = waiting.iter_mut().rev().find_map(|it| if let Task::View(bytes, _) = it { Some(bytes) } else { None });
+        let earlier = waiting
+            .iter_mut()
+            .rev()
+            .find_map(|it| if let Task::View(bytes, _) = it { Some(bytes) } else { None });
         match (task, earlier) {
             // A view may be stored early, so a slow disk makes its queue no longer.
             (Task::View(bytes, removed), Some(earlier)) if removed.is_empty() => *earlier = bytes,
@@ -92,7 +95,12 @@ pub(in crate::server) struct ClusterNode<S: Service> {
 }
 
 impl<S: Service> ClusterNode<S> {
-    pub(in crate::server) fn new(now: Instant, driver: Driver<S>, nodes: Nodes, life: Life) -> Self {
+    pub(in crate::server) fn new(
+        now: Instant,
+        driver: Driver<S>,
+        nodes: Nodes,
+        life: Life,
+    ) -> Self {
         Self {
             admission: Some(Admission::new(&nodes.known, driver.view.others().into_iter())),
             revision: driver.view.revision,
@@ -119,7 +127,9 @@ impl<S: Service> ClusterNode<S> {
             Peer::Node(..) if group != NODES => return Err(frame::Error::Group { theirs: group }),
             // It connects again, and learns of its replacement from the refusal.
             Peer::Node(from, life) if !self.driver.is_present(from, life.start()) => {
-                return Err(frame::Error::Forbidden(format!("node {from} was replaced, or has left")));
+                return Err(frame::Error::Forbidden(format!(
+                    "node {from} was replaced, or has left"
+                )));
             }
             Peer::Node(from, life) => {
                 let batch = batch_of::<S>(body)?;
@@ -148,7 +158,9 @@ impl<S: Service> ClusterNode<S> {
                     None => self.request(io, id, group, request),
                 }
             }
-            _ if group == NODES => self.nodes.admit(io, &mut self.driver.view, id, hello_in(body)?)?,
+            _ if group == NODES => {
+                self.nodes.admit(io, &mut self.driver.view, id, hello_in(body)?)?
+            }
             _ => self.nodes.welcome(io, id, group, &frame::decode(body)?)?,
         }
         Ok(())
@@ -175,7 +187,9 @@ impl<S: Service> ClusterNode<S> {
     fn follow_view(&mut self, io: &mut Io) {
         self.driver.follow_view(&mut Effects(io, &mut self.nodes));
         let view = &mut self.driver.view;
-        if std::mem::replace(&mut self.revision, view.revision) != view.revision && self.nodes.end.is_none() {
+        if std::mem::replace(&mut self.revision, view.revision) != view.revision
+            && self.nodes.end.is_none()
+        {
             self.nodes.follow(io, view);
             self.admission.iter_mut().for_each(|it| it.follow(&self.nodes.known, view.others()));
         }
@@ -199,7 +213,10 @@ impl<S: Service> ClusterNode<S> {
             (self.admission, self.nodes.known.takes_part) = (None, true);
             self.nodes.save(io);
         } else if self.silent_until.take_if(|at| *at <= io.now.mono).is_some() {
-            let nodes = self.nodes.trial_needs(io, &self.driver.view).unwrap_or_else(|| admission.needs().collect());
+            let nodes = self
+                .nodes
+                .trial_needs(io, &self.driver.view)
+                .unwrap_or_else(|| admission.needs().collect());
             let nodes = Vec::from_iter(nodes.iter().map(ToString::to_string)).join(", ");
             let line = match self.nodes.known.copy.as_ref().map(|it| it.display()) {
                 Some(it) => {
@@ -290,6 +307,10 @@ impl<S: Service> Node for ClusterNode<S> {
     }
 
     fn raft(&self) -> Option<&Raft> {
-        self.driver.node().group(DIRECTORY).map(|it| it.raft())
+        self.raft_in(DIRECTORY)
+    }
+
+    fn raft_in(&self, group: GroupId) -> Option<&Raft> {
+        self.driver.node().group(group).map(|it| it.raft())
     }
 }

@@ -16,6 +16,7 @@ use super::renewal::Leftover;
 use crate::group::Stopped;
 use crate::group::council::TakeStatus;
 use crate::wire::frame::Frames;
+use quorate::id::GroupId;
 use quorate::raft::Raft;
 use quorate::time::Instant;
 use std::any::Any;
@@ -65,6 +66,11 @@ pub(super) trait Node: Send {
 
     /// As [`Server::raft`](super::Server::raft).
     fn raft(&self) -> Option<&Raft>;
+
+    /// As [`Server::raft_in`](super::Server::raft_in).
+    fn raft_in(&self, _: GroupId) -> Option<&Raft> {
+        None
+    }
 
     /// As [`Server::replica`](super::Server::replica).
     fn replica(&self) -> Option<&dyn Any> {

@@ -19,13 +19,16 @@ impl World {
     pub(crate) fn serve(&mut self, kind: Of, millis: u64) {
         for _ in 0..millis / 100 {
             self.pass(100);
-            let asks =
-                |it: &super::Node| matches!(&it.stopped, Some(Err(why)) if why.0 == HAS_MOVED);
-            for id in Vec::from_iter(self.nodes.iter().filter(|it| asks(it.1)).map(|it| *it.0)) {
-                let log = std::mem::take(&mut self[id].log);
-                self.restart(kind, id);
-                self[id].log = log;
-            }
+            self.renew(kind);
+        }
+    }
+
+    pub(crate) fn renew(&mut self, kind: Of) {
+        let asks = |it: &super::Node| matches!(&it.stopped, Some(Err(why)) if why.0 == HAS_MOVED);
+        for id in Vec::from_iter(self.nodes.iter().filter(|it| asks(it.1)).map(|it| *it.0)) {
+            let log = std::mem::take(&mut self[id].log);
+            self.restart(kind, id);
+            self[id].log = log;
         }
     }
 
@@ -92,7 +95,12 @@ impl World {
     }
 
     /// What a node answers to a request about a group. `None` if it does not at once.
-    pub(crate) fn admin(&mut self, id: u8, group: u64, ask: Ask<(), ()>) -> Option<ReplyBody<(), ()>> {
+    pub(crate) fn admin(
+        &mut self,
+        id: u8,
+        group: u64,
+        ask: Ask<(), ()>,
+    ) -> Option<ReplyBody<(), ()>> {
         let (end, group) = (self.client(7_000 + u16::from(id)), GroupId::new(group));
         end.send(Kind::Request, group, &Request { number: 1, ask });
         self.pass(2);
@@ -102,7 +110,11 @@ impl World {
     /// The members of a group, as a node knows them that leads it.
     pub(crate) fn members_in(&mut self, group: u64) -> Option<Vec<Member>> {
         self.live().into_iter().find_map(|id| match self.admin(id, group, Ask::Members)? {
-            ReplyBody::Members(all) if all.iter().any(|it| it.node == u64::from(id) && it.role == "leader") => Some(all),
+            ReplyBody::Members(all)
+                if all.iter().any(|it| it.node == u64::from(id) && it.role == "leader") =>
+            {
+                Some(all)
+            }
             _ => None,
         })
     }

@@ -28,7 +28,7 @@ pub(crate) struct Placed {
     /// Node N is in the zone N modulo this. Zero: the files name no zones.
     pub(crate) zones: u8,
     pub(crate) evict_after_ms: Option<u64>,
-    /// The nodes through which the others join, as bits. None: the founders.
+    /// The nodes through which this one joins, as bits. If there are none, a node that is no founder knows the first ten.
     pub(crate) seeds: u64,
     /// Added to the port of this node, which other files do not know.
     pub(crate) moved_by: u16,
@@ -40,17 +40,32 @@ impl Placed {
     }
 
     pub(crate) fn config(self, id: u8) -> cluster::Config {
-        let address = |it: u8| format!("127.0.0.1:{}", 7_000 + u16::from(it) + if it == id { self.moved_by } else { 0 });
+        let address = |it: u8| {
+            format!(
+                "127.0.0.1:{}",
+                7_000 + u16::from(it) + if it == id { self.moved_by } else { 0 }
+            )
+        };
         let member = |id| format!("[[member]]\nid = {id}\naddress = '{}'\n", address(id));
-        let members: String = (1..=self.founders).filter(|_| id <= self.founders).map(member).collect();
-        let zone = id.checked_rem(self.zones).map_or(String::new(), |it| format!("zone = 'rack {it}'"));
-        let evicts = self.evict_after_ms.map_or(String::new(), |it| format!("evict_after_ms = {it}"));
+        let members: String =
+            (1..=self.founders).filter(|_| id <= self.founders).map(member).collect();
+        let zone =
+            id.checked_rem(self.zones).map_or(String::new(), |it| format!("zone = 'rack {it}'"));
+        let evicts =
+            self.evict_after_ms.map_or(String::new(), |it| format!("evict_after_ms = {it}"));
         let file = format!(
             "[node]\nid = {id}\nlisten = '{}'\ndata = 'data'\n{zone}\n[groups]\n[consensus_group]\nreplication_factor = 3\n{evicts}\n{members}",
             address(id)
         );
-        let mut config = cluster::Config::parse("node.toml", &file, Path::new("/memory")).unwrap().unwrap();
-        let is_seed = |it: &u8| if self.seeds == 0 { *it <= self.founders && id > self.founders } else { self.seeds >> it & 1 == 1 };
+        let mut config =
+            cluster::Config::parse("node.toml", &file, Path::new("/memory")).unwrap().unwrap();
+        let is_seed = |it: &u8| {
+            if self.seeds == 0 {
+                *it <= 10 && id > self.founders
+            } else {
+                self.seeds >> it & 1 == 1
+            }
+        };
         config.join = (1..64).filter(|it| *it != id).filter(is_seed).map(address).collect();
         config
     }

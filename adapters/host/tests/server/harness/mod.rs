@@ -94,6 +94,8 @@ pub(crate) struct World {
     pub(crate) set_forward: u64,
     nodes: BTreeMap<u8, Node>,
     pub(crate) elsewhere: Elsewhere,
+    /// How long bytes take from one node to another.
+    pub(crate) delay_ms: usize,
     /// A node that does nothing for now.
     pub(crate) suspended: Option<u8>,
     /// A node that receives no frame with these bytes, as if its program did not know them.
@@ -128,6 +130,7 @@ impl World {
             set_forward: 0,
             nodes,
             elsewhere,
+            delay_ms: 0,
             suspended: None,
             loses: None,
             cuts,
@@ -146,7 +149,9 @@ impl World {
     /// A group whose nodes have run for long enough to have a leader.
     pub(crate) fn running(kind: Of) -> Self {
         let count = match kind {
-            Of::Raft(count) | Of::Cluster(count) | Of::Placed(Placed { founders: count, .. }) => count,
+            Of::Raft(count) | Of::Cluster(count) | Of::Placed(Placed { founders: count, .. }) => {
+                count
+            }
             Of::Council | Of::Hybrid => 4,
         };
         let mut it = Self::of(kind, 1..=count, Elsewhere::Refuses);
@@ -225,7 +230,8 @@ impl World {
     }
 
     pub(crate) fn leader(&self) -> u8 {
-        let leads = |it: &Node| it.stopped.is_none() && it.server.raft().is_some_and(|it| it.leads());
+        let leads =
+            |it: &Node| it.stopped.is_none() && it.server.raft().is_some_and(|it| it.leads());
         *self.nodes.iter().find(|it| leads(it.1)).expect("there is a leader").0
     }
 
@@ -260,6 +266,16 @@ impl World {
 
     /// Lets time pass, and steps each server only when it has inputs or at its deadline.
     pub(crate) fn pass(&mut self, millis: u64) {
+        if self.delay_ms == 0 {
+            return self.pass_at_once(millis);
+        }
+        for _ in 0..millis {
+            self.pass_at_once(1);
+            self.nodes.values().flat_map(|it| it.streams.values()).for_each(|it| it.1.tick());
+        }
+    }
+
+    fn pass_at_once(&mut self, millis: u64) {
         let until = self.micros + millis * 1_000;
         self.settle();
         while self.micros < until {
@@ -352,6 +368,7 @@ impl World {
                 (near, (how == Elsewhere::Answers).then(|| Ok(REMOTE.into())))
             }
         };
+        end.delay(self.delay_ms);
         outcome.into_iter().for_each(|it| stream.connected(it, &mut self[id].inputs));
         self[id].streams.insert(stream.id(), (stream, end));
     }

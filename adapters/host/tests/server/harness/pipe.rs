@@ -13,6 +13,8 @@ use std::rc::Rc;
 #[derive(Default)]
 struct Way {
     bytes: VecDeque<u8>,
+    /// On a slow way: the bytes that arrive in each of the next milliseconds.
+    travelling: VecDeque<Vec<u8>>,
     /// How many more bytes it takes. `None`: any number.
     room: Option<usize>,
     is_shut: bool,
@@ -39,6 +41,22 @@ impl End {
     /// Whether the other end is dropped.
     pub(crate) fn is_closed(&self) -> bool {
         Rc::strong_count(&self.incoming) == 1
+    }
+
+    /// Lets bytes take so many milliseconds in each direction.
+    pub(crate) fn delay(&self, millis: usize) {
+        [&self.incoming, &self.outgoing]
+            .iter()
+            .for_each(|it| it.borrow_mut().travelling.resize(millis, Vec::new()));
+    }
+
+    /// A millisecond has passed.
+    pub(crate) fn tick(&self) {
+        let way = &mut *self.incoming.borrow_mut();
+        if let Some(arrived) = way.travelling.pop_front() {
+            way.bytes.extend(arrived);
+            way.travelling.push_back(Vec::new());
+        }
     }
 
     /// Sends nothing more, and still reads.
@@ -130,7 +148,10 @@ impl Write for End {
             return Err(ErrorKind::WouldBlock.into());
         }
         way.room = way.room.map(|room| room - count);
-        way.bytes.extend(&bytes[..count]);
+        match way.travelling.back_mut() {
+            Some(last) => last.extend(&bytes[..count]),
+            None => way.bytes.extend(&bytes[..count]),
+        }
         self.moved += count;
         Ok(count)
     }

@@ -17,7 +17,10 @@ const FORMER: usize = 1_024;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum Change {
     /// Makes the map, in which all nodes have all groups. The nodes have the slots that they had after so many replacements.
-    Begin { membership: Membership, replacements: u32 },
+    Begin {
+        membership: Membership,
+        replacements: u32,
+    },
     Admit(Application),
     /// What the node with this slot says about itself.
     Describe(NodeId, Slot, Description),
@@ -25,7 +28,12 @@ pub(crate) enum Change {
     Dismiss(NodeId, Slot),
     Found(GroupId, Vec<NodeId>),
     /// Moves a replica, if the group still has this epoch.
-    Move { group: GroupId, epoch: u64, from: Option<Slot>, to: Option<NodeId> },
+    Move {
+        group: GroupId,
+        epoch: u64,
+        from: Option<Slot>,
+        to: Option<NodeId>,
+    },
     Home(GroupId, NodeId),
     Arrive(GroupId, Arrival),
 }
@@ -66,12 +74,14 @@ impl Master {
             gone.for_each(|it| it.course = Course::Leaves);
             let founders = (0..).map(Slot::new).zip(slots(&nodes, before));
             it.founders = founders.filter_map(|(slot, node)| node.map(|_| slot)).collect();
-            let home = group.number().checked_rem(nodes.len() as u64).filter(|_| group != DIRECTORY);
+            let home =
+                group.number().checked_rem(nodes.len() as u64).filter(|_| group != DIRECTORY);
             it.home = home.and_then(|at| nodes.get(at as usize).copied()).unwrap_or(NodeId::ZERO);
             (it.changed, it.is_moving) = (1, owners(&nodes, replaced).len() > nodes.len());
             (group, it)
         };
-        let (membership, groups) = (Membership { version: 1, ..membership }, founders.map(place).collect());
+        let (membership, groups) =
+            (Membership { version: 1, ..membership }, founders.map(place).collect());
         Self { map: Map { membership, version: 1, groups, removal: 0 }, former: VecDeque::new() }
     }
 
@@ -82,10 +92,16 @@ impl Master {
         });
         let seen = self.map.membership.version;
         self.in_version(|it, version| {
-            let made = of_nodes.into_iter().filter_map(|change| it.change_node(change, seen, version));
+            let made =
+                of_nodes.into_iter().filter_map(|change| it.change_node(change, seen, version));
             let has_changed = made.count() > 0;
             it.map.membership.version = if has_changed { version } else { seen };
-            of_groups.into_iter().filter_map(|change| it.change_group(change, groups, version)).count() > 0 || has_changed
+            of_groups
+                .into_iter()
+                .filter_map(|change| it.change_group(change, groups, version))
+                .count()
+                > 0
+                || has_changed
         });
     }
 
@@ -95,7 +111,8 @@ impl Master {
             return false;
         }
         self.in_version(|it, version| {
-            let record = it.map.membership.nodes.get_mut(&node).filter(|it| it.incarnation.is_some());
+            let record =
+                it.map.membership.nodes.get_mut(&node).filter(|it| it.incarnation.is_some());
             let Some(record) = record else { return false };
             (record.incarnation, record.since) = (None, version);
             it.map.membership.version = version;
@@ -113,7 +130,8 @@ impl Master {
 
     pub(crate) fn remove(&mut self, groups: &[GroupId]) {
         self.in_version(|it, version| {
-            let has_changed = groups.iter().filter_map(|group| it.map.groups.remove(group)).count() > 0;
+            let has_changed =
+                groups.iter().filter_map(|group| it.map.groups.remove(group)).count() > 0;
             it.map.removal = if has_changed { version } else { it.map.removal };
             has_changed
         });
@@ -141,7 +159,10 @@ impl Master {
         match change {
             Change::Admit(it) if it.version == seen => self.admit(it, version),
             Change::Describe(node, slot, description) => {
-                let it = nodes.nodes.get_mut(&node).filter(|it| it.slot == slot && it.incarnation.is_some())?;
+                let it = nodes
+                    .nodes
+                    .get_mut(&node)
+                    .filter(|it| it.slot == slot && it.incarnation.is_some())?;
                 if it.is_described && it.description == description {
                     return None;
                 }
@@ -150,7 +171,8 @@ impl Master {
                 Some(())
             }
             Change::Dismiss(node, slot) if nodes.can_spare(node, |_| true) => {
-                nodes.nodes.get_mut(&node).filter(|it| it.slot == slot && !it.leaves)?.leaves = true;
+                nodes.nodes.get_mut(&node).filter(|it| it.slot == slot && !it.leaves)?.leaves =
+                    true;
                 Some(())
             }
             _ => None,
@@ -170,23 +192,48 @@ impl Master {
         };
         let slot = Slot::new(last.map_or(Some(0), |it| it.number().checked_add(1))?);
         let (incarnation, description) = (Some(it.incarnation), it.description);
-        nodes.insert(it.node, Record { incarnation, slot, since, description, is_described: true, has_moved, leaves: false });
+        nodes.insert(
+            it.node,
+            Record {
+                incarnation,
+                slot,
+                since,
+                description,
+                is_described: true,
+                has_moved,
+                leaves: false,
+            },
+        );
         Some(())
     }
 
-    fn change_group(&mut self, change: Change, exist: &BTreeSet<GroupId>, version: u64) -> Option<()> {
+    fn change_group(
+        &mut self,
+        change: Change,
+        exist: &BTreeSet<GroupId>,
+        version: u64,
+    ) -> Option<()> {
         let Map { membership, groups, .. } = &mut self.map;
-        let is_able = |node: &NodeId| membership.nodes.get(node).is_some_and(|it| it.incarnation.is_some() && !it.leaves);
+        let is_able = |node: &NodeId| {
+            membership.nodes.get(node).is_some_and(|it| it.incarnation.is_some() && !it.leaves)
+        };
         match change {
-            Change::Found(group, nodes) if exist.contains(&group) && !groups.contains_key(&group) => {
+            Change::Found(group, nodes)
+                if exist.contains(&group) && !groups.contains_key(&group) =>
+            {
                 let nodes = BTreeSet::from_iter(nodes);
-                let is_sound = (1..Members::MOST).contains(&nodes.len()) && nodes.iter().all(is_able);
-                groups.insert(is_sound.then_some(group)?, Placement::new((0..).map(Slot::new).zip(nodes), version));
+                let is_sound =
+                    (1..Members::MOST).contains(&nodes.len()) && nodes.iter().all(is_able);
+                groups.insert(
+                    is_sound.then_some(group)?,
+                    Placement::new((0..).map(Slot::new).zip(nodes), version),
+                );
                 Some(())
             }
-            Change::Move { group, epoch, from, to } if to.iter().all(is_able) => {
-                groups.get_mut(&group).filter(|it| it.epoch == epoch)?.shift(from, to, membership, version)
-            }
+            Change::Move { group, epoch, from, to } if to.iter().all(is_able) => groups
+                .get_mut(&group)
+                .filter(|it| it.epoch == epoch)?
+                .shift(from, to, membership, version),
             Change::Home(group, node) => {
                 let it = groups.get_mut(&group).filter(|it| it.on(node, membership).is_some())?;
                 (it.home, it.changed) = (node, version);

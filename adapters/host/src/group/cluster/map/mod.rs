@@ -49,7 +49,11 @@ impl Map {
         let changed = self.groups.iter().filter(|it| it.1.changed > after);
         let groups = changed.map(|(group, it)| (*group, it.clone())).collect();
         let left = (self.removal > after).then(|| ranges(self.groups.keys().copied()));
-        Update { after, changed: Self { membership: self.membership.clone(), groups, ..*self }, left }
+        Update {
+            after,
+            changed: Self { membership: self.membership.clone(), groups, ..*self },
+            left,
+        }
     }
 
     /// Takes the placements of an update that begins at or before this copy's version. Returns the groups that are removed or changed.
@@ -63,7 +67,8 @@ impl Map {
                 stays
             });
         }
-        touched.extend(changed.groups.iter().filter(|it| it.1.changed > self.version).map(|it| *it.0));
+        touched
+            .extend(changed.groups.iter().filter(|it| it.1.changed > self.version).map(|it| *it.0));
         self.groups.extend(changed.groups);
         (self.version, self.removal) = (changed.version, changed.removal);
         touched

@@ -64,22 +64,38 @@ pub(crate) struct Arrival {
 impl Member {
     /// Whether its node still has the data folder with this replica.
     pub(crate) fn exists(&self, nodes: &Membership) -> bool {
-        nodes.nodes.get(&self.node).is_some_and(|it| it.incarnation.is_some() && it.since <= self.epoch)
+        nodes
+            .nodes
+            .get(&self.node)
+            .is_some_and(|it| it.incarnation.is_some() && it.since <= self.epoch)
     }
 }
 
 impl Placement {
     /// A group whose founders have these slots.
     pub(super) fn new(founders: impl Iterator<Item = (Slot, NodeId)>, epoch: u64) -> Self {
-        let member = |(slot, node)| Member { slot, node, epoch, since: Index::ZERO, course: Course::Stays };
+        let member =
+            |(slot, node)| Member { slot, node, epoch, since: Index::ZERO, course: Course::Stays };
         let members = Vec::from_iter(founders.map(member));
         let founders = members.iter().map(|it| it.slot).collect();
         let (free_since, home) = (Index::ZERO, NodeId::ZERO);
-        Self { changed: epoch, epoch, founders, members, taken: founders, free_since, home, is_moving: false }
+        Self {
+            changed: epoch,
+            epoch,
+            founders,
+            members,
+            taken: founders,
+            free_since,
+            home,
+            is_moving: false,
+        }
     }
 
     /// The replicas that are not lost.
-    pub(crate) fn existing<'a>(&'a self, nodes: &'a Membership) -> impl Iterator<Item = &'a Member> + Clone {
+    pub(crate) fn existing<'a>(
+        &'a self,
+        nodes: &'a Membership,
+    ) -> impl Iterator<Item = &'a Member> + Clone {
         self.members.iter().filter(|it| it.exists(nodes))
     }
 
@@ -99,7 +115,8 @@ impl Placement {
 
     /// Whether a message of this epoch is between the replicas that these two nodes have now.
     pub(crate) fn admits(&self, epoch: u64, ends: [NodeId; 2], nodes: &Membership) -> bool {
-        epoch <= self.epoch && ends.iter().all(|it| self.on(*it, nodes).is_some_and(|it| it.epoch <= epoch))
+        epoch <= self.epoch
+            && ends.iter().all(|it| self.on(*it, nodes).is_some_and(|it| it.epoch <= epoch))
     }
 
     pub(crate) fn free_slot(&self) -> Option<Slot> {
@@ -107,10 +124,17 @@ impl Placement {
     }
 
     /// Begins an epoch in which the slot `from` is given up, and the node `to` has a replica. Does nothing if that is impossible.
-    pub(super) fn shift(&mut self, from: Option<Slot>, to: Option<NodeId>, nodes: &Membership, epoch: u64) -> Option<()> {
+    pub(super) fn shift(
+        &mut self,
+        from: Option<Slot>,
+        to: Option<NodeId>,
+        nodes: &Membership,
+        epoch: u64,
+    ) -> Option<()> {
         let mut members = self.members.clone();
         if let Some(from) = from {
-            members.iter_mut().find(|it| it.slot == from && it.course != Course::Leaves)?.course = Course::Leaves;
+            members.iter_mut().find(|it| it.slot == from && it.course != Course::Leaves)?.course =
+                Course::Leaves;
         }
         if let Some(node) = to {
             match members.iter_mut().find(|it| it.node == node && it.exists(nodes)) {

@@ -50,8 +50,14 @@ impl Nodes {
             self.known.takes_part = true;
         }
         for node in others {
-            let (link, mut addresses) = (self.links.entry(LinkId::Node(node)).or_default(), view.addresses(node));
-            let is_same = self.known.nodes.get(&node).zip(view.record(node)).is_none_or(|(met, it)| met.slot == it.slot);
+            let (link, mut addresses) =
+                (self.links.entry(LinkId::Node(node)).or_default(), view.addresses(node));
+            let is_same = self
+                .known
+                .nodes
+                .get(&node)
+                .zip(view.record(node))
+                .is_none_or(|(met, it)| met.slot == it.slot);
             // A connection that works stays.
             if let Some(address) = view.reached.get(&node).filter(|_| is_same) {
                 addresses.retain(|it| it != address);
@@ -69,7 +75,10 @@ impl Nodes {
     /// Asks the nodes at these addresses for their membership, unless a search is under way.
     pub(super) fn search(&mut self, io: &mut Io, addresses: Vec<String>) {
         if !addresses.is_empty() && !self.links.contains_key(&LinkId::Search) {
-            self.links.entry(LinkId::Search).or_insert(Link { addresses, reported: None }).open(io, LinkId::Search);
+            self.links
+                .entry(LinkId::Search)
+                .or_insert(Link { addresses, reported: None })
+                .open(io, LinkId::Search);
         }
     }
 

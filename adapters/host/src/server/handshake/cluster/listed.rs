@@ -8,8 +8,8 @@
 //! | has a newer one that does not | ends when most other nodes have one, or when it knows that it is leaving |
 //! | has an empty data folder, and applies | asks the directory to admit it |
 
-use super::frames::{Card, Claim, FOLLOWS, Listing, Said};
 use super::Nodes;
+use super::frames::{Card, Claim, FOLLOWS, Listing, Said};
 use crate::group::Stopped;
 use crate::group::cluster::HAS_MOVED;
 use crate::group::cluster::known::{Answer, FORMAT, Hello, Refusal};
@@ -23,7 +23,8 @@ use crate::server::io::ConnectionId;
 use crate::wire::frame::{self, Kind};
 use quorate::id::{Incarnation, NodeId};
 
-const FOREIGN: &str = "it belongs to another cluster; stop it, or correct the address in the configuration file";
+const FOREIGN: &str =
+    "it belongs to another cluster; stop it, or correct the address in the configuration file";
 const FORKED: &str = "it knows a copy of this node's data folder, so it belongs to a copy of this cluster, or this folder is an older \
     copy; stop that node, or put the newest folder back";
 const DISMISSED: &str = "it says that this node has left or was replaced; this node waits until most other nodes say so, because that \
@@ -51,7 +52,9 @@ impl Nodes {
 
     /// Sends the answer to a hello, with the membership if this node has one.
     pub(super) fn answer(&self, io: &mut Io, view: &View, id: ConnectionId, answer: Answer) {
-        let Some(membership) = view.membership().cloned() else { return io.answer(id, NODES, &answer) };
+        let Some(membership) = view.membership().cloned() else {
+            return io.answer(id, NODES, &answer);
+        };
         let own = (self.me, (self.life.start(), view.description().address));
         let moved = view.moved().map(|(node, said)| (node, said.clone())).chain([own]).collect();
         let said = Said::Listed(Box::new(Listing { from: self.me, answer, membership, moved }));
@@ -60,7 +63,13 @@ impl Nodes {
     }
 
     /// Checks a hello, if either node has a membership or this one has none of its own to found.
-    pub(super) fn check_listed(&mut self, io: &mut Io, view: &mut View, hello: &Hello, card: Option<Card>) -> Result<(), Refusal> {
+    pub(super) fn check_listed(
+        &mut self,
+        io: &mut Io,
+        view: &mut View,
+        hello: &Hello,
+        card: Option<Card>,
+    ) -> Result<(), Refusal> {
         let unlisted = Refusal::Lost(self.life.incarnation);
         let (claim, description) = card.map(|it| (it.claim, it.description)).unzip();
         let description = description.unwrap_or_default();
@@ -76,15 +85,32 @@ impl Nodes {
             }
             return Err(unlisted);
         };
-        let is_listed = own.lists(hello.from, hello.life.incarnation).is_some_and(|it| it.slot == hello.life.slot);
+        let is_listed = own
+            .lists(hello.from, hello.life.incarnation)
+            .is_some_and(|it| it.slot == hello.life.slot);
         match claim {
-            Some(Claim::Member { identity, mark, .. }) if identity != own.identity || !view.has_had(mark) => return Err(unlisted),
-            Some(Claim::Member { version, .. }) if !is_listed && version > own.version => self.search(io, vec![description.address]),
-            Some(Claim::Member { .. }) if is_listed => view.hear(hello.from, (hello.life.start(), description.address)),
+            Some(Claim::Member { identity, mark, .. })
+                if identity != own.identity || !view.has_had(mark) =>
+            {
+                return Err(unlisted);
+            }
+            Some(Claim::Member { version, .. }) if !is_listed && version > own.version => {
+                self.search(io, vec![description.address])
+            }
+            Some(Claim::Member { .. }) if is_listed => {
+                view.hear(hello.from, (hello.life.start(), description.address))
+            }
             Some(Claim::Applicant { joins }) if !is_listed => {
-                let (node, incarnation, version) = (hello.from, hello.life.incarnation, own.version);
+                let (node, incarnation, version) =
+                    (hello.from, hello.life.incarnation, own.version);
                 if objection(own, node, joins).is_none() {
-                    view.wish(Change::Admit(Application { node, incarnation, description, joins, version }));
+                    view.wish(Change::Admit(Application {
+                        node,
+                        incarnation,
+                        description,
+                        joins,
+                        version,
+                    }));
                 }
             }
             _ => {}
@@ -93,18 +119,28 @@ impl Nodes {
     }
 
     /// Takes the membership in the answer of another node, if this node may. Returns the answer if the handshake goes on.
-    pub(super) fn read_listing(&mut self, view: &mut View, listing: Listing) -> Result<Answer, Failure> {
+    pub(super) fn read_listing(
+        &mut self,
+        view: &mut View,
+        listing: Listing,
+    ) -> Result<Answer, Failure> {
         let Listing { from, answer, membership: theirs, moved } = listing;
         let refused = |why: &str| Err(Failure::Refused(why.to_owned()));
         let sender = theirs.nodes.get(&from).and_then(|it| it.incarnation);
         let own = theirs.lists(self.me, self.life.incarnation);
         let is_ours = match view.membership() {
             Some(it) => it.identity == theirs.identity,
-            None => own.is_some() || self.known.takes_part && self.known.nodes.get(&from).map(|it| it.incarnation) == sender,
+            None => {
+                own.is_some()
+                    || self.known.takes_part
+                        && self.known.nodes.get(&from).map(|it| it.incarnation) == sender
+            }
         };
         if view.membership().is_none() && !self.known.takes_part && own.is_none() {
-            self.identities.extend(view.others().contains(&from).then_some((from, theirs.identity)));
-            return objection(&theirs, self.me, self.joins).map_or(Err(Failure::SILENT), |why| refused(&why));
+            self.identities
+                .extend(view.others().contains(&from).then_some((from, theirs.identity)));
+            return objection(&theirs, self.me, self.joins)
+                .map_or(Err(Failure::SILENT), |why| refused(&why));
         }
         if !is_ours {
             return refused(FOREIGN);
@@ -116,18 +152,25 @@ impl Nodes {
             self.dismissed_by.extend(view.others().contains(&from).then_some(from));
             let is_confirmed = self.dismissed_by.len() > view.others().len() / 2;
             match own {
-                Some(_) if is_confirmed => self.end = Some(Stopped::for_good(Refusal::Outdated.explain(self.me))),
+                Some(_) if is_confirmed => {
+                    self.end = Some(Stopped::for_good(Refusal::Outdated.explain(self.me)))
+                }
                 Some(_) => return refused(FORKED),
-                None if is_confirmed || view.record(self.me).is_some_and(|it| it.leaves) => view.adopt(&theirs),
+                None if is_confirmed || view.record(self.me).is_some_and(|it| it.leaves) => {
+                    view.adopt(&theirs)
+                }
                 None => return refused(DISMISSED),
             }
             return Err(Failure::SILENT);
         };
         self.dismissed_by.remove(&from);
-        if view.membership().is_none() && own.since > 0 {
-            self.end = Some(Stopped(HAS_MOVED.to_owned()));
-        }
+        let is_admitted = view.membership().is_none() && own.since > 0;
         view.adopt(&theirs);
+        if is_admitted {
+            // Its failure detector needs the slot that it has got.
+            self.end = Some(Stopped(HAS_MOVED.to_owned()));
+            return Err(Failure::SILENT);
+        }
         moved.into_iter().for_each(|(node, said)| view.hear(node, said));
         match answer {
             // The other node has not known as much as this one does.
@@ -139,7 +182,9 @@ impl Nodes {
     /// Why the node with this data folder does not know the membership that this one has.
     pub(super) fn unlisted(view: &View, node: NodeId, incarnation: Incarnation) -> Failure {
         match view.record(node).and_then(|it| it.incarnation) {
-            Some(known) if known != incarnation => Failure::Refused(Refusal::Lost(known).explain(node)),
+            Some(known) if known != incarnation => {
+                Failure::Refused(Refusal::Lost(known).explain(node))
+            }
             _ => Failure::SILENT,
         }
     }
@@ -152,6 +197,8 @@ fn objection(membership: &Membership, node: NodeId, joins: bool) -> Option<Strin
         None if !joins => Some(format!(
             "its cluster has no node {node}; to join it, start this node with --join, or else correct the address in the configuration file"
         )),
-        None => (membership.nodes.len() >= MOST).then(|| format!("its cluster has {MOST} nodes, and no room for more; let one leave first")),
+        None => (membership.nodes.len() >= MOST).then(|| {
+            format!("its cluster has {MOST} nodes, and no room for more; let one leave first")
+        }),
     }
 }

@@ -15,7 +15,9 @@ use crate::disk::origin::IF_NEWEST;
 use crate::group::Stopped;
 use crate::group::cluster::HAS_MOVED;
 use crate::group::cluster::directory::DIRECTORY;
-use crate::group::cluster::known::{Answer, FORMAT, Hello, Known, Life, Meaning, ON_TRIAL, Refusal};
+use crate::group::cluster::known::{
+    Answer, FORMAT, Hello, Known, Life, Meaning, ON_TRIAL, Refusal,
+};
 use crate::group::cluster::refusals::{Check, Refusals};
 use crate::group::cluster::view::View;
 use crate::group::cluster::wire::NODES;
@@ -34,7 +36,8 @@ use quorate::id::{GroupId, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a node that wants to join says of one without a membership.
-const TAKES_NONE: &str = "it takes no new node until its cluster has rules 6, which `quorate status --group 0` shows";
+const TAKES_NONE: &str =
+    "it takes no new node until its cluster has rules 6, which `quorate status --group 0` shows";
 
 /// A meeting that waits for the disk.
 #[derive(Clone, Copy)]
@@ -77,7 +80,13 @@ pub(in crate::server) struct Nodes {
 }
 
 impl Nodes {
-    pub(in crate::server) fn open(io: &mut Io, config: &Config, view: &mut View, known: Known, life: Life) -> Self {
+    pub(in crate::server) fn open(
+        io: &mut Io,
+        config: &Config,
+        view: &mut View,
+        known: Known,
+        life: Life,
+    ) -> Self {
         let mut it = Self {
             me: view.me,
             life,
@@ -122,13 +131,23 @@ impl Nodes {
     fn check(known: &mut Known, view: &View, node: NodeId, life: Life) -> Result<bool, Refusal> {
         match view.membership().map(|it| it.nodes.get(&node)) {
             None => known.meet(&view.stored.founders, node, life),
-            Some(Some(it)) if (it.incarnation, it.slot) == (Some(life.incarnation), life.slot) => known.meet_in_slot(node, life),
-            Some(it) => Err(it.and_then(|it| it.incarnation).map_or(Refusal::OtherSlot(Vec::new()), Refusal::Lost)),
+            Some(Some(it)) if (it.incarnation, it.slot) == (Some(life.incarnation), life.slot) => {
+                known.meet_in_slot(node, life)
+            }
+            Some(it) => Err(it
+                .and_then(|it| it.incarnation)
+                .map_or(Refusal::OtherSlot(Vec::new()), Refusal::Lost)),
         }
     }
 
     /// Checks another node. The meeting goes on when it is durable.
-    fn meet(&mut self, io: &mut Io, view: &View, (node, life): (NodeId, Life), meeting: Meeting) -> Result<(), Refusal> {
+    fn meet(
+        &mut self,
+        io: &mut Io,
+        view: &View,
+        (node, life): (NodeId, Life),
+        meeting: Meeting,
+    ) -> Result<(), Refusal> {
         if Self::check(&mut self.known, view, node, life)? {
             self.save(io);
             self.needed = self.written;
@@ -165,13 +184,20 @@ impl Nodes {
     }
 
     /// Answers the first frame of a client, or of a node of a single group.
-    pub(in crate::server) fn welcome(&self, io: &mut Io, id: ConnectionId, group: GroupId, first: &FirstFrame) -> Result<(), frame::Error> {
+    pub(in crate::server) fn welcome(
+        &self,
+        io: &mut Io,
+        id: ConnectionId,
+        group: GroupId,
+        first: &FirstFrame,
+    ) -> Result<(), frame::Error> {
         let guest = io.connections.guest(id);
         // The role in all groups. One in a single group is looked up for each request.
         let role = guest.role(DIRECTORY);
         match first {
             FirstFrame::Client if role.is_none() && guest.role(group).is_none() => {
-                let why = format!("its certificate gives it no role in group {group}, nor in group 0");
+                let why =
+                    format!("its certificate gives it no role in group {group}, nor in group 0");
                 return Err(frame::Error::Forbidden(why));
             }
             FirstFrame::Client if io.identify(id, Peer::Client(role)) => {
@@ -200,7 +226,9 @@ impl Nodes {
         hello.format = if hello.format == ON_TRIAL { FORMAT } else { hello.format };
         let meets = !only_asks && self.trial.is_none();
         let checked = match card {
-            None if view.membership().is_none() && view.is_founder => self.hello(view, self.me).check(&hello),
+            None if view.membership().is_none() && view.is_founder => {
+                self.hello(view, self.me).check(&hello)
+            }
             card => self.check_listed(io, view, &hello, card),
         };
         let peer = (hello.from, hello.life);
@@ -225,7 +253,13 @@ impl Nodes {
     }
 
     /// Introduces this node, and decides by the answer.
-    pub(in crate::server) fn greet(&mut self, io: &mut Io, view: &mut View, attempt: Attempt, greeting: Greeting<'_>) -> Verdict {
+    pub(in crate::server) fn greet(
+        &mut self,
+        io: &mut Io,
+        view: &mut View,
+        attempt: Attempt,
+        greeting: Greeting<'_>,
+    ) -> Verdict {
         let to = if let LinkId::Node(to) = attempt.link { to } else { NodeId::ZERO };
         let said = match greeting {
             Greeting::Opened(_) => {
@@ -247,14 +281,17 @@ impl Nodes {
         let answer = match said {
             Ok(Said::Refused(Refusal::Format(FOLLOWS))) => return Verdict::Await(Kind::Reply),
             Ok(Said::Listed(listing)) => self.read_listing(view, *listing),
-            Ok(Said::Refused(Refusal::Lost(theirs))) if view.membership().is_some() => Err(Self::unlisted(view, to, theirs)),
-            Ok(Said::Refused(_)) if to == NodeId::ZERO => Err(Failure::Refused(TAKES_NONE.to_owned())),
+            Ok(Said::Refused(Refusal::Lost(theirs))) if view.membership().is_some() => {
+                Err(Self::unlisted(view, to, theirs))
+            }
+            Ok(Said::Refused(_)) if to == NodeId::ZERO => {
+                Err(Failure::Refused(TAKES_NONE.to_owned()))
+            }
             Ok(Said::Accepted(life)) => Ok(Answer::Accepted(life)),
             Ok(Said::Refused(refusal)) => Ok(Answer::Refused(refusal)),
             Err(error) => Err(Failure::Broke(error)),
         };
         match answer {
-            _ if self.end.is_some() => Verdict::End,
             Ok(_) if to == NodeId::ZERO => {
                 self.links.remove(&LinkId::Search);
                 Verdict::End
@@ -264,35 +301,49 @@ impl Nodes {
         }
     }
 
-    fn follow_answer(&mut self, io: &mut Io, view: &View, (attempt, to): (Attempt, NodeId), answer: Answer) -> Verdict {
+    fn follow_answer(
+        &mut self,
+        io: &mut Io,
+        view: &View,
+        (attempt, to): (Attempt, NodeId),
+        answer: Answer,
+    ) -> Verdict {
         match &answer {
             Answer::Accepted(life) => {
                 self.refusals.accepted_by(to);
                 self.forget_stranger(to, life);
             }
-            Answer::Refused(Refusal::OtherSlot(_)) if view.membership().is_some() => return Verdict::Next(Failure::SILENT),
-            Answer::Refused(Refusal::OtherSlot(theirs)) if theirs.len() < self.known.replaced.len() => {
+            Answer::Refused(Refusal::OtherSlot(_)) if view.membership().is_some() => {
+                return Verdict::Next(Failure::SILENT);
+            }
+            Answer::Refused(Refusal::OtherSlot(theirs))
+                if theirs.len() < self.known.replaced.len() =>
+            {
                 self.behind.insert(to);
             }
             Answer::Refused(_) => {}
         }
         Verdict::Next(match answer {
             // The consent of a node that the copy would refuse does not count: the copy would wait for it after the trial.
-            Answer::Accepted(life) if self.asked.contains(&to) => match Self::check(&mut self.known.clone(), view, to, life) {
-                Ok(_) => {
-                    self.consent(io, view, to);
-                    Failure::SILENT
+            Answer::Accepted(life) if self.asked.contains(&to) => {
+                match Self::check(&mut self.known.clone(), view, to, life) {
+                    Ok(_) => {
+                        self.consent(io, view, to);
+                        Failure::SILENT
+                    }
+                    Err(refusal) => Failure::Refused(refusal.explain(to)),
                 }
-                Err(refusal) => Failure::Refused(refusal.explain(to)),
-            },
+            }
             Answer::Refused(Refusal::Format(FORMAT)) if self.asked.contains(&to) => {
                 let why = "its program is older, and cannot check a copy of a data folder";
                 Failure::Refused(format!("{why}; upgrade it or, {IF_NEWEST}"))
             }
-            Answer::Accepted(life) => match self.meet(io, view, (to, life), Meeting::Dialed(attempt)) {
-                Ok(()) => return Verdict::Hold,
-                Err(refusal) => Failure::Refused(refusal.explain(to)),
-            },
+            Answer::Accepted(life) => {
+                match self.meet(io, view, (to, life), Meeting::Dialed(attempt)) {
+                    Ok(()) => return Verdict::Hold,
+                    Err(refusal) => Failure::Refused(refusal.explain(to)),
+                }
+            }
             Answer::Refused(refusal) => match self.refused_by(io, view, to, &refusal) {
                 Meaning::TryAgain(why) => Failure::Refused(why),
                 Meaning::Moved => {
@@ -329,7 +380,8 @@ impl Nodes {
             None => Check::AtNextStart,
         };
         let before = self.known.clone();
-        let meaning = self.refusals.hear(&mut self.known, (&view.nodes(), self.me), (by, refusal), check);
+        let meaning =
+            self.refusals.hear(&mut self.known, (&view.nodes(), self.me), (by, refusal), check);
         if self.known != before {
             self.save(io);
         }

@@ -1,0 +1,59 @@
+//! A group whose members are far apart.
+
+use crate::harness::files::{raft_config, raft_file};
+use crate::harness::peers::acquire;
+use crate::harness::{Computer, Elsewhere, GROUP, World};
+use quorate::id::ClientId;
+use quorate::lease::Response;
+use quorate::replica;
+use quorate_host::config::settings::Settings;
+use quorate_host::server::Builder;
+use quorate_host::service::lease;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
+
+const CLIENTS: u64 = 4_096;
+
+#[test]
+fn with_a_round_trip_of_100_ms_4096_clients_commit_15000_commands_a_second() {
+    let mut world = World::new(Elsewhere::Refuses);
+    world.delay_ms = 50;
+    for id in 1..=3 {
+        let (config, computer) = (
+            raft_config(&(raft_file(id, 3) + "[consensus_group]\npreset = 'wan'")),
+            Computer::new(id),
+        );
+        let opened = Builder::raft(config, Settings::default(), lease::table())
+            .open_on(&computer, world.now());
+        world.add(id, opened.unwrap(), computer);
+    }
+    world.pass(8_000);
+    // The clients are beside the leader. Each sends its next command when it has the answer to the last one.
+    let ends = Vec::from_iter((0..16).map(|_| world.client(7_000 + u16::from(world.leader()))));
+    let send = |number: u64| {
+        let (client, sequence) = (ClientId::new(1 + number % CLIENTS), number / CLIENTS);
+        let request = match sequence {
+            0 => replica::Request::Open { client },
+            _ => replica::Request::Command { client, sequence, command: acquire(number % CLIENTS) },
+        };
+        let end = &ends[(number % 16) as usize];
+        end.send(
+            Kind::Request,
+            GROUP,
+            &Request::<_, ()> { number: number + 1, ask: Ask::Submit(request) },
+        );
+    };
+    (0..CLIENTS).for_each(send);
+    let mut answered = 0;
+    for millis in 0..2_000 {
+        world.pass(1);
+        for bytes in ends.iter().flat_map(|end| std::iter::from_fn(|| end.frame())) {
+            let reply: Reply<Response, ()> = frame::value_of(&bytes, Kind::Reply, GROUP).unwrap();
+            assert!(matches!(reply.body, ReplyBody::Opened | ReplyBody::Done(_)), "{reply:?}");
+            answered += u64::from(millis >= 1_000);
+            send(reply.number - 1 + CLIENTS);
+        }
+    }
+    println!("{answered} commands in a second");
+    assert!((15_000..=CLIENTS * 10).contains(&answered), "{answered}");
+}
