@@ -10,7 +10,8 @@
 //! 2. A group gets a step only if most of its members answer. Without a quorum it could not take it.
 //! 3. A replica that is lost, or whose node leaves, is built on another node. It is dropped without a successor only if the group
 //!    has more replicas than it wants, or than there are nodes that stay.
-//! 4. Only a node that answers and stays receives a replica. It receives a limited number at a time.
+//! 4. Only a node that answers and stays receives a replica. It receives a limited number at a time. A move that
+//!    would wait for a silent node is changed.
 //! 5. The replicas of a group are in as many zones as possible.
 //! 6. A replica moves from a node with many replicas to one with at least two fewer, unless that puts more replicas of its group
 //!    into one zone. Only a group whose members all answer moves for the rules 5 and 6.
@@ -73,6 +74,8 @@ pub struct Group {
     pub leaving: Members,
     /// How many further replicas are lost and have no successor yet.
     pub lost: u8,
+    /// How many of those were lost while they joined, and so have no vote. They get their successors first.
+    pub lost_joining: u8,
     /// Whether the group has not finished its last move.
     pub is_moving: bool,
     /// The node that should lead it.
@@ -92,6 +95,7 @@ impl Group {
             joining: none,
             leaving: none,
             lost: 0,
+            lost_joining: 0,
             is_moving: false,
             home: None,
             counts: true,
@@ -101,6 +105,7 @@ impl Group {
     /// The group has finished its moves.
     pub const fn settle(&mut self) {
         (self.joining, self.leaving, self.is_moving) = (Members::NONE, Members::NONE, false);
+        self.lost_joining = 0;
     }
 
     /// How many replicas it has when its moves are over. The lost ones count.
@@ -120,7 +125,10 @@ impl Group {
                             (self.nodes.without(from), self.joining.without(from));
                         self.leaving = self.leaving.with(from);
                     }
-                    Source::Lost => self.lost = self.lost.saturating_sub(1),
+                    Source::Lost => {
+                        self.lost = self.lost.saturating_sub(1);
+                        self.lost_joining = self.lost_joining.saturating_sub(1);
+                    }
                     Source::Nothing => {}
                 }
                 if let Some(to) = to {

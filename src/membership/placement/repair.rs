@@ -25,13 +25,10 @@ impl Tally {
         if !group.is_moving && group.size() > self.size_for(group) {
             return self.shrinking(group);
         }
-        // A move under way is changed only if it would never end.
-        let unfit = match group.is_moving {
-            true => group.joining.minus(self.able()),
-            false => group.nodes.minus(self.staying),
-        };
-        let (from, others) = match unfit.iter().next() {
-            _ if group.lost > 0 && self.best_for(place, group, group.nodes).is_some() => {
+        let is_too_large = group.size() > self.size_for(group);
+        let successor = |others| self.best_for(place, group, others);
+        let (from, others) = match self.unfit(group) {
+            _ if group.lost > 0 && (is_too_large || successor(group.nodes).is_some()) => {
                 (Source::Lost, group.nodes)
             }
             Some(node) => (Source::Node(node), group.nodes.without(node)),
@@ -40,8 +37,20 @@ impl Tally {
             }
             None => return None,
         };
-        let to = self.best_for(place, group, others).filter(|it| self.has_room(*it))?;
-        Some(Step::Move { from, to: Some(to) })
+        if is_too_large {
+            return Some(Step::Move { from, to: None });
+        }
+        Some(Step::Move { from, to: Some(successor(others).filter(|it| self.has_room(*it))?) })
+    }
+
+    /// A node that must give up its replica: it leaves, or the moves under way would never end with it.
+    fn unfit(&self, group: &Group) -> Option<Slot> {
+        // The leader drops a voter only if the others have a quorum.
+        let is_stuck =
+            group.is_moving && group.nodes.shared(self.answering).len() <= group.size() / 2;
+        let silent = if is_stuck { group.nodes.minus(self.answering) } else { Members::NONE };
+        let each = [group.joining.minus(self.able()), silent, group.nodes.minus(self.staying)];
+        each.iter().find_map(|it| it.iter().next())
     }
 
     fn best_for(&self, place: usize, group: &Group, others: Members) -> Option<Slot> {

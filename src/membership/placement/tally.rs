@@ -94,7 +94,7 @@ impl Tally {
     /// Whether most of the members answer that the group had before its moves.
     pub(super) fn has_quorum(&self, group: &Group) -> bool {
         let has_majority = |of: Members| {
-            let all = of.len().saturating_add(group.lost.into());
+            let all = of.len().saturating_add(group.lost.saturating_sub(group.lost_joining).into());
             of.shared(self.answering).len() > all / 2
         };
         let before = group.nodes.minus(group.joining);

@@ -22,10 +22,11 @@ use crate::storage::shared_log::{SharedLog, options};
 use crate::storage::store::{OpenError, in_log};
 use crate::wire::introduction::Run;
 use quorate::hlc;
-use quorate::id::{Incarnation, NodeId, Slot};
+use quorate::id::{Incarnation, Members, NodeId, Slot};
 use quorate::limits::Limits;
 use quorate::membership::detector;
 use quorate::node::{self, Node};
+use quorate::raft::Raft;
 use quorate::time::{Now, Span};
 use std::fmt;
 
@@ -103,6 +104,7 @@ pub(crate) fn open_in<S: Service, P: Platform>(
         ));
     }
     if is_copy || opened.known.refused.is_some() {
+        refuse_only_voter(&opened.driver, &name)?;
         let waits = "so this node takes part only after every other node has accepted it";
         warn(&match is_copy {
             true => format!("{name} is a copy, {waits}; {IF_NEWEST}"),
@@ -119,6 +121,23 @@ pub(crate) fn open_in<S: Service, P: Platform>(
         opened.driver.view.mark_copy(opened.life.run.number);
     }
     Ok(opened)
+}
+
+/// No other node can tell whether a copy has all entries of a group in which only this node votes.
+fn refuse_only_voter<S: Service>(
+    driver: &Driver<S>,
+    name: &impl fmt::Display,
+) -> Result<(), OpenError> {
+    let is_alone = |raft: &Raft| raft.configuration().voters() == Members::only(raft.config().me);
+    let mut groups = driver.node().groups().filter(|_| !driver.view.others().is_empty());
+    let Some(group) =
+        groups.find(|it| driver.node().group(*it).is_some_and(|it| is_alone(it.raft())))
+    else {
+        return Ok(());
+    };
+    Err(OpenError::Groups(format!(
+        "{name} is a copy, and no other node can check it, because only this one has group {group}; put the original back or, {IF_NEWEST}"
+    )))
 }
 
 /// Like [`open`], on disks of the caller: the folder, and the disk with its log.

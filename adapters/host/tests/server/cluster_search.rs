@@ -253,7 +253,7 @@ impl Search {
     fn heal(&mut self) {
         self.unblock();
         self.nodes.clone().into_iter().for_each(|id| self.start(id));
-        let is_whole = (0..40).any(|_| {
+        let is_whole = (0..40).any(|round| {
             self.serve(1_000);
             for id in self.own() {
                 let waits = !self.takes_part(id);
@@ -262,6 +262,15 @@ impl Search {
                 if node.stopped.is_some() && self.weak.contains(&id) {
                     self.empty(id);
                     self.start(id);
+                } else if let (Of::Placed(kind), true) =
+                    (self.kind, round == 10 && waits && node.said("use --join") > 0)
+                {
+                    let computer = self.world.crash(id);
+                    self.world.start(
+                        Of::Placed(Placed { seeds: (2 << HIGHEST) - 2, ..kind }),
+                        id,
+                        computer,
+                    );
                 } else if node.said("quorate group replace") > 0 && self.weak.contains(&id) && waits
                 {
                     self.replace(id);

@@ -21,6 +21,7 @@ mod links;
 mod members;
 mod older_copies;
 mod placement;
+mod placement_faults;
 mod procedures;
 mod promises;
 mod queues;

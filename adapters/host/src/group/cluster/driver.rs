@@ -330,6 +330,7 @@ impl<S: Service> Driver<S> {
                 }
             }
             Event::Disk(done, last) => {
+                (self.liveness.writes_since, self.exchange.has_written) = (None, true);
                 if !done.is_empty() {
                     self.last = last;
                 }
@@ -527,6 +528,7 @@ impl<S: Service> Driver<S> {
         let Some(it) = self.groups.get_mut(&group) else { return };
         match output {
             replica::Output::Persist { receipt, write } => {
+                self.liveness.writes_since.get_or_insert(self.now.mono);
                 let rebase = matches!(write, Write::Rebase { .. });
                 let record = record_of(replica, write);
                 io.disk(Task::Group(group, store::Task::Write { receipt, record, rebase }));

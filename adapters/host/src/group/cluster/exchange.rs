@@ -35,6 +35,8 @@ enum Message {
 pub(super) struct Exchange {
     /// The highest version that another node has had.
     pub(super) newest: u64,
+    /// Whether a write of this start is durable. The first one has the mark that a copy has drawn.
+    pub(super) has_written: bool,
     ask_at: Instant,
     describe_at: Instant,
 }
@@ -92,7 +94,7 @@ impl<S: Service> Driver<S> {
         let now = self.now.mono;
         let own = self.view.record(self.view.me).filter(|_| now >= self.exchange.describe_at);
         // A copy that the others have not accepted yet may still give way to its original.
-        if let Some(own) = own.filter(|_| self.floors.is_none()) {
+        if let Some(own) = own.filter(|_| self.floors.is_none() && self.exchange.has_written) {
             let (slot, description) = (own.slot, self.view.description());
             if !own.is_described || own.description != description {
                 self.view.wish(Change::Describe(self.view.me, slot, description));

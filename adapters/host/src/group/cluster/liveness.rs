@@ -16,7 +16,7 @@ use quorate::membership::gossip::{self, Input, Output, State, Update};
 use quorate::membership::{Address, Gossip};
 use quorate::time::{Instant, Span};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What the bytes of these messages begin with.
 const MARK: &[u8] = b"gossip";
@@ -24,6 +24,8 @@ const MARK: &[u8] = b"gossip";
 pub(super) const PINGED: usize = 8;
 /// The time between two probes, in election timeouts.
 const INTERVAL: u64 = 3;
+/// A disk hangs if it has finished no write for so long.
+const STUCK: Span = Span::secs(10);
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Message {
@@ -31,6 +33,8 @@ struct Message {
     updates: Vec<Update>,
     version: u64,
     moved: Vec<(NodeId, Whereabouts)>,
+    /// Whether the disk of the sender hangs.
+    is_stuck: bool,
 }
 
 #[derive(Debug)]
@@ -40,6 +44,9 @@ pub(super) struct Liveness {
     look_at: Instant,
     /// The last start of each other node that was heard, and when.
     heard: BTreeMap<NodeId, (Incarnation, Instant)>,
+    /// The nodes that have said that their disk hangs, and since when this one waits for its own.
+    stuck: BTreeSet<NodeId>,
+    pub(super) writes_since: Option<Instant>,
 }
 
 impl Liveness {
@@ -53,7 +60,13 @@ impl Liveness {
             nodes: 2 * super::map::membership::MOST,
             ..gossip::Config::lan(me, address_of(me), start)
         };
-        Self { gossip: Gossip::new(config), look_at: Instant::ORIGIN, heard: BTreeMap::new() }
+        Self {
+            gossip: Gossip::new(config),
+            look_at: Instant::ORIGIN,
+            heard: BTreeMap::new(),
+            stuck: BTreeSet::new(),
+            writes_since: None,
+        }
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
@@ -85,6 +98,21 @@ impl<S: Service> Driver<S> {
         }
     }
 
+    /// Whether gossip has found that no node reaches this one.
+    pub(super) fn is_down(&self, node: NodeId) -> bool {
+        self.liveness.state(node).is_none_or(State::is_departed)
+    }
+
+    /// Whether the disk of a node hangs. It answers, but could take no replica.
+    pub(super) fn is_stuck(&self, node: NodeId) -> bool {
+        match self.liveness.writes_since {
+            since if node == self.view.me => {
+                since.is_some_and(|at| self.now.mono.since(at) >= STUCK)
+            }
+            _ => self.liveness.stuck.contains(&node),
+        }
+    }
+
     /// A message of this start of another node has arrived.
     pub(super) fn hear_start(&mut self, node: NodeId, start: Incarnation) {
         if self.liveness.heard.insert(node, (start, self.now.mono)).is_none_or(|it| it.0 != start) {
@@ -108,12 +136,14 @@ impl<S: Service> Driver<S> {
 
     /// Handles these bytes of another node, if they are gossip.
     pub(super) fn hear_gossip(&mut self, from: NodeId, bytes: &[u8]) {
-        let Some(Message { message, updates, version, moved }) =
+        let Some(Message { message, updates, version, moved, is_stuck }) =
             bytes.strip_prefix(MARK).and_then(|it| postcard::from_bytes(it).ok())
         else {
             return;
         };
         self.hear_version(from, version);
+        self.liveness.stuck.retain(|it| *it != from && self.frames.contains_key(it));
+        self.liveness.stuck.extend(is_stuck.then_some(from));
         moved.into_iter().for_each(|(node, said)| self.view.hear(node, said));
         self.step_gossip(Input::Message { from: address_of(from), message, updates: &updates });
     }
@@ -138,7 +168,7 @@ impl<S: Service> Driver<S> {
     }
 
     fn step_gossip(&mut self, input: Input<'_>) {
-        let mut outputs = Vec::new();
+        let (mut outputs, is_stuck) = (Vec::new(), self.is_stuck(self.view.me));
         // Gossip refuses only too many seeds.
         let _ = self.liveness.gossip.step(self.now, input, &mut outputs);
         for output in outputs {
@@ -149,7 +179,10 @@ impl<S: Service> Driver<S> {
             };
             let moved = self.view.moved().map(|(node, said)| (node, said.clone())).collect();
             let (updates, version) = (updates.iter().copied().collect(), self.view.version());
-            frames.push(&encode_marked(MARK, &Message { message, updates, version, moved }));
+            frames.push(&encode_marked(
+                MARK,
+                &Message { message, updates, version, moved, is_stuck },
+            ));
         }
     }
 }

@@ -21,6 +21,8 @@ struct Aim {
     wanted: Members,
     existing: Members,
     running: Members,
+    /// Whether this leader has appended a configuration in the present epoch.
+    has_proposed: bool,
 }
 
 enum Step {
@@ -41,7 +43,8 @@ impl<S: Service> Driver<S> {
         if !placement.is_moving {
             return false;
         }
-        let existing = placement.existing(nodes);
+        let (raft, epoch, existing) = (replica.raft(), placement.epoch, placement.existing(nodes));
+        let (proposal, last) = (Some((epoch, raft.term())), raft.log().last());
         let aim = Aim {
             wanted: placement
                 .members
@@ -51,17 +54,12 @@ impl<S: Service> Driver<S> {
                 .collect(),
             running: existing.clone().filter(|it| self.runs(it.node)).map(|it| it.slot).collect(),
             existing: existing.map(|it| it.slot).collect(),
+            has_proposed: self.groups.get(&group).is_some_and(|it| it.proposal == proposal),
         };
-        let (raft, epoch) = (replica.raft(), placement.epoch);
-        let (proposal, last) = (Some((epoch, raft.term())), raft.log().last());
         let input = match aim.next_step(raft) {
             Step::Wait => return true,
             Step::Transfer(to) => replica::Input::Transfer(to),
             Step::Change(next) => replica::Input::Reconfigure(next),
-            // Only a committed entry of this epoch keeps a leader of an earlier one from adding a member again.
-            Step::Arrived if self.groups.get(&group).is_some_and(|it| it.proposal != proposal) => {
-                replica::Input::Reconfigure(*raft.configuration())
-            }
             Step::Arrived => {
                 let waited = self
                     .groups
@@ -110,23 +108,24 @@ impl Aim {
         {
             return Step::Transfer(to);
         }
-        // The group misses a silent voter least.
-        let old = leaving
-            .minus(self.running)
-            .iter()
-            .chain(leaving.without(me).iter())
-            .chain(leaving.iter())
-            .next();
+        // The group misses a voter least that does not keep up.
+        let others = leaving.without(me);
+        let old = [others.minus(current), others, leaving].iter().find_map(|it| it.iter().next());
         let missing = self.wanted.minus(now.voters());
+        // An entry of this epoch shows which members can store now. It also keeps a leader of an earlier epoch from undoing the move.
+        if !self.has_proposed {
+            return Step::Change(*now);
+        }
+        let storing =
+            if raft.durable() >= raft.log().configured().at { current.with(me) } else { current };
         match (missing.shared(current).iter().next(), old) {
             (Some(new), Some(old)) => {
                 change(now.enter_joint(true, &[Change::Remove(old), Change::AddVoter(new)]))
             }
             (Some(new), None) => change(now.simple(&[Change::AddVoter(new)])),
             (None, Some(old)) if missing.is_empty() => {
-                let has_quorum = |it: &Configuration| {
-                    it.vote(|slot| Some(self.running.contains(slot))) == Vote::Won
-                };
+                let has_quorum =
+                    |it: &Configuration| it.vote(|slot| Some(storing.contains(slot))) == Vote::Won;
                 now.simple(&[Change::Remove(old)])
                     .ok()
                     .filter(has_quorum)

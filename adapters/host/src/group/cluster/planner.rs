@@ -7,23 +7,18 @@ use super::driver::Driver;
 use super::known::Life;
 use super::map::change::Change;
 use super::map::membership::{Description, Membership, Record};
-use super::map::placement::{Course, Placement};
-use super::map::{Map, RULES, parts};
+use super::map::steps::next_steps;
+use super::map::{RULES, parts};
 use super::state::OneOf;
 use crate::logging::{Level, Line};
 use crate::service::Service;
 use quorate::StateMachine as _;
-use quorate::id::{ClientId, GroupId, Index, Members, NodeId, Slot};
-use quorate::membership::placement::{self, Source, Step, plan};
+use quorate::id::{ClientId, Index, NodeId, Slot};
 use quorate::node::Input;
 use quorate::replica::{self, Request};
 use quorate::time::{Instant, Span};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most members of the directory.
-const DIRECTORY_MEMBERS: u8 = 7;
-/// The most replicas that a node receives at a time.
-const AT_ONCE: u32 = 16;
 /// The shortest time between two changes of the map, and the longest between two looks at the nodes.
 const PAUSE: Span = Span::millis(20);
 const LOOK: Span = Span::millis(250);
@@ -80,6 +75,10 @@ impl<S: Service> Driver<S> {
         let Some((directory, map)) = self.directory().and_then(|it| Some((it, it.map()?))) else {
             return;
         };
+        // A group that is founded on nodes which have just died would never have a quorum.
+        let is_founding = directory.count() >= map.groups.len();
+        let silent =
+            if is_founding { self.planner.silent_since.keys().copied().collect() } else { silent };
         let basis = Some((map.version, directory.count(), silent.clone()));
         if self.planner.settled != basis {
             let steps = next_steps(directory, map, &silent);
@@ -93,9 +92,10 @@ impl<S: Service> Driver<S> {
     fn first_map(&self) -> Option<Change> {
         let record = |(slot, node): (Slot, NodeId)| {
             let incarnation =
-                Some(self.planner.lives.get(&node).filter(|it| it.slot == slot)?.incarnation);
-            let description =
-                Description { address: self.view.address(node), ..Description::default() };
+                self.planner.lives.get(&node).filter(|it| it.slot == slot)?.incarnation;
+            let (address, mark) = (self.view.address(node), incarnation.number());
+            let (incarnation, description) =
+                (Some(incarnation), Description { address, zone: String::new(), mark });
             Some((
                 node,
                 Record {
@@ -128,7 +128,8 @@ impl<S: Service> Driver<S> {
         let (now, patience) = (self.now.mono, self.settings.election_timeout.times(PATIENCE));
         let since = |node| (node, self.planner.silent_since.get(&node).copied().unwrap_or(now));
         let all = self.view.membership().into_iter().flat_map(|it| it.nodes.keys().copied());
-        self.planner.silent_since = all.filter(|it| !self.runs(*it)).map(since).collect();
+        self.planner.silent_since =
+            all.filter(|it| !self.runs(*it) || self.is_stuck(*it)).map(since).collect();
         self.planner
             .silent_since
             .iter()
@@ -146,7 +147,11 @@ impl<S: Service> Driver<S> {
                 .silent_since
                 .get(node)
                 .is_some_and(|at| self.now.mono.since(*at) >= longest);
+            // One broken link to this node is no reason.
+            let others_agree =
+                it.incarnation.is_none() || self.is_down(**node) || self.is_stuck(**node);
             is_overdue
+                && others_agree
                 && !it.leaves
                 && nodes.can_spare(**node, |other| !silent.contains(&other) && self.runs(other))
         })?;
@@ -192,80 +197,4 @@ impl<S: Service> Driver<S> {
             self.planner.dismissal = self.planner.submitted;
         }
     }
-}
-
-/// The next steps of the plan, as changes of the map.
-fn next_steps(directory: &Directory, map: &Map, silent: &BTreeSet<NodeId>) -> Vec<Change> {
-    let (all, ids) = (&map.membership.nodes, Vec::from_iter(map.membership.nodes.keys().copied()));
-    let node = |(own, (id, record)): (u8, (&NodeId, &Record))| {
-        let zone = &record.description.zone;
-        // A node without a zone is in one of its own.
-        let first = all.values().position(|it| !zone.is_empty() && it.description.zone == *zone);
-        let mut it = placement::Node::in_zone(first.map_or(own, |it| it as u8));
-        (it.answers, it.has_disk, it.leaves) =
-            (!silent.contains(id), record.incarnation.is_some(), record.leaves);
-        it
-    };
-    let nodes = Vec::from_iter((0..).zip(all).map(node));
-    let numbers = Vec::from_iter([DIRECTORY].into_iter().chain(directory.groups()));
-    let mut groups = Vec::from_iter(numbers.iter().map(|it| summary(*it, map, &ids)));
-    let (mut changes, id) = (Vec::new(), |place: Slot| ids.get(place.position()).copied());
-    plan(&nodes, &mut groups, AT_ONCE, |place, step| {
-        let Some(&group) = numbers.get(place) else { return };
-        changes.extend(match (step, map.groups.get(&group)) {
-            (Step::Found(nodes), None) => {
-                Some(Change::Found(group, nodes.iter().filter_map(id).collect()))
-            }
-            (Step::Home(node), _) => id(node).map(|it| Change::Home(group, it)),
-            (Step::Move { from, to }, Some(it)) => {
-                shift(group, it, &map.membership, (from, to), id)
-            }
-            _ => None,
-        });
-    });
-    changes
-}
-
-/// What the plan must know of a group. `ids` are the nodes, in order.
-fn summary(group: GroupId, map: &Map, ids: &[NodeId]) -> placement::Group {
-    let wanted =
-        if group == DIRECTORY { DIRECTORY_MEMBERS } else { map.membership.replication_factor };
-    let mut it = placement::Group::wanting(wanted);
-    it.counts = group != DIRECTORY;
-    let Some(placed) = map.groups.get(&group) else { return it };
-    let place = |node| ids.binary_search(&node).ok().map(|at| Slot::new(at as u8));
-    let those = |course| -> Members {
-        placed
-            .existing(&map.membership)
-            .filter(|it| it.course == course)
-            .filter_map(|it| place(it.node))
-            .collect()
-    };
-    (it.joining, it.leaving) = (those(Course::Joins), those(Course::Leaves));
-    (it.nodes, it.home, it.is_moving) =
-        (those(Course::Stays).and(it.joining), place(placed.home), placed.is_moving);
-    it.lost = (placed.members.iter().filter(|it| it.course != Course::Leaves).count()
-        - it.nodes.len()) as u8;
-    it
-}
-
-/// `None` if the group has no slot left for the move.
-fn shift(
-    group: GroupId,
-    placed: &Placement,
-    nodes: &Membership,
-    (from, to): (Source, Option<Slot>),
-    id: impl Fn(Slot) -> Option<NodeId>,
-) -> Option<Change> {
-    let from = match from {
-        Source::Node(node) => Some(placed.on(id(node)?, nodes)?.slot),
-        Source::Lost => Some(
-            placed.members.iter().find(|it| it.course != Course::Leaves && !it.exists(nodes))?.slot,
-        ),
-        _ => None,
-    };
-    let to = to.and_then(id);
-    let has_slot =
-        to.is_none_or(|it| placed.on(it, nodes).is_some() || placed.free_slot().is_some());
-    has_slot.then_some(Change::Move { group, epoch: placed.epoch, from, to })
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// How many of its former [marks](Description::mark) a node remembers. A node that was down for so many copies takes it for another.
-const MARKS: usize = 32;
+const MARKS: usize = 16;
 /// The most changes that wait to be sent to the directory's leader, or to be submitted there. A node repeats what is dropped.
 pub(super) const WISHES: usize = 1_024;
 
@@ -21,7 +21,7 @@ pub(crate) type Whereabouts = (Incarnation, String);
 pub(crate) struct Stored {
     /// `None` until the cluster has rules 6, or until it has admitted this node.
     pub(crate) map: Option<Map>,
-    /// The marks that this node has had, the newest last.
+    /// The marks that this node has drawn, the newest last.
     marks: Vec<u64>,
     /// The founders, if this node is one. It needs them until it has placements, and its file may change before.
     pub(crate) founders: Vec<NodeId>,
@@ -116,7 +116,7 @@ impl View {
 
     /// What this node says about itself.
     pub(crate) fn description(&self) -> Description {
-        let mark = self.stored.marks.last().copied().unwrap_or(0);
+        let mark = self.stored.marks.last().copied().unwrap_or(self.incarnation.number());
         Description { address: self.address.clone(), zone: self.zone.clone(), mark }
     }
 
@@ -130,9 +130,27 @@ impl View {
         }
     }
 
-    /// Whether this data folder has had a mark. If not, another node knows a copy of it that has gone its own way.
-    pub(crate) fn has_had(&self, mark: u64) -> bool {
-        mark == 0 || self.stored.marks.contains(&mark)
+    /// The marks that this data folder has had, the newest last. The first one is its incarnation.
+    pub(crate) fn marks(&self) -> Vec<u64> {
+        [self.incarnation.number()].into_iter().chain(self.stored.marks.iter().copied()).collect()
+    }
+
+    /// Whether another node knows a data folder of this one that has gone another way: a copy of it, or the original of this copy.
+    /// Its membership has this version, and this mark for this node.
+    pub(crate) fn has_forked(&self, version: u64, mark: u64) -> bool {
+        let place = |mark| self.marks().iter().position(|it| *it == mark);
+        let is_newer = self.membership().is_some_and(|it| it.version < version);
+        place(mark).is_none()
+            || is_newer
+                && place(mark) < self.record(self.me).and_then(|it| place(it.description.mark))
+    }
+
+    /// Whether the data folder of another node is the original of a copy that the cluster has taken, or another copy of it.
+    pub(crate) fn is_other_copy(&self, node: NodeId, marks: &[u64]) -> bool {
+        let record = self
+            .record(node)
+            .filter(|it| it.incarnation.map(Incarnation::number) == marks.first().copied());
+        record.is_some_and(|it| !marks.contains(&it.description.mark))
     }
 
     /// Takes a membership of this cluster, if it is newer. One that does not list this node ends it.

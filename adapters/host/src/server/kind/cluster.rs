@@ -225,7 +225,7 @@ impl<S: Service> ClusterNode<S> {
                 None if is_joining => "the node waits until a cluster has admitted it; check that the nodes of --join run, and that most \
                     nodes of their cluster do".to_owned(),
                 None if nodes.is_empty() => return,
-                None => format!("the first start needs all nodes; waits for {nodes}"),
+                None => format!("the first start needs all nodes; waits for {nodes}. If the cluster has run before and these have left, use --join"),
             };
             io.outputs.push(Output::Log(Line::new(Level::Warn, line).by(self.driver.me())));
         }

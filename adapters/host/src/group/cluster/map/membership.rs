@@ -44,7 +44,7 @@ pub(crate) struct Description {
     pub(crate) address: String,
     /// Empty if its file names none.
     pub(crate) zone: String,
-    /// A random number that the node draws anew when its data folder is a copy. So a copy of a whole cluster has other marks.
+    /// At first its incarnation. The node draws a random number when its data folder is a copy. So a copy of a whole cluster has other marks.
     pub(crate) mark: u64,
 }
 

@@ -7,6 +7,7 @@ pub(crate) mod change;
 pub(crate) mod membership;
 pub(super) mod parts;
 pub(crate) mod placement;
+pub(super) mod steps;
 
 use membership::Membership;
 use placement::Placement;

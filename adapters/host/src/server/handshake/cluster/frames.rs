@@ -15,12 +15,14 @@ pub(super) const FOLLOWS: u32 = 2;
 pub(in crate::server) struct Card {
     pub(super) claim: Claim,
     pub(super) description: Description,
+    /// All that its data folder has had.
+    pub(super) marks: Vec<u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(super) enum Claim {
     /// It belongs to the cluster with this identity. Its membership has this version, and this mark for the receiver.
-    Member { identity: u64, version: u64, mark: u64 },
+    Member { identity: u64, version: u64, mark: Option<u64> },
     /// Its data folder is empty. It wants to succeed the node with its number, or else to join.
     Applicant { joins: bool },
 }
@@ -37,6 +39,7 @@ pub(super) enum Said {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Listing {
     pub(super) from: NodeId,
+    pub(super) marks: Vec<u64>,
     pub(super) answer: Answer,
     pub(super) membership: Membership,
     pub(super) moved: Vec<(NodeId, Whereabouts)>,

@@ -3,7 +3,7 @@
 //!
 //! | the other node | this node |
 //! |---|---|
-//! | has another identity, or a mark for this node that it never had | logs that the other one is foreign, and believes nothing of it |
+//! | has another identity, or either node has a mark for the other that this never had | logs that the other one is foreign, and believes nothing of it |
 //! | has a newer membership that lists this node | takes that membership |
 //! | has a newer one that does not | ends when most other nodes have one, or when it knows that it is leaving |
 //! | has an empty data folder, and applies | asks the directory to admit it |
@@ -27,6 +27,8 @@ const FOREIGN: &str =
     "it belongs to another cluster; stop it, or correct the address in the configuration file";
 const FORKED: &str = "it knows a copy of this node's data folder, so it belongs to a copy of this cluster, or this folder is an older \
     copy; stop that node, or put the newest folder back";
+const OTHER_COPY: &str = "the cluster knows another copy of its data folder, so it belongs to a copy of this cluster, or to the original \
+    of this one; stop it";
 const DISMISSED: &str = "it says that this node has left or was replaced; this node waits until most other nodes say so, because that \
     one may belong to another cluster";
 
@@ -35,19 +37,19 @@ impl Nodes {
     pub(super) fn card(&self, view: &View, to: NodeId) -> Option<Card> {
         let claim = match view.membership() {
             Some(it) => {
-                let mark = it.nodes.get(&to).map_or(0, |it| it.description.mark);
+                let mark = it.nodes.get(&to).map(|it| it.description.mark);
                 Claim::Member { identity: it.identity, version: it.version, mark }
             }
             None if self.known.takes_part => return None,
             None if self.joins => Claim::Applicant { joins: true },
             // One other node may be a foreign one, so a founder gives up its own cluster only for most of them.
             None => {
-                let said = self.identities.get(&to)?;
-                let count = self.identities.values().filter(|it| *it == said).count();
-                (count > view.others().len() / 2).then_some(Claim::Applicant { joins: false })?
+                let (identity, founders) = *self.identities.get(&to)?;
+                let count = self.identities.values().filter(|it| it.0 == identity).count();
+                (count > founders / 2).then_some(Claim::Applicant { joins: false })?
             }
         };
-        Some(Card { claim, description: view.description() })
+        Some(Card { claim, description: view.description(), marks: view.marks() })
     }
 
     /// Sends the answer to a hello, with the membership if this node has one.
@@ -57,7 +59,13 @@ impl Nodes {
         };
         let own = (self.me, (self.life.start(), view.description().address));
         let moved = view.moved().map(|(node, said)| (node, said.clone())).chain([own]).collect();
-        let said = Said::Listed(Box::new(Listing { from: self.me, answer, membership, moved }));
+        let said = Said::Listed(Box::new(Listing {
+            from: self.me,
+            marks: view.marks(),
+            answer,
+            membership,
+            moved,
+        }));
         io.answer(id, NODES, &Answer::Refused(Refusal::Format(FOLLOWS)));
         frame::encode(Kind::Reply, NODES, &said).into_iter().for_each(|it| io.reply(id, it));
     }
@@ -71,6 +79,8 @@ impl Nodes {
         card: Option<Card>,
     ) -> Result<(), Refusal> {
         let unlisted = Refusal::Lost(self.life.incarnation);
+        let is_other_copy =
+            card.as_ref().is_some_and(|it| view.is_other_copy(hello.from, &it.marks));
         let (claim, description) = card.map(|it| (it.claim, it.description)).unzip();
         let description = description.unwrap_or_default();
         if hello.format != FORMAT {
@@ -89,8 +99,10 @@ impl Nodes {
             .lists(hello.from, hello.life.incarnation)
             .is_some_and(|it| it.slot == hello.life.slot);
         match claim {
-            Some(Claim::Member { identity, mark, .. })
-                if identity != own.identity || !view.has_had(mark) =>
+            Some(Claim::Member { identity, version, mark })
+                if identity != own.identity
+                    || is_other_copy
+                    || mark.is_some_and(|it| view.has_forked(version, it)) =>
             {
                 return Err(unlisted);
             }
@@ -124,7 +136,7 @@ impl Nodes {
         view: &mut View,
         listing: Listing,
     ) -> Result<Answer, Failure> {
-        let Listing { from, answer, membership: theirs, moved } = listing;
+        let Listing { from, marks, answer, membership: theirs, moved } = listing;
         let refused = |why: &str| Err(Failure::Refused(why.to_owned()));
         let sender = theirs.nodes.get(&from).and_then(|it| it.incarnation);
         let own = theirs.lists(self.me, self.life.incarnation);
@@ -137,28 +149,41 @@ impl Nodes {
             }
         };
         if view.membership().is_none() && !self.known.takes_part && own.is_none() {
-            self.identities
-                .extend(view.others().contains(&from).then_some((from, theirs.identity)));
+            let founders = theirs.present().filter(|it| view.others().contains(&it.0)).count();
+            self.identities.extend(
+                view.others().contains(&from).then_some((from, (theirs.identity, founders))),
+            );
             return objection(&theirs, self.me, self.joins)
                 .map_or(Err(Failure::SILENT), |why| refused(&why));
         }
         if !is_ours {
             return refused(FOREIGN);
         }
+        if view.is_other_copy(from, &marks) {
+            return refused(OTHER_COPY);
+        }
         if own.is_none() && view.membership().is_some_and(|it| it.version >= theirs.version) {
             return Err(Failure::SILENT);
         }
-        let Some(own) = own.filter(|it| view.has_had(it.description.mark)) else {
+        let Some(own) = own.filter(|it| !view.has_forked(theirs.version, it.description.mark))
+        else {
             self.dismissed_by.extend(view.others().contains(&from).then_some(from));
             let is_confirmed = self.dismissed_by.len() > view.others().len() / 2;
+            // One word is enough from the very data folder that this node knows, if this node is leaving or has no other partner left.
+            let is_known =
+                view.record(from).is_some_and(|it| marks.last() == Some(&it.description.mark));
+            let is_needless = |it: &NodeId| {
+                self.dismissed_by.contains(it)
+                    || !theirs.nodes.contains_key(it) && !view.reached.contains_key(it)
+            };
+            let is_expected = view.record(self.me).is_some_and(|it| it.leaves)
+                || view.others().iter().all(is_needless);
             match own {
                 Some(_) if is_confirmed => {
                     self.end = Some(Stopped::for_good(Refusal::Outdated.explain(self.me)))
                 }
                 Some(_) => return refused(FORKED),
-                None if is_confirmed || view.record(self.me).is_some_and(|it| it.leaves) => {
-                    view.adopt(&theirs)
-                }
+                None if is_confirmed || is_known && is_expected => view.adopt(&theirs),
                 None => return refused(DISMISSED),
             }
             return Err(Failure::SILENT);

@@ -55,8 +55,8 @@ pub(in crate::server) struct Nodes {
     links: BTreeMap<LinkId, Link>,
     /// Whether the node was told to join.
     joins: bool,
-    /// While its data folder is empty: the identity that each other founder has.
-    identities: BTreeMap<NodeId, u64>,
+    /// While its data folder is empty: the identity that each other founder has, and how many of them its membership lists.
+    identities: BTreeMap<NodeId, (u64, usize)>,
     /// The nodes that say that this data folder is no longer part of the cluster.
     dismissed_by: BTreeSet<NodeId>,
     /// How many records of `known` were made, how many are durable, and how many must be for all meetings.
