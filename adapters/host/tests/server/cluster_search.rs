@@ -282,17 +282,28 @@ impl Search {
             }
             self.is_whole()
         });
-        let logs = |it: &Self| {
-            Vec::from_iter(
-                it.own()
-                    .into_iter()
-                    .map(|id| (id, it.world[id].stopped.clone(), it.world[id].log.clone())),
-            )
-        };
-        assert!(is_whole, "{:#?}", logs(self));
+        assert!(is_whole, "{}", self.describe());
         self.check();
         self.weak.clear();
         self.lost.clear();
+    }
+
+    /// What each node says of itself, and each leader of its group.
+    fn describe(&mut self) -> String {
+        let mut lines = Vec::new();
+        for id in self.own() {
+            let figures = self.takes_part(id).then(|| self.world.ask_node(id, FIGURES)).flatten();
+            let node = &self.world[id];
+            lines.push(format!("node {id}: {:?} {figures:?} {:?}", node.stopped, node.log.last()));
+        }
+        for group in 0..=self.groups {
+            let members = self.world.members_in(group).into_iter().flatten();
+            lines.push(format!(
+                "group {group}: {:?}",
+                Vec::from_iter(members.map(|it| (it.node, it.role, it.leaves)))
+            ));
+        }
+        lines.join("\n")
     }
 
     fn takes_part(&mut self, id: u8) -> bool {

@@ -153,6 +153,11 @@ impl<S: Service> Driver<S> {
         let now = self.now.mono;
         if self.view.membership().is_some() && now >= self.liveness.look_at {
             self.liveness.look_at = now.after(self.settings.election_timeout);
+            // The detector says nothing more of a node that no longer shares a group with this one.
+            for node in Vec::from_iter(self.silent.iter().copied().filter(|it| self.runs(*it))) {
+                self.silent.remove(&node);
+                self.has_returned(node);
+            }
             let is_missing =
                 |node: &&NodeId| self.liveness.state(**node).is_none_or(State::is_departed);
             let seeds = Vec::from_iter(

@@ -14,6 +14,8 @@ use quorate::time::Span;
 
 /// The pause after another node has refused this one.
 const REFUSED: Span = Span::millis(250);
+/// While a search has so many addresses, it takes no further one.
+const SEARCHED: usize = 64;
 
 /// The addresses that a link tries in turn, the present one first, and what the log has said about it.
 #[derive(Default)]
@@ -72,13 +74,20 @@ impl Nodes {
         }
     }
 
-    /// Asks the nodes at these addresses for their membership, unless a search is under way.
-    pub(super) fn search(&mut self, io: &mut Io, addresses: Vec<String>) {
-        if !addresses.is_empty() && !self.links.contains_key(&LinkId::Search) {
-            self.links
+    /// Asks the nodes at these addresses for their membership, after those that a search under way has left.
+    pub(super) fn search(&mut self, io: &mut Io, mut addresses: Vec<String>) {
+        match self.links.get_mut(&LinkId::Search) {
+            Some(link) => {
+                addresses
+                    .retain(|it| !link.addresses.contains(it) && link.addresses.len() < SEARCHED);
+                link.addresses.extend(addresses);
+            }
+            None if addresses.is_empty() => {}
+            None => self
+                .links
                 .entry(LinkId::Search)
                 .or_insert(Link { addresses, reported: None })
-                .open(io, LinkId::Search);
+                .open(io, LinkId::Search),
         }
     }
 

@@ -90,8 +90,11 @@ impl Nodes {
             return Err(Refusal::OtherNode(self.me));
         }
         let Some(own) = view.membership() else {
-            if self.known.takes_part && matches!(claim, Some(Claim::Member { .. })) {
-                self.search(io, view.addresses(hello.from));
+            // The other node lists this very data folder, so the cluster has a membership for it.
+            if matches!(claim, Some(Claim::Member { mark, .. }) if mark == Some(self.life.incarnation.number()))
+            {
+                let listed = view.addresses(hello.from).into_iter().next();
+                self.search(io, vec![listed.unwrap_or(description.address)]);
             }
             return Err(unlisted);
         };

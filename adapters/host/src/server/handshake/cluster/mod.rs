@@ -36,8 +36,7 @@ use quorate::id::{GroupId, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a node that wants to join says of one without a membership.
-const TAKES_NONE: &str =
-    "it takes no new node until its cluster has rules 6, which `quorate status --group 0` shows";
+const TAKES_NONE: &str = "it takes no new node until it is part of a cluster with rules 6, which `quorate status --group 0` shows";
 
 /// A meeting that waits for the disk.
 #[derive(Clone, Copy)]
