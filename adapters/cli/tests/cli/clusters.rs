@@ -5,9 +5,14 @@ use crate::council::http;
 use crate::group::Group;
 use crate::ports::free_addresses;
 use crate::program::{await_some, quorate};
+use quorate::id::GroupId;
+use quorate::lease::{Command, Name, Response, Table};
+use quorate::time::Span;
+use quorate_std::Client;
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
+use std::time::Duration;
 
 #[test]
 fn a_role_counts_in_its_group_or_with_group_0_in_all() {
@@ -52,6 +57,38 @@ fn a_role_counts_in_its_group_or_with_group_0_in_all() {
         let ran = quorate(&format!("lease list --timeout 1s --nodes {nodes}{identity}"));
         assert_ne!(ran.code, Some(0), "{ran:?}");
     }
+}
+
+#[test]
+fn clients_of_a_hundred_groups_share_one_connection_to_each_node() {
+    let mut group = Group::start(3, "std");
+    begin_many(&mut group);
+    group.ask("group create 1-100").done();
+    let nodes = Vec::from_iter(group.addresses_without(0).split(',').map(str::to_owned));
+    let mut first = Client::<Table>::new(&nodes, GroupId::new(1), Duration::from_secs(40)).unwrap();
+    let mut clients =
+        Vec::from_iter((1..=100).map(|it| first.beside::<Table>(GroupId::new(it)).unwrap()));
+    let ask_all = |clients: &mut [Client<Table>], holder: &str| {
+        let (scope, holder) = (Name::new("db").unwrap(), Name::new(holder).unwrap());
+        let command = Command::Acquire { scope, holder, duration: Span::secs(3_600) };
+        std::thread::scope(|all| {
+            let asked = Vec::from_iter(
+                clients.iter_mut().map(|it| all.spawn(move || it.command(command).unwrap())),
+            );
+            asked
+                .into_iter()
+                .map(|it| it.join().unwrap())
+                .filter(|it| matches!(it, Response::Granted { .. }))
+                .count()
+        })
+    };
+    assert_eq!(ask_all(&mut clients, "ann"), 100);
+    // A client that gives up on a slow node takes a new connection, which later ones share.
+    let port = format!(":{:04X} 01", nodes[0].rsplit(':').next().unwrap().parse::<u16>().unwrap());
+    let open = fs::read_to_string("/proc/net/tcp").map_or(1, |it| it.matches(&port).count());
+    assert!((1..20).contains(&open), "{open} connections");
+    group.kill(1);
+    assert_eq!(ask_all(&mut clients, "bob"), 0);
 }
 
 /// Acquires a lease, and returns the whole answer.

@@ -105,6 +105,8 @@ pub(crate) fn begin_many_of(group: &mut Group, nodes: usize) {
     }
     (1..=nodes).for_each(|node| group.spawn(node));
     group.ask("group create 1").done();
+    // It is refused until the cluster has its map.
+    group.ask(&format!("group replicas {nodes}")).done();
 }
 
 #[test]
@@ -202,14 +204,16 @@ fn starts_that_fail_do_not_make_an_older_log_among_many_groups_look_newer() {
     let newest = fs::read(&log).unwrap();
     // The file keeps its birth time, so only the other nodes can notice this.
     fs::write(&log, older).unwrap();
-    let right = fs::read_to_string(group.config(2)).unwrap();
-    let wrong = format!("{right}\n[[member]]\nid = 4\naddress = \"127.0.0.1:4\"\n");
-    fs::write(group.config(2), wrong).unwrap();
+    // Each start opens the log before it finds its port taken.
+    let port = std::net::TcpListener::bind(group.address(2)).unwrap();
     for _ in 0..12 {
-        let ran = quorate(&format!("serve --config {}", group.config(2).display()));
-        assert!(ran.err.contains("list exactly these"), "{ran:?}");
+        let (before, ran) = (
+            fs::read(&log).unwrap(),
+            quorate(&format!("serve --config {}", group.config(2).display())),
+        );
+        assert!(ran.code != Some(0) && fs::read(&log).unwrap() != before, "{ran:?}");
     }
-    fs::write(group.config(2), right).unwrap();
+    drop(port);
     group.spawn(2);
     await_line(&group, 2, "is an older copy");
 
@@ -231,6 +235,13 @@ fn a_copy_among_many_groups_learns_that_another_node_was_replaced() {
     group.ask_without(2, "group replace 3").done();
     group.spawn(2);
     await_line(&group, 2, "was a copy");
+    await_some("the successor votes", || {
+        let votes =
+            |it: &str| it.starts_with("3 ") && (it.contains("voter") || it.contains("leader"));
+        group.ask("members").out.lines().any(votes).then_some(())
+    });
+    // The exchange is committed before this command.
+    group.ask("data add visits 1").done();
     [4, 5].into_iter().for_each(|node| group.kill(node));
     group.ask("lease acquire db --holder ann --for 1h").done();
 }

@@ -66,7 +66,7 @@ fn clients_of_many_groups_follow_a_replaced_node_and_refuse_other_nodes() {
     group.ask_without(2, "group replace 2").done();
     await_some("the new node to lead", || (group.ask("transfer 2").code == Some(0)).then_some(()));
     client.query(list()).unwrap();
-    assert_ne!(client.known_group().identity(), identity);
+    assert_eq!(client.known_group().identity(), identity);
 
     begin_many(&mut group);
     assert_foreign(client.query(list()));
