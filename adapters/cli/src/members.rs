@@ -31,7 +31,8 @@ fn cells(member: &Member) -> Vec<String> {
     vec![
         node.to_string(),
         incarnation,
-        slot.to_string(),
+        // A node of a cluster may have no replica of the directory.
+        if *slot == u8::MAX { "-".to_owned() } else { slot.to_string() },
         plain(address),
         plain(role),
         leaves.to_owned(),
@@ -49,6 +50,7 @@ pub(crate) fn leave(node: u64, group: &Group) -> Verdict {
     );
     drop(waiting);
     match left {
+        Ok(()) if group.number == 0 => show(&format!("node {node} has left the cluster")),
         Ok(()) => show(&format!("node {node} has left group {}", group.number)),
         Err(NoAnswer::Unknown { within }) => Err(Failure::NoAnswer(format!(
             "node {node} is told to leave but has not left within {within:?}; it will as soon as the group \

@@ -177,6 +177,9 @@ fn on_groups(
         match ended
             .map_err(|error| not_started(&error, naming_folder(&error, &config.node.data)))?
         {
+            Err(Stopped(why)) if why == cluster::HAS_MOVED && !config.join.is_empty() => {
+                log::info("the node starts again, because its cluster has admitted it, or because its data folder is in doubt".to_owned());
+            }
             Err(Stopped(why)) if why == cluster::HAS_MOVED => log::info(why),
             ended => break ended.map_err(Ended::logged)?,
         }
