@@ -78,7 +78,11 @@ impl Search {
         let all = Vec::from_iter(
             self.own().into_iter().filter_map(|id| self.world[id].server.raft_in(group)),
         );
-        let Some(newest) = all.iter().max_by_key(|it| it.commit()).filter(|it| it.leads()) else {
+        // After a restart, a leader knows what is committed only once an entry of its own term is.
+        let newest = all.iter().max_by_key(|it| it.commit());
+        let Some(newest) =
+            newest.filter(|it| it.leads() && it.log().term_at(it.commit()) == Some(it.term()))
+        else {
             return;
         };
         let (now, founders) =
@@ -263,7 +267,7 @@ impl Search {
                     self.empty(id);
                     self.start(id);
                 } else if let (Of::Placed(kind), true) =
-                    (self.kind, round == 10 && waits && node.said("use --join") > 0)
+                    (self.kind, round % 10 == 9 && waits && node.said("use --join") > 0)
                 {
                     let computer = self.world.crash(id);
                     self.world.start(
@@ -278,6 +282,22 @@ impl Search {
                     // It was evicted, or told to leave, before it came back with an empty disk.
                     assert!(self.may_leave.remove(&id) && self.nodes.remove(&id));
                     self.world.crash(id);
+                }
+            }
+            // An evicted node whose partners have all left cannot learn of it. The operator stops it, as the manual says.
+            if let Some(listed) = (round == 20).then(|| self.world.members_in(0)).flatten() {
+                for id in self
+                    .own()
+                    .into_iter()
+                    .filter(|id| listed.iter().all(|it| it.node != u64::from(*id)))
+                {
+                    if self.takes_part(id)
+                        && self.world.figure_of(id, "nodes_silent") + 1
+                            == self.world.figure_of(id, "nodes")
+                    {
+                        assert!(self.may_leave.remove(&id) && self.nodes.remove(&id));
+                        self.world.crash(id);
+                    }
                 }
             }
             self.is_whole()
