@@ -167,3 +167,42 @@ impl Placement {
         Some(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::membership::{Description, Record};
+    use super::*;
+    use quorate::id::Incarnation;
+
+    #[test]
+    fn a_replica_that_returns_to_a_node_is_not_taken_for_the_earlier_one() {
+        let [one, two, three] = [1, 2, 3].map(NodeId::new);
+        let record = Record {
+            incarnation: Some(Incarnation::new(7)),
+            slot: Slot::new(0),
+            since: 0,
+            description: Description::default(),
+            is_described: true,
+            has_moved: false,
+            leaves: false,
+        };
+        let nodes = [one, two, three].map(|it| (it, record.clone())).into();
+        let nodes = Membership {
+            identity: 1,
+            version: 1,
+            replication_factor: 2,
+            election_timeout_ms: 200,
+            nodes,
+        };
+        let mut it = Placement::new((0..).map(Slot::new).zip([one, two]), 1);
+        for (from, to, epoch) in [(1, three, 2), (2, two, 4)] {
+            it.shift(Some(Slot::new(from)), Some(to), &nodes, epoch).unwrap();
+            it.arrive(Arrival { epoch, at: Index::new(epoch), all_know: true }, epoch + 1).unwrap();
+        }
+        assert_eq!(it.on(two, &nodes).unwrap().slot, Slot::new(3), "no slot of a founder");
+        for ends in [[one, two], [two, one]] {
+            assert_eq!([1, 4, 5].map(|epoch| it.admits(epoch, ends, &nodes)), [false, true, false]);
+        }
+        assert!(!it.admits(4, [three, one], &nodes), "it has left the group");
+    }
+}
