@@ -101,7 +101,7 @@ pub(crate) enum Command {
         record: Option<PathBuf>,
         #[command(flatten)]
         runtime: RuntimeOption,
-        /// Join an existing group through any of these nodes, as HOST:PORT, separated by commas; needed
+        /// Join an existing group or cluster through any of these nodes, as HOST:PORT, separated by commas; needed
         /// only for the node's first start.
         #[arg(long, value_name = "A,B,C", value_delimiter = ',', value_parser = address, requires = "config")]
         join: Vec<String>,

@@ -202,8 +202,8 @@ impl<S: Service, P: Platform> Builder<S, P> {
     }
 
     /// A node with many groups. `state` makes the state of each new group, and must be the same on all nodes. A node that takes the
-    /// place of one that lost its data stops with `server::HAS_MOVED`, and must be started again. So does one whose data folder another
-    /// node calls an older copy.
+    /// place of one that lost its data stops with `server::HAS_MOVED`, and must be started again. So does one that has just joined, and
+    /// one whose data folder another node calls an older copy.
     #[must_use]
     pub fn cluster(
         config: config::cluster::Config,

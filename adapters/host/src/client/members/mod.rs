@@ -23,6 +23,6 @@ pub(crate) const NO_LEADER: &str = "the members of a group with PBFT alone are t
     `Node::monitor` shows the present one. To choose a leader or follow changes, found the group with `tolerates = \"byzantine\"`";
 
 /// Why one of many groups refuses a change of its members.
-pub(crate) const FIXED_CLUSTER: &str = "nodes with many groups cannot change their members, because all groups take their slots from the one \
-    list of nodes in the configuration; `quorate group replace` replaces a node that has lost its data. To add or remove nodes, run the \
-    application in a single group";
+pub(crate) const FIXED_CLUSTER: &str = "nodes with many groups cannot change their members one group at a time, because the cluster \
+    chooses the members; let a node join it with `quorate serve --join`, or leave it with `quorate leave N --group 0`. To choose \
+    the members yourself, run the application in a single group";

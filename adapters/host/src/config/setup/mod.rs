@@ -186,8 +186,8 @@ impl GroupSetup {
         self
     }
 
-    /// Makes the members nodes with many groups. Of the other settings they have only the election timeout and
-    /// `max_command_bytes`. Their certificates name group 0.
+    /// Makes the members nodes with many groups. Of the other settings they have only the election timeout,
+    /// `max_command_bytes`, `replication_factor` and `evict_after`. Their certificates name group 0.
     pub const fn many_groups(mut self) -> Self {
         self.has_many = true;
         self

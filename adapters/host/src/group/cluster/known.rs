@@ -7,10 +7,11 @@
 //!   other node, and records it before the first message between them.
 //! - Each start of a node is a [`Run`], and a later one is greater. A node also remembers how much log the other one
 //!   had. Less than that is an older copy.
-//! - A node with an empty folder takes part in no group until *every* other node has accepted it. Only then is it
-//!   certain that none of them remembers an earlier incarnation. So the first start needs all nodes, once. So does
-//!   a start with a folder that is noticed to be a copy. Such a node has a trial first, and also asks the others where
-//!   their logs end.
+//! - Until the cluster has a map, a node with an empty folder takes part in no group until *every* other node has accepted it.
+//!   Only then is it certain that none of them remembers an earlier incarnation. So the first start needs all founders, once.
+//!   With a map, the directory admits such a node.
+//! - A start with a folder that is noticed to be a copy always needs all nodes. Such a node has a trial first, and also asks the
+//!   others where their logs end.
 //!
 //! After a later start, a node waits for the answers of all others, but only for a moment: some of them may be down.
 

@@ -7,6 +7,8 @@
 //! | the node was replaced | the node logs it | a node with data ends, and an empty one takes its new slot |
 //! | the data folder is an older copy | the folder is *in doubt* | the node ends |
 //!
+//! Once the cluster has a map, `server/handshake/cluster/listed.rs` decides in place of the first two rows.
+//!
 //! Only a node that knows the incarnation can say the last of these, and it may be the only one that remembers a promise. So the doubt
 //! is durable, and the node starts again as a [copy](super::floors): it takes part when all others have accepted it.
 

@@ -8,7 +8,8 @@ use quorate::id::{Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// How many of its former [marks](Description::mark) a node remembers. A node that was down for so many copies takes it for another.
+/// How many of its former [marks](Description::mark) a node remembers. A peer that was down while the folder was copied
+/// more often than this refuses the node.
 const MARKS: usize = 16;
 /// The most changes that wait to be sent to the directory's leader, or to be submitted there. A node repeats what is dropped.
 pub(super) const WISHES: usize = 1_024;
