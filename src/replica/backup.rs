@@ -26,19 +26,20 @@ impl<S: StateMachine> Replica<S> {
         self.write_state(&alone, &Roster::new(), sink)
     }
 
-    /// Like [`write_backup`](Self::write_backup), for a state that wraps another one and has the same snapshots. `inner` unwraps a
-    /// response, so a replica of the other state can begin with the backup.
+    /// Like [`write_backup`](Self::write_backup), for a replica of another state with the same snapshots: one of the two wraps the
+    /// other. `convert` gives a response the other form. The other replica has room for so many `sessions`.
     ///
     /// # Errors
     /// [`NoRoom`] if the sink is too small.
     #[doc(hidden)]
-    pub fn write_backup_of_inner<R: Codec, K: Sink + ?Sized>(
+    pub fn write_backup_as<R: Codec, K: Sink + ?Sized>(
         &self,
-        inner: impl Fn(&S::Response) -> Option<R>,
+        convert: impl Fn(&S::Response) -> Option<R>,
+        sessions: usize,
         sink: &mut K,
     ) -> Result<(), NoRoom> {
         let (alone, sessions) =
-            (Configuration::of(Members::first(1)), self.sessions.converted(inner));
+            (Configuration::of(Members::first(1)), self.sessions.converted(convert, sessions));
         encode((self.applied, &alone, &sessions, &Roster::new()), &self.state, sink)
     }
 

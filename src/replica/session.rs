@@ -90,10 +90,20 @@ impl<R: Codec> Sessions<R> {
         Self { sessions: Map::new(), oldest: Oldest::new() }
     }
 
-    /// The same sessions, with responses of another type. A session whose response has no such form is left out.
-    pub(super) fn converted<T: Codec>(&self, convert: impl Fn(&R) -> Option<T>) -> Sessions<T> {
+    /// The `most` sessions that were used last, with responses of another type. A session whose response has no such form is left out.
+    pub(super) fn converted<T: Codec>(
+        &self,
+        convert: impl Fn(&R) -> Option<T>,
+        most: usize,
+    ) -> Sessions<T> {
         let mut all = Sessions::new();
-        for (client, Session { sequence, response, used }) in self.sessions.iter() {
+        let is_recent = |(client, session): &(&ClientId, &Session<R>)| {
+            let later =
+                self.sessions.iter().filter(|it| (it.1.used, it.0) > (session.used, client));
+            self.sessions.len() <= most || later.count() < most
+        };
+        for (client, Session { sequence, response, used }) in self.sessions.iter().filter(is_recent)
+        {
             let Some(response) = response.as_ref().map_or(Some(None), |it| convert(it).map(Some))
             else {
                 continue;

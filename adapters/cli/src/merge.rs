@@ -7,11 +7,12 @@ use crate::verdict::{Failure, Verdict};
 use quorate::data::Response;
 use quorate::id::GroupId;
 use quorate::lease::Table;
-use quorate_host::config::{Config, settings};
+use quorate_host::config::{Config, cluster, settings};
 use quorate_host::logging::tell;
 use quorate_host::service::data::Beside;
 use quorate_host::service::either::Extended;
 use quorate_host::service::lease;
+use quorate_host::start::unmerged::in_cluster;
 use quorate_host::storage::unmerged::{Changes, Unmerged};
 use quorate_host::tls::Identity;
 use quorate_std::client::Client;
@@ -33,37 +34,64 @@ pub(crate) fn run(file: &Path, group: &Group) -> Verdict {
         )));
     }
     let (config, settings) = settings::load(file).map_err(|error| usage(&error))?;
-    if config.group.id != group.number {
+    if !is_of_cluster(file) && config.group.id != group.number {
         let own = config.group.id;
         return Err(Failure::Usage(format!(
             "the node's changes belong to group {own}; add --group {own}"
         )));
     }
-    let Some(unmerged) = Unmerged::open(&config)? else {
+    let (all, identity) = (open(file, &config)?, group.identity.clone().or(settings.identity));
+    if all.is_empty() {
         return show(&format!(
             "{} has no changes that wait to be merged",
             config.node.data.display()
         ));
+    }
+    // One group that has no quorum, or was removed, must not keep the changes of the others.
+    let merge_one = |it: &Unmerged<State>| {
+        let merged =
+            merge(it, &Group { identity: identity.clone(), number: it.group(), ..group.clone() });
+        show(&(name(file, it) + &words(merged?)))
     };
-    let identity = group.identity.clone().or(settings.identity);
-    show(&words(merge(&unmerged, &Group { identity, ..group.clone() })?))
+    let mut failures = Vec::from_iter(all.iter().filter_map(|it| merge_one(it).err()));
+    let last = failures.pop();
+    failures.iter().for_each(|it| tell(format_args!("{it}")));
+    last.map_or(Ok(()), Err)
 }
 
-/// The same for a node that has just left its group. The log says how that ends.
-pub(crate) fn after_leaving(file: &Path, config: &Config, identity: Option<Identity>) {
-    let merged = Unmerged::open(config).map_err(Failure::from).and_then(|unmerged| {
-        let Some(unmerged) = unmerged else { return Ok(None) };
-        let (nodes, number) = (unmerged.members(), config.group.id);
-        merge(&unmerged, &Group { nodes, number, timeout: PATIENCE, identity }).map(Some)
-    });
-    match merged {
-        Ok(None) => {}
-        Ok(Some(changes)) => log::info(words(changes)),
-        Err(why) => tell(format_args!(
+/// The same for a node that has just left its group or its cluster. The log says how that ends.
+pub(crate) fn after_leaving(file: &Path, identity: Option<&Identity>) {
+    let failed = |why: Failure| {
+        tell(format_args!(
             "the node's changes were not merged: {why}; try again with `quorate data merge --config {} --nodes A,B,C`",
             file.display()
-        )),
+        ));
+    };
+    let config = Config::load(file).map_err(|it| Failure::Usage(it.to_string()));
+    for it in config.and_then(|it| open(file, &it)).map_err(failed).unwrap_or_default() {
+        let (nodes, number) = (it.members(), it.group());
+        match merge(&it, &Group { nodes, number, timeout: PATIENCE, identity: identity.cloned() }) {
+            Ok(changes) => log::info(name(file, &it) + &words(changes)),
+            Err(why) => failed(why),
+        }
     }
+}
+
+fn is_of_cluster(file: &Path) -> bool {
+    cluster::Config::load(file).is_ok_and(|it| it.is_some())
+}
+
+/// The changes of each group that has some.
+fn open(file: &Path, config: &Config) -> Result<Vec<Unmerged<State>>, Failure> {
+    Ok(match is_of_cluster(file) {
+        true => in_cluster(config, &Beside::new(lease::table()))?,
+        false => Vec::from_iter(Unmerged::open(config)?),
+    })
+}
+
+/// What a line about these changes begins with.
+fn name(file: &Path, changes: &Unmerged<State>) -> String {
+    if is_of_cluster(file) { format!("group {}: ", changes.group()) } else { String::new() }
 }
 
 fn words(merged: Option<Changes>) -> String {

@@ -71,7 +71,7 @@ pub(crate) fn run(
         (config.rules, config.accept_copy) = (rules, accept_copy);
         (config.identity, config.pulse) = (settings.identity, settings.pulse);
         config.join = join.to_vec();
-        return on_groups(config, runtime);
+        return on_groups(file, config, runtime);
     }
     if let Some(config) = quorate_host::config::hybrid::Config::load(file)
         .map_err(|error| Failure::Usage(error.to_string()))?
@@ -98,7 +98,7 @@ pub(crate) fn run(
     })?;
     let end = stopped.map_err(Ended::logged)?;
     if matches!(end, End::Left) {
-        crate::merge::after_leaving(file, &config, identity);
+        crate::merge::after_leaving(file, identity.as_ref());
     }
     let (id, group) = (config.node.id, config.group.id);
     log::info(match end {
@@ -165,12 +165,13 @@ pub(crate) type State = Beside<Custody>;
 
 /// Runs a node with many groups. It starts the node again when that takes a new slot, or must have its data folder checked.
 fn on_groups(
+    file: &Path,
     mut config: quorate_host::config::cluster::Config,
     runtime: Runtime,
 ) -> Result<(), Ended> {
     let id = config.node.id;
     let end = loop {
-        let builder = Builder::cluster(config.clone(), || Beside::new(lease::table()));
+        let builder = Builder::cluster(config.clone(), || Beside::new(lease::table())).mergeable();
         let ended = running::run(builder, runtime, |address, _| {
             log::info(format!("node {id} listens on {address}"))
         });
@@ -186,6 +187,9 @@ fn on_groups(
         // The operator's word is for one start.
         config.accept_copy = false;
     };
+    if matches!(end, End::Left) {
+        crate::merge::after_leaving(file, config.identity.as_ref());
+    }
     log::info(match end {
         End::Signal => format!("node {id} has ended"),
         End::Left => format!(

@@ -81,6 +81,15 @@ impl<'a, S: StateMachine> Present<'a, S> {
     }
 }
 
+impl<S> Present<'_, S> {
+    /// The same, for a replica whose state wraps the one that merges.
+    #[must_use]
+    pub const fn with_state<T>(self, state: &T) -> Present<'_, T> {
+        let Self { applied, me, others, leader, leads, .. } = self;
+        Present { state, applied, me, others, leader, leads }
+    }
+}
+
 /// Something that happened.
 #[derive(Debug)]
 #[non_exhaustive]

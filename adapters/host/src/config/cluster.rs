@@ -13,6 +13,7 @@
 //! election_timeout_ms = 200    # also of the failure detector; default 200; or: preset = "wan"
 //! max_command_bytes = 1048576  # the longest command that this node takes from a client; the default, and the most
 //! replication_factor = 3       # how many nodes have each group; default: the number of founders
+//! max_divergence_duration_ms = 30000  # for how long a group without a quorum takes changes
 //! evict_after_ms = 600000      # let a node leave that was silent for this long; default: never
 //!
 //! [tls]                        # optional; the certificate names group 0
@@ -67,6 +68,8 @@ pub struct Config {
     pub replication_factor: Option<u8>,
     /// For how long a node may be silent before it must leave, while this one leads the directory. `None`: for ever.
     pub evict_after: Option<Span>,
+    /// For how long a group without a quorum takes changes. `None`: 30 s.
+    pub max_divergence_duration: Option<Span>,
     /// Whether the file leaves the election timeout to the cluster that the node joins.
     pub(crate) inherits_timeout: bool,
     /// The election timeout of the groups, and the shortest timeout of the failure detector.
@@ -92,6 +95,13 @@ impl Config {
         let listed =
             self.nodes.iter().find(|it| it.node.number() == self.node.id).map(|it| &it.address);
         self.node.advertise.as_ref().or(listed).unwrap_or(&self.node.listen)
+    }
+
+    /// The same for a node that takes no changes without a quorum. It names the key that has no effect then.
+    pub(crate) fn without_merging(&self) -> Self {
+        let mut it = self.clone();
+        it.unused.extend(unused::not_merging(self.max_divergence_duration.is_some()));
+        it
     }
 
     /// Reads a configuration file. `None` if it is that of a node with a single group.
@@ -141,6 +151,9 @@ pub(super) fn read(config: config::Config, tables: &File) -> Result<Option<Confi
         zone: tables.node.get_ref().zone.as_ref().map(read_zone).transpose()?,
         replication_factor: read_factor(tables)?,
         evict_after: config.group.evict_after_ms.map(Span::millis),
+        max_divergence_duration: (tables.consensus_group.as_ref())
+            .and_then(|it| it.get_ref().max_divergence_duration_ms.as_ref())
+            .map(|it| Span::millis(*it.get_ref())),
         election_timeout,
         rules,
         unused,
@@ -286,7 +299,12 @@ mod tests {
         assert_eq!((config.replication_factor, config.evict_after), (Some(1), Some(Span::secs(2))));
         assert!(with("", "replication_factor = 9").unwrap_err().contains("from 1 to 8"));
         for key in ["max_divergence_duration_ms", "leases"] {
-            let unused = with("", &format!("{key} = 2000")).unwrap().unwrap().unused;
+            let config = with("", &format!("{key} = 2000")).unwrap().unwrap();
+            assert_eq!(
+                config.unused.is_empty(),
+                config.max_divergence_duration == Some(Span::secs(2))
+            );
+            let unused = config.without_merging().unused;
             assert!(unused[0].starts_with(&format!("`{key}` has no effect")), "{unused:?}");
         }
     }

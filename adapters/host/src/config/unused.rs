@@ -76,8 +76,13 @@ pub(crate) fn without_settings(file: &File) -> Option<String> {
 
 /// For a node of any kind that is started for a state that does not merge.
 pub(crate) fn without_merging(file: &File) -> Option<String> {
+    not_merging(divergence(file).1)
+}
+
+/// The same, if it is known whether the file has the key.
+pub(crate) fn not_merging(is_given: bool) -> Option<String> {
     let why = "this node takes no changes without a quorum; remove it, or start the node with `Builder::mergeable`";
-    line([divergence(file)], why)
+    line([("max_divergence_duration_ms", is_given)], why)
 }
 
 /// For a node with one group.
@@ -133,10 +138,7 @@ pub(crate) fn in_many_groups(file: &File) -> Vec<String> {
     ];
     let lines = [
         line(of_liars.into_iter().chain(for_liars(file)), FOR_LIARS),
-        line(
-            [divergence(file)].into_iter().chain(limits(file)),
-            "only a node with a single group uses such keys; remove them",
-        ),
+        line(limits(file), "only a node with a single group uses such keys; remove them"),
         for_holders(file),
     ];
     lines.into_iter().flatten().collect()

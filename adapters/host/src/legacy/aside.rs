@@ -85,8 +85,12 @@ pub struct DegradedCore<S: Service + Mergeable, M = Replica<S>> {
 impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
     /// The machine of a node that starts, with what was on its disk.
     pub fn new(inner: M, config: Config, (mut aside, document): Opened<S::Place, S::Data>) -> Self {
-        let alone =
-            Alone::new(inner.replica(), config, (mem::take(&mut aside.found), document), random());
+        let alone = Alone::new(
+            inner.replica().into(),
+            config,
+            (mem::take(&mut aside.found), document),
+            random(),
+        );
         Self { core: Degradable { inner, alone: Some(Box::new(alone)) }, aside }
     }
 

@@ -22,7 +22,7 @@ use crate::config::{self, Config, ServerConfig};
 use crate::disk::{self, log::Options};
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::council::{self, Beginning};
-use crate::group::degraded::{Alone, Degradable, Merging};
+use crate::group::degraded::{Alone, Degradable, Merges, MergesOf, Merging};
 use crate::group::hybrid::listing::Tables;
 use crate::group::hybrid::{self, Lifecycle, Search};
 use crate::group::raft::driver::Driver;
@@ -56,6 +56,8 @@ const NOT_JOINING: &str = "only a hybrid node joins while it runs; leave out `jo
 type Opened = Result<(Server, Vec<Listener>), StartError>;
 type Merged<S> = Result<Box<dyn Merging<S>>, OpenError>;
 type Merge<S, P> = fn(&P, (&Path, degraded::Config), &Replica<S>, &mut Disks) -> Merged<S>;
+/// What a single group needs to take changes without a quorum, and what a cluster needs.
+type Mergers<S, P> = (Merge<S, P>, fn() -> Box<dyn Merges<S>>);
 type Reopen<S, P> = Box<dyn FnMut(Choices<S, P>, &P, Now) -> Opened + Send>;
 type Open<S, P> = Box<dyn FnOnce(Choices<S, P>, &P, Now) -> Opened + Send>;
 
@@ -79,7 +81,7 @@ pub struct Builder<S: Service, P = Os> {
 
 /// What the methods of the builder have added.
 struct Choices<S: Service, P> {
-    merge: Option<Merge<S, P>>,
+    merge: Option<Mergers<S, P>>,
     recorder: Option<Recorder>,
     logger: Option<Logger>,
     council_liar: Option<council::PacketRewriter>,
@@ -107,7 +109,7 @@ impl<S: Service> Builder<S> {
 }
 
 impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
-    /// A node of any kind that runs an application. A Raft node and a hybrid one take its mergeable commands without a quorum.
+    /// A node of any kind that runs an application. Every kind but a council takes its mergeable commands without a quorum.
     /// When the members change, the node goes on by itself.
     #[must_use]
     pub fn application(config: ServerConfig) -> Self {
@@ -137,7 +139,8 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
                 let opened = cluster(choices, platform, now, &it, || Hosted::new(false));
                 it.accept_copy = false;
                 opened
-            }),
+            })
+            .mergeable(),
         }
     }
 
@@ -213,18 +216,19 @@ impl<S: Service, P: Platform> Builder<S, P> {
     }
 
     /// Without a quorum the node answers clients that accept old states, and takes changes that the group
-    /// merges later. For Raft and hybrid nodes.
+    /// merges later. For every kind of node but a council.
     #[must_use]
     pub fn mergeable(mut self) -> Self
     where
         S: Mergeable,
     {
-        self.choices.merge = Some(|platform, (data, config), replica, disks| {
+        let single: Merge<S, P> = |platform, (data, config), replica, disks| {
             let (store, tasks, document) =
                 divergence::open(platform, data).map_err(OpenError::Aside)?;
             disks.add_divergence(store);
-            Ok(Box::new(Alone::new(replica, config, (tasks, document), platform.random())))
-        });
+            Ok(Box::new(Alone::new(replica.into(), config, (tasks, document), platform.random())))
+        };
+        self.choices.merge = Some((single, || Box::new(MergesOf)));
         self
     }
 
@@ -272,9 +276,7 @@ impl<S: Service, P> Choices<S, P> {
     /// Refuses what only other kinds of node can do.
     fn check(&self, merges: bool, records: bool) -> Result<(), StartError> {
         let what = match (self.merge.is_some() && !merges, self.recorder.is_some() && !records) {
-            (true, _) => {
-                "only a Raft node or a hybrid one takes changes without a quorum; leave out `mergeable`"
-            }
+            (true, _) => "a council takes no changes without a quorum; leave out `mergeable`",
             (_, true) => {
                 "only a node of a group that tolerates crashes can be recorded; leave out `record`"
             }
@@ -391,8 +393,9 @@ fn raft<S: Service, P: Platform>(
         Disks::new(platform, data, data).map_err(|it| StartError::Open(unusable(it)))?;
     disks.add_log(store);
     disks.prepare(platform, data, Options::default());
-    let alone =
-        choices.merge.map(|merge| merge(platform, (data, settings.degraded), &inner, &mut disks));
+    let alone = choices
+        .merge
+        .map(|(merge, _)| merge(platform, (data, settings.degraded), &inner, &mut disks));
     let core = Degradable { inner, alone: alone.transpose().map_err(StartError::Open)? };
     let contact = Contact {
         known: KnownGroup::of_own_node(),
@@ -458,7 +461,7 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
     disks.add_log(store);
     disks.add_council(council.1);
     disks.prepare(platform, data, Options::default());
-    let alone = choices.merge.map(|merge| {
+    let alone = choices.merge.map(|(merge, _)| {
         merge(platform, (data, settings.degraded), inner.group().replica(), &mut disks)
     });
     let core = Degradable { alone: alone.transpose().map_err(failed)?, inner };
@@ -617,17 +620,22 @@ fn cluster<S: Service, P: Platform>(
     config: &config::cluster::Config,
     state: impl Fn() -> S + Send + 'static,
 ) -> Opened {
-    choices.check(false, false)?;
+    choices.check(true, false)?;
     let commands = command_limit(config.max_command_bytes)?;
+    let config = &if choices.merge.is_some() { config.clone() } else { config.without_merging() };
     let (data, me, mut lines) = (&config.node.data, NodeId::new(config.node.id), Vec::new());
     let opened = start::cluster::open_in(platform, (config, true), now, state, |line| {
         lines.push(Output::Log(line))
     });
-    let start::cluster::Opened { mut driver, log, known, life, folder } =
+    let start::cluster::Opened { mut driver, log, known, life, folder, asides } =
         opened.map_err(StartError::Open)?;
+    if let Some((_, merges)) = choices.merge {
+        let merged = driver.merge_with(merges(), config.max_divergence_duration, asides);
+        merged.map_err(|it| StartError::Open(OpenError::Aside(it)))?;
+    }
     let mut disks =
         Disks::new(platform, data, data).map_err(|it| StartError::Open(unusable(it)))?;
-    disks.add_shared(platform.clone(), log, folder);
+    disks.add_shared(platform.clone(), (log, data.join(divergence::FOLDER)), folder);
     disks.prepare(platform, data, shared_log::options());
     driver.probe = Some(DiskProbe::new(data.clone()));
     let identity = config.identity.as_ref();

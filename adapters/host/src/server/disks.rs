@@ -7,7 +7,7 @@ use super::io::{Happened, Job};
 use super::{Io, Output};
 use crate::disk::log::{self, Options};
 use crate::disk::{self, Disk};
-use crate::logging::Line;
+use crate::logging::{Level, Line};
 use crate::observer::Durations;
 use crate::observer::health::{Probed, probe};
 use crate::storage::council;
@@ -19,7 +19,7 @@ use crate::storage::store::{self, DiskFailed, Store};
 use quorate::id::GroupId;
 use quorate::time::{Instant, Span};
 use std::mem;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The least time between two checks whether the log's next file is prepared.
@@ -144,6 +144,9 @@ pub(crate) struct Shared {
     pub(super) stale: Vec<GroupId>,
     /// How many of the tasks were about other nodes.
     pub(super) known: u64,
+    /// How many were records beside the groups.
+    pub(super) asides: usize,
+    pub(super) lines: Vec<Line>,
 }
 
 /// The result of a job, with its files.
@@ -256,7 +259,7 @@ impl Disks {
     pub(super) fn add_shared<P: Platform>(
         &mut self,
         platform: P,
-        mut log: SharedLog<P::Disk>,
+        (mut log, aside): (SharedLog<P::Disk>, PathBuf),
         lock: impl Send + 'static,
     ) {
         self.shared = Writer::strict(move |mut tasks: Vec<shared_log::Task>| {
@@ -270,6 +273,17 @@ impl Disks {
                 shared_log::Task::View(_, removed) => !removed.is_empty(),
                 other => !matches!(other, shared_log::Task::Known(_)),
             });
+            let asides =
+                tasks.iter().filter(|it| matches!(it, shared_log::Task::Aside(..))).count();
+            let mut lines = Vec::new();
+            // Before the log, in which a later record no longer has the document.
+            for task in &tasks {
+                if let shared_log::Task::Keep(group, values, document) = task {
+                    let line = divergence::kept::store_one(&platform, &aside, *values, document);
+                    let line = line.map_err(|it| store::DiskFailed(it.to_string()))?;
+                    lines.push(Line::new(Level::Warn, format!("group {group}: {line}")));
+                }
+            }
             let done = log.perform(tasks.into_iter())?;
             for task in accepted {
                 if let shared_log::Task::AcceptCopy(data) = task {
@@ -277,7 +291,7 @@ impl Disks {
                 }
             }
             let (last, stale) = (log.last(), if takes_part { log.stale()? } else { Vec::new() });
-            log.idle().map(|()| Shared { done, last, stale, known: known as u64 })
+            log.idle().map(|()| Shared { done, last, stale, known: known as u64, asides, lines })
         });
     }
 

@@ -11,12 +11,14 @@ use crate::disk::{self, Disk, RealDisk};
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::driver::Driver;
 use crate::group::cluster::floors::Floors;
+use crate::group::cluster::hints;
 use crate::group::cluster::known::{Known, Life};
 use crate::group::cluster::rules::Raising;
 use crate::group::cluster::state::State;
 use crate::group::cluster::view::{Stored, View};
 use crate::logging::{Level, Line};
 use crate::service::Service;
+use crate::storage::asides;
 use crate::storage::platform::{Os, Platform};
 use crate::storage::shared_log::{SharedLog, options};
 use crate::storage::store::{OpenError, in_log};
@@ -31,7 +33,7 @@ use quorate::time::{Now, Span};
 use std::fmt;
 
 /// The group in the identity of a folder with many groups. No single group has this number.
-const FOLDER: u64 = 0;
+pub(super) const FOLDER: u64 = 0;
 
 /// What to do with a node that lost a part of its data.
 const REMEDY: &str = "the node no longer knows what it promised to its groups; \
@@ -50,6 +52,8 @@ pub struct Opened<S: Service, D: Disk = RealDisk> {
     pub life: Life,
     /// Holds the lock on the folder.
     pub folder: Folder<D>,
+    /// The records beside the groups.
+    pub(crate) asides: asides::Records,
 }
 
 /// Opens the data folder of a node. If it is empty, the node begins there. `state` makes the state of each new group.
@@ -228,6 +232,9 @@ fn recover<S: Service, D: Disk>(
     let mut node = Node::new(node_config(me, election_timeout, life.start()))
         .map_err(|error| OpenError::Groups(error.to_string()))?;
     let mut groups = contents.groups;
+    for (group, entry) in hints::applied_in(&contents.asides) {
+        groups.entry(group).and_modify(|it| it.applied = entry);
+    }
     if let Some(map) = view.map() {
         for (group, placement) in &map.groups {
             let image = groups.remove(group).unwrap_or_default();
@@ -242,7 +249,7 @@ fn recover<S: Service, D: Disk>(
     check_clock(&node, now)?;
     let driver =
         Driver::new(node, settings, (view, life), Raising::new(slot, config.rules, is_server));
-    Ok(Opened { driver, log, known, life, folder })
+    Ok(Opened { driver, log, known, life, folder, asides: contents.asides })
 }
 
 /// Refuses a node that can neither found a cluster nor join one, and a host that cannot follow a map.

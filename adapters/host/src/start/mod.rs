@@ -6,5 +6,6 @@ mod error;
 pub mod hybrid;
 pub mod lasting;
 pub(crate) mod raft;
+pub mod unmerged;
 
 pub use error::StartError;

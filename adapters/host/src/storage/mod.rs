@@ -1,5 +1,6 @@
 //! What a node keeps in its data folder.
 
+pub(crate) mod asides;
 pub mod backup;
 #[doc(hidden)]
 pub mod council;

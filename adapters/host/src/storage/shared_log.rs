@@ -11,10 +11,11 @@
 //!
 //! A group that was removed has a last record that says so. It supersedes all others of the group.
 
+use super::asides::{self, Asides};
 use super::store::{self, DiskFailed, Done, OpenError};
 use crate::disk::log::{Log, Options, Record};
 use crate::disk::{Disk, origin};
-use quorate::id::GroupId;
+use quorate::id::{EntryId, GroupId};
 use quorate::raft::{Receipt, Snapshot};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,6 +58,12 @@ pub enum Task {
     /// Once the tasks before are durable, this data folder is no copy any more.
     #[doc(hidden)]
     AcceptCopy(PathBuf),
+    /// A record beside the logs of the groups, and whether it replaces those before it with this key. An empty one is not kept.
+    #[doc(hidden)]
+    Aside(asides::Key, bool, Vec<u8>),
+    /// A document with so many values that this group can no longer merge. A server stores it in a file.
+    #[doc(hidden)]
+    Keep(GroupId, usize, Vec<u8>),
 }
 
 /// Everything that a group needs to be recovered.
@@ -67,6 +74,8 @@ pub struct Image {
     pub snapshot: Option<(Snapshot, Vec<u8>)>,
     /// The log, as one or more records of [`store::Task::Write`].
     pub records: Vec<Vec<u8>>,
+    /// An entry that the replica has applied before.
+    pub(crate) applied: EntryId,
 }
 
 /// What the log has when it is opened.
@@ -84,6 +93,7 @@ pub struct Contents {
     pub known: Option<Vec<u8>>,
     /// What it knows of its cluster.
     pub(crate) view: Option<Vec<u8>>,
+    pub(crate) asides: asides::Records,
     /// The groups that were not removed.
     pub groups: BTreeMap<GroupId, Image>,
 }
@@ -105,6 +115,8 @@ enum Head {
     Known,
     /// A list of groups that are removed, and then what the node knows of its cluster.
     View,
+    /// A list of [records beside the groups](asides), and whether it replaces those with this key.
+    Aside(asides::Key, bool),
 }
 
 /// Where the records are that a group needs.
@@ -147,6 +159,7 @@ pub struct SharedLog<D: Disk> {
     known: (u64, Vec<u8>),
     /// The same for what it knows of its cluster.
     view: (u64, Vec<u8>),
+    asides: Asides,
     /// The first segment.
     oldest: u64,
     /// The groups that the host was asked to write anew.
@@ -177,7 +190,7 @@ impl<D: Disk> SharedLog<D> {
         if !is_understood {
             return Err(OpenError::Record);
         }
-        let Index { needs, groups, known, view, oldest } = index;
+        let Index { needs, groups, known, view, asides, oldest } = index;
         let last = log.last();
         let contents = Contents {
             boot: log.boots(),
@@ -185,6 +198,7 @@ impl<D: Disk> SharedLog<D> {
             length,
             known: known.clone().map(|it| it.1),
             view: view.clone().map(|it| it.1),
+            asides: asides.up_to(u64::MAX),
             groups,
         };
         let needed = needs.values().map(Needs::bytes).sum();
@@ -192,7 +206,17 @@ impl<D: Disk> SharedLog<D> {
         let (known, oldest) = (known.unwrap_or((here, Vec::new())), oldest.unwrap_or(here));
         let view = view.unwrap_or((here, Vec::new()));
         Ok((
-            Self { log, options, needs, needed, known, view, oldest, asked: BTreeSet::new() },
+            Self {
+                log,
+                options,
+                needs,
+                needed,
+                known,
+                view,
+                asides,
+                oldest,
+                asked: BTreeSet::new(),
+            },
             contents,
         ))
     }
@@ -236,6 +260,14 @@ impl<D: Disk> SharedLog<D> {
                     self.log.sync().map_err(failed)?;
                     origin::accept(&data);
                 }
+                Task::Aside(key, replaces, record) => {
+                    self.store_aside(
+                        key,
+                        replaces,
+                        Vec::from_iter(Some(record).filter(|it| !it.is_empty())),
+                    )?;
+                }
+                Task::Keep(..) => {}
             }
         }
         self.log.sync().map_err(failed)?;
@@ -247,6 +279,20 @@ impl<D: Disk> SharedLog<D> {
         self.append(Head::View, &[&postcard::to_stdvec(removed).map_err(failed)?, &bytes])?;
         removed.iter().for_each(|it| self.forget(*it));
         self.view.1 = bytes;
+        Ok(())
+    }
+
+    fn store_aside(
+        &mut self,
+        key: asides::Key,
+        replaces: bool,
+        records: Vec<Vec<u8>>,
+    ) -> Result<(), DiskFailed> {
+        self.append(
+            Head::Aside(key, replaces),
+            &[&postcard::to_stdvec(&records).map_err(failed)?],
+        )?;
+        self.asides.take(self.log.segment(), key, replaces, records);
         Ok(())
     }
 
@@ -300,7 +346,10 @@ impl<D: Disk> SharedLog<D> {
             if self.view.0 <= oldest && !self.view.1.is_empty() {
                 self.store_view(self.view.1.clone(), &[])?;
             }
-            let needed = self.needs.values().map(Needs::since).min().unwrap_or(u64::MAX);
+            for (key, records) in self.asides.up_to(oldest) {
+                self.store_aside(key, true, records)?;
+            }
+            let needed = self.needs.values().map(Needs::since).fold(self.asides.since(), u64::min);
             let kept = [&self.known, &self.view].into_iter().filter(|it| !it.1.is_empty());
             let first = kept.map(|it| it.0).fold(needed, u64::min).min(self.log.segment());
             self.log.trim(first).map_err(failed)?;
@@ -313,7 +362,8 @@ impl<D: Disk> SharedLog<D> {
     fn is_long(&self) -> bool {
         let segments = self.log.segment().saturating_sub(self.oldest).saturating_add(1);
         let bytes = segments.saturating_mul(self.options.segment_bytes);
-        segments > SEGMENTS && bytes > self.needed.saturating_mul(SLACK)
+        segments > SEGMENTS
+            && bytes > self.needed.saturating_add(self.asides.bytes).saturating_mul(SLACK)
     }
 
     fn append(&mut self, head: Head, parts: &[&[u8]]) -> Result<(), DiskFailed> {
@@ -324,6 +374,7 @@ impl<D: Disk> SharedLog<D> {
         match head {
             Head::Known => self.known.0 = segment,
             Head::View => self.view.0 = segment,
+            Head::Aside(..) => {}
             Head::Remove(group) => self.forget(group),
             Head::Write(group)
             | Head::Base(group)
@@ -357,7 +408,7 @@ fn update(needs: &mut Needs, head: Head, segment: u64, bytes: u64) {
             needs.log = (segment, bytes.saturating_sub(snapshot.map_or(0, size)));
             needs.snapshot = snapshot.map(|it| (segment, size(it), age(&it)));
         }
-        Head::Snapshot(..) | Head::Remove(_) | Head::Known | Head::View => {}
+        Head::Snapshot(..) | Head::Remove(_) | Head::Known | Head::View | Head::Aside(..) => {}
     }
 }
 
@@ -368,6 +419,7 @@ struct Index {
     groups: BTreeMap<GroupId, Image>,
     known: Option<(u64, Vec<u8>)>,
     view: Option<(u64, Vec<u8>)>,
+    asides: Asides,
     oldest: Option<u64>,
 }
 
@@ -388,6 +440,10 @@ impl Index {
                     self.groups.remove(&group);
                 }
                 self.view = Some((segment, rest.to_vec()));
+                return Some(false);
+            }
+            Head::Aside(key, replaces) => {
+                self.asides.take(segment, key, replaces, postcard::from_bytes(rest).ok()?);
                 return Some(false);
             }
             Head::Remove(group) => {

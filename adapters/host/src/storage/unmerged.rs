@@ -15,6 +15,7 @@ use quorate::group::Mergeable;
 use quorate::reconcile;
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 /// How many changes a group lacks. A value that replaces another counts as written and as removed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -100,7 +101,9 @@ pub struct Unmerged<S: Mergeable> {
     config: Config,
     /// The node's copy, and those that it has kept apart.
     documents: Vec<Stored<S::Place, S::Data>>,
-    folder: Folder,
+    /// The addresses of the other nodes, if this one belongs to a cluster.
+    others: Option<Vec<String>>,
+    folder: Arc<Folder>,
 }
 
 impl<S: Mergeable> fmt::Debug for Unmerged<S> {
@@ -157,18 +160,44 @@ impl<S: Service + Mergeable> Unmerged<S> {
         let document = divergence::read(data).map_err(OpenError::Aside)?;
         let mut documents = kept::read(&aside)?;
         documents.splice(..0, document.map(|it| (aside, it)));
-        Ok((!documents.is_empty()).then(|| Self { config: config.clone(), documents, folder }))
+        Ok((!documents.is_empty()).then(|| Self {
+            config: config.clone(),
+            documents,
+            others: None,
+            folder: folder.into(),
+        }))
+    }
+
+    /// Those of one group of a cluster.
+    pub(crate) fn of_group(
+        config: Config,
+        copies: Vec<S>,
+        others: Vec<String>,
+        folder: Arc<Folder>,
+    ) -> Self {
+        let documents =
+            copies.iter().map(|it| (folder.path().join("log"), it.document().clone())).collect();
+        Self { config, documents, others: Some(others), folder }
+    }
+
+    /// The number of the group that may lack the changes.
+    #[must_use]
+    pub const fn group(&self) -> u64 {
+        self.config.group.id
     }
 
     /// Where the changes are.
     #[must_use]
     pub fn path(&self) -> PathBuf {
-        self.folder.path().join(divergence::FOLDER)
+        self.folder.path().join(if self.others.is_some() { "log" } else { divergence::FOLDER })
     }
 
     /// The addresses of the other members, as the node last knew them.
     #[must_use]
     pub fn members(&self) -> Vec<String> {
+        if let Some(others) = &self.others {
+            return others.clone();
+        }
         let page = self.folder.members().and_then(|it| postcard::from_bytes::<Page>(&it).ok());
         let saved = page.into_iter().flat_map(|it| it.members.into_values());
         let saved = saved.map(|it| (it.node.number(), it.address));

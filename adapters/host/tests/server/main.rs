@@ -38,6 +38,7 @@ mod streams;
 mod tls;
 mod trials;
 mod verification;
+mod without_quorum;
 
 #[test]
 fn a_server_of_each_kind_takes_any_input() {

@@ -57,6 +57,9 @@ impl<S: Service> Driver<S> {
                 let status = || ReplyBody::Status(self.status(group));
                 self.trouble().map_or_else(status, ReplyBody::Busy)
             }
+            Ask::Status if from.1 == diagnostics::DEGRADED => {
+                self.alone.trouble(group).map_or_else(|| ReplyBody::Status(self.status(group)), ReplyBody::Busy)
+            }
             Ask::Status if from.1 == diagnostics::READY => ReplyBody::Busy(self.readiness().into_answer()),
             Ask::Status => match Transfer::asked(from.1) {
                 Some(transfer) => self.transfer(group, transfer, io),
@@ -119,6 +122,8 @@ impl<S: Service> Driver<S> {
         if leader.is_some() {
             it.holds_back = None;
         }
+        it.lost_at = leader.is_none().then(|| it.lost_at.unwrap_or(self.now.mono));
+        self.alone.stir(group);
         let (submitted, reads) = it.clients.all();
         for from in submitted {
             reply::<S>(group, from, ReplyBody::Unknown, io);

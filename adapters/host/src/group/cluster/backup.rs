@@ -44,7 +44,7 @@ impl<S: Service> Driver<S> {
         };
         let part = self.backup.begin(connection, || {
             let (settings, mut state) = (&self.settings, Vec::new());
-            self.node.group(group)?.write_backup_of_inner(inner, &mut state).ok()?;
+            self.node.group(group)?.write_backup_as(inner, usize::MAX, &mut state).ok()?;
             let from = (group.number(), settings.me.number());
             let voters = self.node.group(group)?.raft().configuration().voters().len();
             let group = (voters as u32, settings.election_timeout.as_millis());

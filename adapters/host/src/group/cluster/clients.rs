@@ -10,6 +10,7 @@ use crate::wire::protocol::{Reply, ReplyBody, session_of};
 use quorate::id::{ClientId, GroupId, Index};
 use quorate::raft::Read;
 use quorate::replica::{self, Outcome, Replica};
+use serde::Serialize;
 use std::collections::VecDeque;
 
 /// The reply to a client of any group.
@@ -118,16 +119,21 @@ impl<S: Service> Clients<S> {
 }
 
 /// Sends a reply to a client of a group.
-pub(super) fn reply<S: Service>(
+pub(super) fn reply<S: Service>(group: GroupId, from: From, body: Body<S>, io: &mut impl Io) {
+    reply_with(group, from, body, io);
+}
+
+/// The same, with the response or the answer of one kind of group.
+pub(super) fn reply_with<R: Serialize, A: Serialize>(
     group: GroupId,
     (connection, number): From,
-    body: Body<S>,
+    body: ReplyBody<R, A>,
     io: &mut impl Io,
 ) {
     let is_answer = matches!(body, ReplyBody::Answer(_));
     let frame = frame::encode(Kind::Reply, group, &Reply { number, body }).or_else(|_| {
         // The reply is too large to be sent.
-        let body: Body<S> = if is_answer {
+        let body: ReplyBody<R, A> = if is_answer {
             ReplyBody::Rejected(TOO_MUCH.to_owned())
         } else {
             io.log(&Line::new(Level::Warn, format!("group {group}: {RESPONSE_TOO_LONG}")));

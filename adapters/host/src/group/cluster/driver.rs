@@ -12,6 +12,7 @@
 //! Each output is encoded before the next step, because it refers to the state of its replica.
 
 use super::Io;
+use super::alone::Alone;
 use super::clients::{Clients, Reading, reply};
 use super::clocks::Clocks;
 use super::directory::DIRECTORY;
@@ -73,6 +74,9 @@ pub enum Event<S: Service> {
     Stale(Vec<GroupId>),
     /// The node was asked to stop: it hands leadership over first.
     HandOver,
+    /// So many more records beside the groups are durable.
+    #[doc(hidden)]
+    Asides(usize),
 }
 
 /// Something that waits for a group's turn.
@@ -101,6 +105,8 @@ pub(super) struct Group<S: Service> {
     pub(super) proposed_at: Instant,
     /// Whether the last leader has asked it to campaign.
     was_asked: bool,
+    /// Since when it knows of no leader, if it has known of one since the start.
+    pub(super) lost_at: Option<Instant>,
 }
 
 impl<S: Service> Group<S> {
@@ -116,6 +122,7 @@ impl<S: Service> Group<S> {
             proposal: None,
             proposed_at: Instant::ORIGIN,
             was_asked: false,
+            lost_at: None,
         }
     }
 }
@@ -162,6 +169,9 @@ pub struct Driver<S: Service> {
     pub(super) exchange: Exchange,
     pub(super) liveness: Liveness,
     pub(crate) planner: Planner,
+    pub(super) alone: Alone<S>,
+    /// Whether the failure detector has found a node down in this turn.
+    has_lost_node: bool,
     pub(super) now: Now,
 }
 
@@ -205,6 +215,8 @@ impl<S: Service> Driver<S> {
             backup: Kept::default(),
             clocks: Clocks::default(),
             spreading: Spreading::default(),
+            alone: Alone::default(),
+            has_lost_node: false,
             now: Now::mono(0),
         }
     }
@@ -235,6 +247,7 @@ impl<S: Service> Driver<S> {
             self.spreading.deadline(),
             self.planner.deadline(),
             self.liveness.deadline(),
+            self.alone.deadline(),
         ];
         self.node.deadline().into_iter().chain(others.into_iter().flatten()).min()
     }
@@ -259,6 +272,10 @@ impl<S: Service> Driver<S> {
             }
             self.step(Input::Tick, io);
         }
+        if std::mem::take(&mut self.has_lost_node) {
+            self.wake_lonely_leaders(io);
+        }
+        self.follow_alone(io);
         self.follow_directory(io);
         self.follow_floors(io);
         self.change_members(io);
@@ -300,6 +317,8 @@ impl<S: Service> Driver<S> {
                             self.hear_clock(from, &message.chunk);
                             self.hear_map(from, &message.chunk, io);
                             self.hear_gossip(from, &message.chunk);
+                            self.hear_alone(from, &message.chunk);
+                            self.hear_leftover(from, &message.chunk, io);
                         }
                         Item::Group(group, message) => {
                             self.wait(group, Piece::Message(from, incarnation, 0, message), io);
@@ -326,7 +345,11 @@ impl<S: Service> Driver<S> {
                         };
                         reply::<S>(group, (connection, request.number), body, io);
                     }
-                    None => self.wait(group, Piece::Request(connection, request), io),
+                    None => {
+                        let left = self.answer_alone(group, connection, request, io);
+                        left.into_iter()
+                            .for_each(|it| self.wait(group, Piece::Request(connection, it), io));
+                    }
                 }
             }
             Event::Disk(done, last) => {
@@ -357,6 +380,7 @@ impl<S: Service> Driver<S> {
                 }
             }
             Event::HandOver => self.hand_over(io),
+            Event::Asides(count) => self.stored_asides(count),
         }
     }
 
@@ -561,9 +585,14 @@ impl<S: Service> Driver<S> {
                 for (from, body) in it.clients.applied(replica, index) {
                     reply::<S>(group, from, body, io);
                 }
+                self.alone.stir(group);
+                if group != DIRECTORY {
+                    self.owe_hints();
+                }
             }
             replica::Output::Leading => {
-                it.holds_back = None;
+                (it.holds_back, it.lost_at) = (None, None);
+                self.alone.stir(group);
                 if !std::mem::take(&mut it.was_asked) {
                     self.owe(group, STEADY);
                 }
@@ -604,6 +633,7 @@ impl<S: Service> Driver<S> {
                         Line::new(Level::Info, format!("node {peer} answers again"))
                     }
                     Verdict::Down if self.silent.insert(peer) => {
+                        self.has_lost_node = true;
                         Line::new(Level::Warn, format!("node {peer} does not answer"))
                     }
                     _ => return,

@@ -69,6 +69,7 @@ impl<S: Service> Driver<S> {
 
     /// Closes a group. Each request that has had no effect gets the reply `why`.
     pub(super) fn close(&mut self, group: GroupId, why: impl Fn() -> Body<S>, io: &mut impl Io) {
+        self.end_alone(group, io);
         let _ = self.node.close(group);
         let Some(mut gone) = self.groups.remove(&group) else { return };
         self.waiting = self.waiting.saturating_sub(gone.pieces.len());
@@ -89,7 +90,7 @@ impl<S: Service> Driver<S> {
         let replaced = self.directory().map(|it| it.replaced_before(group)).unwrap_or_default();
         let founders = self.settings.members_after(replaced);
         let record = self.settings.first_record(NO_WRITES.to_vec(), founders);
-        let image = Image { snapshot: None, records: vec![record.clone()] };
+        let image = Image { records: vec![record.clone()], ..Image::default() };
         self.settings.open(&mut self.node, group, image)?;
         if founders != Members::first(self.settings.nodes.len()) {
             io.disk(Task::Rewrite(group, None, record));

@@ -9,6 +9,7 @@
 //! that each one has. Until then all nodes of the configuration file have all groups. [`known`] tells how nodes notice that one of them has lost its data.
 
 pub mod admission;
+pub(crate) mod alone;
 mod answering;
 mod backup;
 mod clients;
@@ -19,8 +20,10 @@ mod ends;
 mod exchange;
 pub(crate) mod floors;
 mod following;
+pub(crate) mod hints;
 mod identity;
 pub mod known;
+mod leftovers;
 mod lifecycle;
 mod liveness;
 pub(crate) mod map;

@@ -14,7 +14,7 @@ use quorate::Refused;
 use quorate::id::NodeId;
 use quorate::replica::Request::Command as Submitted;
 
-const NO_MAP: &str =
+pub(super) const NO_MAP: &str =
     "this needs rules 6; `quorate status --group 0` shows which node holds them back";
 
 fn no_node(node: NodeId) -> String {

@@ -29,6 +29,9 @@ impl<S: Service> Driver<S> {
                 .map(|(name, value)| format!("{name} {value}\n"))
                 .collect(),
         };
+        text.extend(
+            self.alone.figures(group).iter().map(|(name, value)| format!("{name} {value}\n")),
+        );
         let led = self.node.groups().filter(|group| self.takes_commands(*group));
         text += &format!("groups_led {}\n", led.count());
         let (ahead, behind) = self.clock_offsets();

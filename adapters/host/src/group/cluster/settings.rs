@@ -133,7 +133,7 @@ impl<S: Service> Settings<S> {
         image: Image,
         member: impl FnOnce(Members) -> (Slot, Members, Index, u64),
     ) -> Result<Replica<State<S>>, OpenError> {
-        let Image { snapshot, records } = image;
+        let Image { snapshot, records, applied } = image;
         let mut records = records.iter().map(|record| {
             let read = postcard::take_from_bytes::<Vec<LogWrite<CommandOf<S>>>>(record);
             read.map_err(|_| OpenError::Record)
@@ -175,6 +175,7 @@ impl<S: Service> Settings<S> {
                 replica.replay(&write, &entries).map_err(OpenError::Recover)?;
             }
         }
+        replica.recall_commit(applied);
         Ok(replica)
     }
 }

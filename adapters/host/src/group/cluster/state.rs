@@ -197,12 +197,7 @@ pub(super) fn request_of<C, Q, D, R>(
     query: impl FnOnce(Q) -> R,
 ) -> Request<D, R> {
     let ask = match ask {
-        Ask::Submit(replica::Request::Open { client }) => {
-            Ask::Submit(replica::Request::Open { client })
-        }
-        Ask::Submit(replica::Request::Command { client, sequence, command: it }) => {
-            Ask::Submit(replica::Request::Command { client, sequence, command: command(it) })
-        }
+        Ask::Submit(it) => Ask::Submit(submitted(it, command)),
         Ask::Query(it) => Ask::Query(query(it)),
         Ask::Status => Ask::Status,
         Ask::Members => Ask::Members,
@@ -210,4 +205,40 @@ pub(super) fn request_of<C, Q, D, R>(
         Ask::Leave { node } => Ask::Leave { node },
     };
     Request { number, ask }
+}
+
+/// The same for what is submitted.
+pub(super) fn submitted<C, D>(
+    request: replica::Request<C>,
+    convert: impl FnOnce(C) -> D,
+) -> replica::Request<D> {
+    match request {
+        replica::Request::Open { client } => replica::Request::Open { client },
+        replica::Request::Command { client, sequence, command } => {
+            replica::Request::Command { client, sequence, command: convert(command) }
+        }
+    }
+}
+
+/// The request of a client of a service, as it was sent. `None` if it is one for the directory.
+pub(super) fn of_service<S: Service>(
+    Request { number, ask }: RequestOf<S>,
+) -> Option<Request<S::Command, S::Query>> {
+    let ask = match ask {
+        Ask::Submit(replica::Request::Open { client }) => {
+            Ask::Submit(replica::Request::Open { client })
+        }
+        Ask::Submit(replica::Request::Command {
+            client,
+            sequence,
+            command: OneOf::Service(command),
+        }) => Ask::Submit(replica::Request::Command { client, sequence, command }),
+        Ask::Query(OneOf::Service(it)) => Ask::Query(it),
+        Ask::Submit(_) | Ask::Query(_) => return None,
+        Ask::Status => Ask::Status,
+        Ask::Members => Ask::Members,
+        Ask::Join { life, address, replaces } => Ask::Join { life, address, replaces },
+        Ask::Leave { node } => Ask::Leave { node },
+    };
+    Some(Request { number, ask })
 }

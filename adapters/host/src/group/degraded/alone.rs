@@ -1,6 +1,6 @@
 //! [`Degraded`] with its records and its clients.
 
-use super::Merging;
+use super::{Merging, Seen};
 use crate::group::raft::driver::Errand;
 use crate::service::Service;
 use crate::service::application::MERGEABLE_BYTES;
@@ -11,11 +11,11 @@ use crate::wire::protocol::{Ask, ReplyBody, Request};
 use quorate::codec::{Codec, decode_all};
 use quorate::crdt::Actor;
 use quorate::crdt::Document;
-use quorate::group::degraded::{Config, Happened, Input, Output, Present};
+use quorate::group::degraded::{Config, Happened, Input, Output};
 use quorate::group::{Degraded, Mergeable};
 use quorate::id::{ClientId, EntryId, Index, Slot};
 use quorate::raft::Raft;
-use quorate::replica::{self, Replica};
+use quorate::replica;
 use quorate::rng::Rng;
 use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, Refused};
@@ -71,19 +71,19 @@ type Stored<S> = Document<<S as Mergeable>::Place, <S as Mergeable>::Data>;
 impl<S: Service + Mergeable> Alone<S> {
     /// For a node that starts, with what was on its disk. `seed` must be random.
     pub(crate) fn new(
-        replica: &Replica<S>,
+        replica: Seen<'_, S>,
         config: Config,
         (disk, document): (Divergence, Option<Stored<S>>),
         seed: u64,
     ) -> Self {
         let mut rng = Rng::new(seed);
-        let last = replica.raft().log().last().index;
+        let last = replica.raft.log().last().index;
         let merged_at = disk.merged_at.map_or(last, |it| it.index);
         let unrecorded = (document.is_none() && disk.merged_at.is_none()).then_some(last);
         let degraded =
-            Degraded::new(config, actor_of(replica.raft(), rng.draw())).restarted(merged_at);
+            Degraded::new(config, actor_of(replica.raft, rng.draw())).restarted(merged_at);
         let degraded = match document {
-            Some(document) => degraded.restored(replica.state(), document),
+            Some(document) => degraded.restored(replica.present.state, document),
             None => degraded,
         };
         Self {
@@ -107,20 +107,19 @@ impl<S: Service + Mergeable> Alone<S> {
 
     fn feed(
         &mut self,
-        replica: &Replica<S>,
+        replica: Seen<'_, S>,
         now: Now,
         happened: Happened<'_, S>,
     ) -> Result<(), Refused> {
         self.is_blank &= self.degraded.document().is_none();
-        let raft = replica.raft();
+        let raft = replica.raft;
         if self.is_blank && raft.log().last() != EntryId::ZERO {
             // The group has accepted this data folder, so it keeps one actor across its restarts.
             (self.degraded, self.is_blank) =
                 (Degraded::new(self.config, actor_of(raft, self.rng.draw())), false);
         }
         let mut out = Vec::new();
-        let present = Present::of(replica);
-        self.degraded.step(now, Input { present, happened }, &mut out)?;
+        self.degraded.step(now, Input { present: replica.present, happened }, &mut out)?;
         if out.is_empty() {
             return Ok(());
         }
@@ -167,18 +166,18 @@ impl<S: Service + Mergeable> Alone<S> {
     }
 
     /// The last applied entry, if the records may name it. A program that knows only rules before 3 cannot read that.
-    fn recordable(&self, replica: &Replica<S>) -> Option<EntryId> {
-        let may = replica.state().rules_number().is_some_and(|it| it.number() >= 3);
-        may.then(|| replica.applied().entry)
+    fn recordable(&self, replica: Seen<'_, S>) -> Option<EntryId> {
+        let may = replica.present.state.rules_number().is_some_and(|it| it.number() >= 3);
+        may.then(|| replica.applied)
     }
 
     /// Removes the records, because the replica has applied all changes of this node.
-    fn forget(&mut self, replica: &Replica<S>, number: u64) {
+    fn forget(&mut self, replica: Seen<'_, S>, number: u64) {
         if let Some(entry) = self.recordable(replica) {
             self.unrecorded = None;
             self.disk.merged(number, entry);
         } else {
-            self.unrecorded = Some(replica.applied().entry.index);
+            self.unrecorded = Some(replica.applied.index);
             self.disk.replace(number, Vec::new());
         }
     }
@@ -191,9 +190,8 @@ impl<S: Service + Mergeable> Alone<S> {
     }
 
     /// After the disk has failed: ends the wait of clients, and writes the whole document anew from time to time.
-    fn repair(&mut self, replica: &Replica<S>, now: Instant) {
-        let waiting = std::mem::take(&mut self.waiting);
-        self.give_up(waiting.into_values());
+    fn repair(&mut self, replica: Seen<'_, S>, now: Instant) {
+        self.abandon();
         if now >= self.repair_at && self.disk.needs_document() {
             self.repair_at = now.after(REPAIR);
             match self.degraded.document() {
@@ -240,7 +238,7 @@ impl<S: Service + Mergeable> Alone<S> {
     /// Answers a request without a quorum.
     fn answer_alone(
         &mut self,
-        replica: &Replica<S>,
+        replica: Seen<'_, S>,
         now: Now,
         (connection, number): (u64, u64),
         ask: Ask<S::Command, S::Query>,
@@ -281,7 +279,7 @@ impl<S: Service + Mergeable> Alone<S> {
                 Some(ReplyBody::Busy(refused.to_string()))
             }
             Ask::Query(query) => {
-                let state = self.degraded.state().unwrap_or(replica.state());
+                let state = self.degraded.state().unwrap_or(replica.present.state);
                 Some(crate::service::queries::reply_to(state, &query))
             }
             _ => None,
@@ -310,7 +308,7 @@ fn without_quorum(number: u64) -> u64 {
     if accepts(number) { answered(number, Span::micros(u64::MAX)) } else { number }
 }
 
-fn bytes_of(value: &impl Codec) -> Vec<u8> {
+pub(super) fn bytes_of(value: &impl Codec) -> Vec<u8> {
     let mut bytes = Vec::new();
     // A vector takes any number of bytes.
     let _ = value.encode(&mut bytes);
@@ -330,8 +328,9 @@ impl<S: Service + Mergeable> Merging<S> for Alone<S> {
         self.config.after
     }
 
-    fn farewell(&self, replica: &Replica<S>) -> Option<String> {
-        let changes = Changes::between(replica.state().document(), self.degraded.document()?)?;
+    fn farewell(&self, replica: Seen<'_, S>) -> Option<String> {
+        let changes =
+            Changes::between(replica.present.state.document(), self.degraded.document()?)?;
         Some(format!(
             "this node ends with changes that were taken without a quorum, and that the group may lack ({changes}); they stay in {}, so \
              keep that folder until they are merged",
@@ -355,20 +354,29 @@ impl<S: Service + Mergeable> Merging<S> for Alone<S> {
         ]
     }
 
+    fn copy(&self) -> Option<S> {
+        self.degraded.state().cloned()
+    }
+
+    fn abandon(&mut self) {
+        let waiting = std::mem::take(&mut self.waiting);
+        self.give_up(waiting.into_values());
+    }
+
     fn set_removed(&mut self, is_removed: bool) {
         self.is_removed = is_removed;
     }
 
     fn take(
         &mut self,
-        replica: &Replica<S>,
+        replica: Seen<'_, S>,
         now: Now,
         connection: u64,
         request: Request<S::Command, S::Query>,
     ) -> Option<Request<S::Command, S::Query>> {
         let is_meant =
             accepts(request.number) && matches!(request.ask, Ask::Submit(_) | Ask::Query(_));
-        if is_meant && !self.degraded.is_degraded() && replica.raft().leader().is_none() {
+        if is_meant && !self.degraded.is_degraded() && replica.raft.leader().is_none() {
             // Otherwise the driver could answer first, from a state without this node's changes.
             let _ = self.feed(replica, now, Happened::Nothing);
         }
@@ -388,14 +396,14 @@ impl<S: Service + Mergeable> Merging<S> for Alone<S> {
         None
     }
 
-    fn hear(&mut self, replica: &Replica<S>, now: Now, from: Slot, bytes: &[u8]) {
+    fn hear(&mut self, replica: Seen<'_, S>, now: Now, from: Slot, bytes: &[u8]) {
         if let Ok(message) = decode_all(bytes) {
             // Only a change by a client can be refused.
             let _ = self.feed(replica, now, Happened::Message { from, message: &message });
         }
     }
 
-    fn errands(&mut self, replica: &Replica<S>, now: Now) -> Vec<Errand<S>> {
+    fn errands(&mut self, replica: Seen<'_, S>, now: Now) -> Vec<Errand<S>> {
         let durable = self.disk.durable();
         let _ = self.feed(replica, now, Happened::Stored(durable.unwrap_or(0)));
         if self.unrecorded.zip(self.recordable(replica)).is_some_and(|(upto, at)| at.index >= upto)

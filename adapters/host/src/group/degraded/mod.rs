@@ -5,42 +5,78 @@
 //! the group contains them.
 
 mod alone;
+mod merges;
 
 pub(crate) use alone::Alone;
+pub(crate) use merges::{Merges, Missing, Of as MergesOf};
 
 use super::raft::driver::{Core, Errand};
 use crate::service::Service;
 use crate::storage::divergence::Divergence;
 use crate::wire::diagnostics;
 use crate::wire::protocol::Request;
+use quorate::group::degraded::Present;
 use quorate::id::{EntryId, Index, Slot};
+use quorate::raft::Raft;
 use quorate::replica::{self, Replica};
 use quorate::time::{Instant, Now, Span};
 use quorate::{Outbox, Refused};
 
 type RequestOf<S> = Request<<S as quorate::StateMachine>::Command, <S as Service>::Query>;
 
+/// What [`Alone`] needs of a replica. In a cluster, the state of the replica wraps the one that merges.
+pub(crate) struct Seen<'a, S> {
+    pub(crate) raft: &'a Raft,
+    pub(crate) applied: EntryId,
+    pub(crate) present: Present<'a, S>,
+}
+
+impl<S> Clone for Seen<'_, S> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<S> Copy for Seen<'_, S> {}
+
+impl<'a, S> Seen<'a, S> {
+    pub(crate) fn of<T: quorate::StateMachine>(replica: &'a Replica<T>, state: &'a S) -> Self {
+        let present = Present::of(replica).with_state(state);
+        Self { raft: replica.raft(), applied: replica.applied().entry, present }
+    }
+}
+
+impl<'a, S: Service> From<&'a Replica<S>> for Seen<'a, S> {
+    fn from(replica: &'a Replica<S>) -> Self {
+        Self::of(replica, replica.state())
+    }
+}
+
 /// [`Alone`] without its bounds, so that one kind of member serves states that merge and others. The methods are those of [`Core`].
 pub(crate) trait Merging<S: Service>: Send {
     fn disk(&mut self) -> &mut Divergence;
     fn deadline(&self) -> Option<Instant>;
     fn after(&self) -> Span;
-    fn farewell(&self, replica: &Replica<S>) -> Option<String>;
+    fn farewell(&self, replica: Seen<'_, S>) -> Option<String>;
     fn known_commit(&self) -> EntryId;
     /// What the node does without a quorum, if it has none.
     fn trouble(&self) -> Option<String>;
     fn figures(&self) -> [(&'static str, u64); 3];
+    /// The state with the changes that the log may lack, if there are any.
+    fn copy(&self) -> Option<S>;
+    /// Ends the wait of all clients, because the node gives up its replica.
+    fn abandon(&mut self);
     /// Says whether the node [is removed](Core::is_removed).
     fn set_removed(&mut self, is_removed: bool);
     fn take(
         &mut self,
-        replica: &Replica<S>,
+        replica: Seen<'_, S>,
         now: Now,
         connection: u64,
         request: RequestOf<S>,
     ) -> Option<RequestOf<S>>;
-    fn hear(&mut self, replica: &Replica<S>, now: Now, from: Slot, bytes: &[u8]);
-    fn errands(&mut self, replica: &Replica<S>, now: Now) -> Vec<Errand<S>>;
+    fn hear(&mut self, replica: Seen<'_, S>, now: Now, from: Slot, bytes: &[u8]);
+    fn errands(&mut self, replica: Seen<'_, S>, now: Now) -> Vec<Errand<S>>;
 }
 
 /// The machine that a driver steps: a replica or a group, and beside it the part that goes on without a quorum, if the state merges.
@@ -95,7 +131,7 @@ impl<S: Service, M: Core<S>> Core<S> for Degradable<S, M> {
     }
 
     fn farewell(&self) -> Option<String> {
-        self.alone.as_ref()?.farewell(self.inner.replica())
+        self.alone.as_ref()?.farewell(self.inner.replica().into())
     }
 
     fn known_commit(&self) -> EntryId {
@@ -110,18 +146,21 @@ impl<S: Service, M: Core<S>> Core<S> for Degradable<S, M> {
         match &mut self.alone {
             Some(alone) => {
                 alone.set_removed(self.inner.is_removed());
-                alone.take(self.inner.replica(), now, connection, request)
+                alone.take(self.inner.replica().into(), now, connection, request)
             }
             None => Some(request),
         }
     }
 
     fn hear(&mut self, now: Now, from: Slot, bytes: &[u8]) {
-        self.alone.iter_mut().for_each(|it| it.hear(self.inner.replica(), now, from, bytes));
+        self.alone.iter_mut().for_each(|it| it.hear(self.inner.replica().into(), now, from, bytes));
     }
 
     fn errands(&mut self, now: Now) -> Vec<Errand<S>> {
-        self.alone.as_mut().map(|it| it.errands(self.inner.replica(), now)).unwrap_or_default()
+        self.alone
+            .as_mut()
+            .map(|it| it.errands(self.inner.replica().into(), now))
+            .unwrap_or_default()
     }
 
     fn step<X: Outbox<replica::Output>>(

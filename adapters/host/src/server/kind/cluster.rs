@@ -239,10 +239,19 @@ impl<S: Service> Node for ClusterNode<S> {
                 let read = frames.iter().try_for_each(|frame| self.receive(io, (id, peer), frame));
                 read.err().into_iter().for_each(|error| io.fail(id, &error));
             }
-            Event::Durable(Durable::Shared(Ok(Shared { done, last, stale, known }))) => {
+            Event::Durable(Durable::Shared(Ok(Shared {
+                done,
+                last,
+                stale,
+                known,
+                asides,
+                lines,
+            }))) => {
+                io.outputs.extend(lines.into_iter().map(Output::Log));
                 self.nodes.finish(io, &mut self.driver.view, known);
                 if self.admission.is_none() {
                     self.events.push(driver::Event::Disk(done, last));
+                    self.events.extend((asides > 0).then_some(driver::Event::Asides(asides)));
                     self.events.extend((!stale.is_empty()).then_some(driver::Event::Stale(stale)));
                 }
             }
@@ -304,6 +313,10 @@ impl<S: Service> Node for ClusterNode<S> {
 
     fn miss(&mut self, io: &mut Io, link: LinkId, why: Miss) {
         self.nodes.miss(io, &mut self.driver.view, link, why);
+    }
+
+    fn close(&mut self, io: &mut Io) {
+        self.driver.farewell().into_iter().for_each(|line| io.warn(line));
     }
 
     fn raft(&self) -> Option<&Raft> {

@@ -45,26 +45,28 @@ pub(super) fn store(
     lines: &mut Vec<String>,
 ) -> Result<(), disk::Error> {
     while let Some((values, document)) = queue.front() {
-        let words = words(*values);
-        lines.push(match write(platform, aside, document) {
-            Ok(Some(path)) => {
-                format!("{words}; the document with them stays in {}", path.display())
-            }
-            Ok(None) => {
-                let first = aside.with_file_name("kept-1");
-                format!(
-                    "{words}; they are not kept, because {MOST} files like {} exist",
-                    first.display()
-                )
-            }
-            Err(error) => {
-                queue.truncate(MOST);
-                return Err(error);
-            }
-        });
+        let line = store_one(platform, aside, *values, document);
+        lines.push(line.inspect_err(|_| queue.truncate(MOST))?);
         queue.pop_front();
     }
     Ok(())
+}
+
+/// Stores one document. Returns the line for the log.
+pub(crate) fn store_one(
+    platform: &impl Platform,
+    aside: &Path,
+    values: usize,
+    document: &[u8],
+) -> Result<String, disk::Error> {
+    let (words, first) = (words(values), aside.with_file_name("kept-1"));
+    Ok(match write(platform, aside, document)? {
+        Some(path) => format!("{words}; the document with them stays in {}", path.display()),
+        None => format!(
+            "{words}; they are not kept, because {MOST} files like {} exist",
+            first.display()
+        ),
+    })
 }
 
 /// Writes a document into the first free file, if there is one.

@@ -208,22 +208,48 @@ where
     K: Codec + Ord + Clone,
     T: Codec + Clone,
 {
-    let (mut document, mut merged_at, mut is_sound) = (None, None, true);
-    let (log, _) = Log::open(disk, options, |record| match record {
-        Record::Base([]) => (document, merged_at) = (None, None),
-        Record::Base(bytes) => {
-            merged_at = bytes.strip_prefix(MERGED_AT).and_then(|it| decode_all(it).ok());
-            document = decode_all::<Document<K, T>>(bytes).ok();
-            is_sound &= document.is_some() || merged_at.is_some();
+    let (mut found, mut is_sound) = (Found { document: None, merged_at: None }, true);
+    let (log, _) = Log::open(disk, options, |record| is_sound &= found.take(record))
+        .map_err(|error| in_log(folder, error))?;
+    if is_sound { Ok((log, found)) } else { Err(OpenError::Record) }
+}
+
+/// What the records of one group say that are in the log of a cluster's node: a whole document, and the changes after it.
+pub(crate) fn in_records<K, T>(
+    records: &[Vec<u8>],
+) -> Result<(Divergence, Option<Document<K, T>>), OpenError>
+where
+    K: Codec + Ord + Clone,
+    T: Codec + Clone,
+{
+    let mut found = Found { document: None, merged_at: Some(EntryId::ZERO) };
+    let mut records = records.iter();
+    let first = records.next().map(|it| Record::Base(it));
+    if !first.into_iter().chain(records.map(|it| Record::Batch(it))).all(|it| found.take(it)) {
+        return Err(OpenError::Record);
+    }
+    Ok((Divergence { merged_at: found.merged_at, ..Divergence::default() }, found.document))
+}
+
+/// The entry up to which the group's log contains all changes of the node, if this record says so.
+pub(crate) fn merged_at(record: &[u8]) -> Option<EntryId> {
+    decode_all(record.strip_prefix(MERGED_AT)?).ok()
+}
+
+impl<K: Codec + Ord + Clone, T: Codec + Clone> Found<K, T> {
+    /// Takes the next record. Returns whether it is understood.
+    fn take(&mut self, record: Record<'_>) -> bool {
+        match record {
+            Record::Base(bytes) => {
+                (self.merged_at, self.document) = (merged_at(bytes), decode_all(bytes).ok());
+                bytes.is_empty() || self.document.is_some() || self.merged_at.is_some()
+            }
+            Record::Batch(bytes) => {
+                let both = self.document.as_mut().zip(decode_all::<Delta<K, T>>(bytes).ok());
+                both.is_some_and(|(document, change)| document.join(&change).is_ok())
+            }
         }
-        Record::Batch(bytes) => {
-            let change = decode_all::<Delta<K, T>>(bytes).ok();
-            let joined = document.as_mut().zip(change).map(|(document, it)| document.join(&it));
-            is_sound &= joined.is_some_and(|it| it.is_ok());
-        }
-    })
-    .map_err(|error| in_log(folder, error))?;
-    if is_sound { Ok((log, Found { document, merged_at })) } else { Err(OpenError::Record) }
+    }
 }
 
 impl<P: Platform> Store<P> {

@@ -18,7 +18,7 @@ const GAP: u64 = 2;
 
 /// What is known about the age of a state.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Known {
+pub(crate) enum Known {
     /// It was current at this moment.
     Current(Instant),
     /// Its last entry has this timestamp.
@@ -27,7 +27,7 @@ pub(super) enum Known {
 
 impl Known {
     /// The age at present.
-    pub(super) fn age(self, now: Now) -> Span {
+    pub(crate) fn age(self, now: Now) -> Span {
         match self {
             Self::Current(at) => now.mono.since(at),
             Self::Written(stamp) => {

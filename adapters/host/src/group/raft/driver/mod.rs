@@ -13,7 +13,7 @@
 //! that the read is linearizable. If the node stops leading before that, the client learns that the outcome
 //! of a command is unknown, or which node to ask instead.
 
-mod age;
+pub(crate) mod age;
 mod alone;
 mod first_entries;
 mod forward;
