@@ -163,3 +163,80 @@ fn the_backup_of_one_group_is_restored_as_a_single_group() {
     let leases = group.ask("lease list").done();
     assert!(leases.contains("ann") && !leases.contains("bob"), "{leases}");
 }
+
+#[test]
+fn a_hundred_handles_share_their_connections_and_outlast_a_node() {
+    let mut group = Group::start(3, "tokio");
+    begin_many(&mut group);
+    group.ask("group create 1-100").done();
+    let nodes = Vec::from_iter((1..=3).map(|it| group.address(it)));
+    let first =
+        quorate_tokio::Handle::<Table>::new(&nodes, GroupId::new(1), Duration::from_secs(30))
+            .unwrap();
+    let handles =
+        Vec::from_iter((1..=100).map(|it| first.beside::<Table>(GroupId::new(it)).unwrap()));
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
+    let acquire = |holder: &str| {
+        let (scope, holder) = (Name::new("db").unwrap(), Name::new(holder).unwrap());
+        let command = Command::Acquire { scope, holder, duration: Span::secs(600) };
+        let ask = |it: quorate_tokio::Handle<Table>| {
+            runtime.spawn(async move { it.propose(command).await })
+        };
+        let asked = Vec::from_iter(handles.iter().cloned().map(ask));
+        let responses = asked.into_iter().map(|it| runtime.block_on(it).unwrap().unwrap());
+        responses.filter(|it| matches!(it, Response::Granted { .. })).count()
+    };
+    assert_eq!(acquire("ann"), 100);
+    // Each connection has one task. A session that has waited for too long opens another one.
+    await_some("few connections", || {
+        (1..30).contains(&runtime.metrics().num_alive_tasks()).then_some(())
+    });
+    group.kill(1);
+    assert_eq!(acquire("bob"), 0);
+}
+
+#[test]
+fn a_node_that_has_left_its_cluster_hands_in_its_changes() {
+    let mut group = Group::start(3, "std");
+    begin_many(&mut group);
+    group.ask("group create 2").done();
+    for number in [1, 2] {
+        group.ask(&format!("data add visits 1 --group {number}")).done();
+        await_some("the entry on node 1", || {
+            let ran =
+                quorate(&format!("status --json --group {number} --nodes {}", group.address(1)));
+            let rows = Vec::from_iter(
+                ran.out.lines().filter_map(|it| serde_json::from_str::<serde_json::Value>(it).ok()),
+            );
+            (rows.len() == 3 && rows.iter().all(|it| it["applied"] == rows[0]["last"]))
+                .then_some(())
+        });
+    }
+    [2, 3].into_iter().for_each(|node| group.kill(node));
+    for number in [1, 2] {
+        await_some("an answer without a quorum", || {
+            let ran = group.ask(&format!("data show visits --group {number} --without-quorum"));
+            ran.err.contains("has no quorum").then_some(())
+        });
+        crate::without_quorum::anyway(&group, &format!("data add visits 7 --group {number}"));
+    }
+    assert_eq!(group.terminate(1), Some(0));
+    assert!(
+        group.log(1).contains("may lack (groups: 2, the first is group 1)"),
+        "{}",
+        group.log(1)
+    );
+    [2, 3].into_iter().for_each(|node| group.spawn(node));
+    for step in ["group replicas 2", "leave 1 --group 0"] {
+        group.ask_without(1, step).done();
+    }
+    group.spawn(1);
+    assert!(await_some("the end of the node", || group.has_ended(1)));
+    for number in [1, 2] {
+        let count = group.ask_without(1, &format!("data show visits --group {number}")).done();
+        assert_eq!(count, "count: 8\n", "{}", group.log(1));
+    }
+    let again =
+        group.ask_without(1, &format!("data merge --config {}", group.config(1).display())).done();
+    assert!(again.contains("group 2: the group has all changes of the node already"), "{again}");
+}

@@ -3,6 +3,7 @@
 use crate::client::council;
 use crate::client::critical::CriticalHandle;
 use crate::client::handle::Handle;
+use quorate::id::GroupId;
 use quorate_host::client::group::{
     CommandWay, ReadWay, Router, SIGNED_WITHIN, SignedRequest, WITHIN, crowded, of_call, response,
     unanswered,
@@ -73,6 +74,24 @@ impl<A: Application> Group<A> {
         let it = router.contact();
         let normal =
             Handle::sharing(&it.nodes, it.group, WITHIN, it.identity.clone(), it.known.clone())?;
+        Ok(Self::new(router, normal))
+    }
+
+    /// The handle of another group of the same cluster. All handles that are made in this way, also from each other, share one connection
+    /// to each node. Only two requests to the same group that are under way at once need two. This function sends nothing.
+    ///
+    /// ```
+    /// # use quorate_tokio::{Application, Failure, Group, GroupId};
+    /// fn for_shards<A: Application>(first: &Group<A>) -> Result<Vec<Group<A>>, Failure> {
+    ///     (1..=100).map(|shard| first.beside(GroupId::new(shard))).collect()
+    /// }
+    /// ```
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if the nodes have a single group, or for group 0.
+    pub fn beside(&self, group: GroupId) -> Result<Self, Failure> {
+        let router = self.router.beside(group)?;
+        let normal = self.normal.beside_knowing(group, router.contact().known.clone())?;
         Ok(Self::new(router, normal))
     }
 

@@ -2,6 +2,7 @@
 
 use crate::client::ask::Asker;
 use crate::client::session::{Accepts, Session};
+use crate::client::shared::Connections;
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::holder;
 use quorate::time::Span;
@@ -71,6 +72,8 @@ struct Pool<S: Service> {
     within: Duration,
     identity: Option<Identity>,
     known: KnownGroup,
+    /// Those of the handles beside this one, and whether this one uses them too.
+    connections: (Connections, bool),
     /// The places of requests that need a quorum, of changes that do not, and of reads that do not.
     turns: [Arc<Semaphore>; 3],
     /// The sessions that are not in use. The one used last is used next, so that a handle with few requests
@@ -126,11 +129,47 @@ impl<S: Service> Handle<S> {
         identity: Option<Identity>,
         known: KnownGroup,
     ) -> Result<Self, Failure> {
-        let first = Session::new(nodes, group, within, identity.clone(), known.clone())?;
-        let turns = [(); 3].map(|()| Arc::new(Semaphore::new(SESSIONS)));
-        let idle = Mutex::new(vec![first]);
-        let pool = Pool { nodes: nodes.to_vec(), group, within, identity, known, turns, idle };
-        Ok(Self { pool: Arc::new(pool), holder: holder::Config::default(), within: None })
+        let pool = Pool::new(
+            nodes.to_vec(),
+            group,
+            within,
+            (identity, known),
+            (Connections::default(), false),
+        )?;
+        Ok(Self { pool, holder: holder::Config::default(), within: None })
+    }
+
+    /// The handle of another group of the same cluster. All handles that are made in this way, also from each other, share one connection
+    /// to each node. Only two requests to the same group that are under way at once need two. This function sends nothing.
+    ///
+    /// ```
+    /// # use quorate::{id::GroupId, lease::Table};
+    /// # use quorate_tokio::{Failure, Handle};
+    /// fn for_shards(first: &Handle<Table>) -> Result<Vec<Handle<Table>>, Failure> {
+    ///     (1..=100).map(|shard| first.beside(GroupId::new(shard))).collect()
+    /// }
+    /// ```
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn beside<T: Service>(&self, group: GroupId) -> Result<Handle<T>, Failure> {
+        self.beside_knowing(group, KnownGroup::default())
+    }
+
+    pub(super) fn beside_knowing<T: Service>(
+        &self,
+        group: GroupId,
+        known: KnownGroup,
+    ) -> Result<Handle<T>, Failure> {
+        let Pool { nodes, within, identity, connections, .. } = &*self.pool;
+        let pool = Pool::new(
+            nodes.clone(),
+            group,
+            *within,
+            (identity.clone(), known),
+            (connections.0.clone(), true),
+        )?;
+        Ok(Handle { pool, holder: self.holder, within: self.within })
     }
 
     /// A clone whose calls have a timeout of their own: `handle.within(timeout).read(query).await`. It counts from the call, so
@@ -310,6 +349,27 @@ impl<S: Service> Handle<S> {
 }
 
 impl<S: Service> Pool<S> {
+    fn new(
+        nodes: Vec<String>,
+        group: GroupId,
+        within: Duration,
+        (identity, known): (Option<Identity>, KnownGroup),
+        connections: (Connections, bool),
+    ) -> Result<Arc<Self>, Failure> {
+        let turns = [(); 3].map(|()| Arc::new(Semaphore::new(SESSIONS)));
+        let it = Self {
+            nodes,
+            group,
+            within,
+            identity,
+            known,
+            connections,
+            turns,
+            idle: Mutex::default(),
+        };
+        Ok(Arc::new(Self { idle: Mutex::new(vec![it.new_session()?]), ..it }))
+    }
+
     fn session(&self) -> Result<Session<S>, Failure> {
         let idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
         idle.map_or_else(|| self.new_session(), Ok)
@@ -323,5 +383,6 @@ impl<S: Service> Pool<S> {
             self.identity.clone(),
             self.known.clone(),
         )
+        .map(|it| it.sharing(self.connections.1.then(|| self.connections.0.clone())))
     }
 }

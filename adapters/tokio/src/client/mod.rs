@@ -11,4 +11,5 @@ pub(crate) mod lease;
 mod members;
 mod secure;
 mod session;
+mod shared;
 mod stream;

@@ -1,6 +1,7 @@
 //! A client session on tokio sockets. [`Asking`] decides which node gets a request, and how long to wait for
 //! it.
 
+use crate::client::shared::Connections;
 use crate::client::stream::Connection;
 use quorate::id::GroupId;
 use quorate_host::client::degraded::Aged;
@@ -30,6 +31,8 @@ pub(crate) enum Accepts {
 pub(crate) struct Session<S: Service> {
     asking: Asking<S>,
     connections: BTreeMap<u8, Connection>,
+    /// Set if it shares them with the sessions of other groups.
+    shared: Option<Connections>,
     clock: Clock,
     identity: Option<Identity>,
 }
@@ -43,7 +46,17 @@ impl<S: Service> Session<S> {
         known: KnownGroup,
     ) -> Result<Self, Failure> {
         let asking = Asking::new(nodes, group, within)?.sharing(known);
-        Ok(Self { asking, connections: BTreeMap::new(), clock: Clock::default(), identity })
+        Ok(Self {
+            asking,
+            connections: BTreeMap::new(),
+            shared: None,
+            clock: Clock::default(),
+            identity,
+        })
+    }
+
+    pub(super) fn sharing(self, shared: Option<Connections>) -> Self {
+        Self { shared, ..self }
     }
 
     /// Sends a command like [`ask`](Self::ask), in the session that follows from a key.
@@ -98,7 +111,13 @@ impl<S: Service> Session<S> {
         if !self.connections.contains_key(&node) {
             let (address, group) = (self.asking.address(node), self.asking.group());
             let until = self.clock.at(self.asking.connect_by(node)).into();
-            match Connection::open(address, group, until, self.identity.as_ref()).await {
+            let opened = match &self.shared {
+                Some(all) => {
+                    Connection::shared(all, address, group, until, self.identity.as_ref()).await
+                }
+                None => Connection::open(address, group, until, self.identity.as_ref()).await,
+            };
+            match opened {
                 Ok((connection, id)) => {
                     self.asking.reached(node, id);
                     self.connections.insert(node, connection);

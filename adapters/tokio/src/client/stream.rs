@@ -1,6 +1,7 @@
 //! Reads and writes frames on a socket, and opens a client's connection to a node.
 
 use crate::client::secure::Stream;
+use crate::client::shared::{Connections, Lane};
 use quorate::id::{GroupId, NodeId};
 use quorate_host::client::session::{Trouble, welcomed};
 use quorate_host::disk::transient::{PAUSE, is_passing};
@@ -124,9 +125,30 @@ async fn connect_tcp(address: &str, until: Instant) -> io::Result<TcpStream> {
 /// A client's connection to a node, after the handshake.
 #[derive(Debug)]
 pub(crate) struct Connection {
-    stream: Stream,
-    inbox: Inbox,
+    way: Way,
     group: GroupId,
+}
+
+#[derive(Debug)]
+enum Way {
+    Own(Stream, Inbox),
+    Shared(Lane),
+}
+
+/// Connects to a node as a client. The node sends nothing more until it gets a request.
+pub(super) async fn open(
+    address: &str,
+    group: GroupId,
+    until: Instant,
+    identity: Option<&Identity>,
+) -> Result<(Stream, Inbox, NodeId), Trouble> {
+    let connected = connect(address, group, until, identity).await;
+    let mut stream = connected.map_err(|error| Trouble::unreachable(&error))?;
+    let mut inbox = Inbox::default();
+    let greeted = timeout_at(until, greet(&mut stream, &mut inbox, group, &Hello::Client));
+    let welcome = greeted.await.map_err(|_| Trouble::silence())?;
+    let welcome: Welcome = welcome.map_err(|error| Trouble::unwelcomed(&error, group))?;
+    Ok((stream, inbox, welcomed(&welcome)?))
 }
 
 impl Connection {
@@ -136,13 +158,20 @@ impl Connection {
         until: Instant,
         identity: Option<&Identity>,
     ) -> Result<(Self, NodeId), Trouble> {
-        let connected = connect(address, group, until, identity).await;
-        let mut stream = connected.map_err(|error| Trouble::unreachable(&error))?;
-        let mut inbox = Inbox::default();
-        let greeted = timeout_at(until, greet(&mut stream, &mut inbox, group, &Hello::Client));
-        let welcome = greeted.await.map_err(|_| Trouble::silence())?;
-        let welcome: Welcome = welcome.map_err(|error| Trouble::unwelcomed(&error, group))?;
-        Ok((Self { stream, inbox, group }, welcomed(&welcome)?))
+        let (stream, inbox, node) = open(address, group, until, identity).await?;
+        Ok((Self { way: Way::Own(stream, inbox), group }, node))
+    }
+
+    /// The same, on one of these connections.
+    pub(super) async fn shared(
+        all: &Connections,
+        address: &str,
+        group: GroupId,
+        until: Instant,
+        identity: Option<&Identity>,
+    ) -> Result<(Self, NodeId), Trouble> {
+        let (lane, node) = all.lane(address, group, until, identity).await?;
+        Ok((Self { way: Way::Shared(lane), group }, node))
     }
 
     /// Asks the node for the identity of its group. Late replies to earlier attempts are dropped.
@@ -163,8 +192,12 @@ impl Connection {
 
     /// Whether the node has closed the connection. The outcome of a request that is sent on it would be unknown. Does not wait.
     pub(crate) fn is_closed(&mut self) -> bool {
+        let (stream, inbox) = match &mut self.way {
+            Way::Own(stream, inbox) => (stream, inbox),
+            Way::Shared(lane) => return lane.is_closed(),
+        };
         let mut context = Context::from_waker(Waker::noop());
-        let mut look = || pin!(receive(&mut self.stream, &mut self.inbox)).poll(&mut context);
+        let mut look = || pin!(receive(&mut *stream, &mut *inbox)).poll(&mut context);
         // Late replies may come before the end.
         let mut found = (0..LOOKS).map(|_| look()).take_while(Poll::is_ready);
         found.any(|it| matches!(it, Poll::Ready(Err(_))))
@@ -173,8 +206,13 @@ impl Connection {
     pub(crate) async fn write(&mut self, frame: &[u8], until: Instant) -> Result<(), frame::Error> {
         // A TLS stream may keep bytes until it is flushed.
         let writing = async {
-            self.stream.write_all(frame).await?;
-            self.stream.flush().await
+            match &mut self.way {
+                Way::Own(stream, _) => {
+                    stream.write_all(frame).await?;
+                    stream.flush().await
+                }
+                Way::Shared(lane) => lane.write(frame).await,
+            }
         };
         let written = timeout_at(until, writing).await;
         Ok(written.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?)
@@ -185,7 +223,12 @@ impl Connection {
         &mut self,
         until: Instant,
     ) -> Result<Option<T>, frame::Error> {
-        let reply = read(&mut self.stream, &mut self.inbox, Kind::Reply, self.group);
+        let reply = async {
+            match &mut self.way {
+                Way::Own(stream, inbox) => read(stream, inbox, Kind::Reply, self.group).await,
+                Way::Shared(lane) => frame::value_of(&lane.read().await?, Kind::Reply, self.group),
+            }
+        };
         timeout_at(until, reply).await.map_or(Ok(None), |reply| reply.map(Some))
     }
 }

@@ -22,7 +22,7 @@ use crate::service::application::{Application, Class, Command, Hosted, Response}
 use crate::signing::{Keys, PublicKey};
 use crate::tls::Identity;
 use crate::wire::read_lease::AMONG_LIARS;
-use quorate::id::ClientId;
+use quorate::id::{ClientId, GroupId};
 use quorate::time::Span;
 use std::sync::Arc;
 use std::time::Duration;
@@ -87,6 +87,29 @@ impl Router {
     /// [`Failure::Refused`] if no group can have this setup.
     pub fn connect(group: &GroupSetup, identity: Option<Identity>) -> Result<Self, Failure> {
         Contact::of_group(group, identity).map(Self::new).map_err(|it| Failure::Refused(it.0))
+    }
+
+    /// For another group of the same cluster.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if the nodes have a single group, or for the directory.
+    pub fn beside(&self, group: GroupId) -> Result<Self, Failure> {
+        if !self.contact.is_cluster {
+            return refused(
+                "these nodes have a single group; found a cluster with `GroupSetup::many_groups`",
+            );
+        }
+        if group == GroupId::ZERO {
+            return refused(
+                "group 0 is the directory, which runs no application; give a number from 1 on",
+            );
+        }
+        let contact = Contact {
+            group,
+            known: super::session::KnownGroup::default(),
+            ..self.contact().clone()
+        };
+        Ok(Self { contact: Arc::new(contact), ..self.clone() })
     }
 
     /// How the group is reached.

@@ -6,8 +6,10 @@ mod pool;
 mod signer;
 
 use super::Client;
+use super::shared::Connections;
 use crate::node::Node;
 use pool::Pool;
+use quorate::id::GroupId;
 use quorate_host::client::group::{
     CommandWay, ReadWay, Router, SESSIONS, SignedRequest, WITHIN, crowded, of_call, response,
 };
@@ -42,6 +44,9 @@ pub struct Group<A: Application> {
     sessions: Arc<Pool<Client<Hosted<A>>>>,
     /// One for each ID of the client.
     signers: Arc<Pool<Signer>>,
+    /// Those of the handles beside this one, and whether this one uses them too.
+    connections: Connections,
+    shares: bool,
 }
 
 /// The lanes of the sessions. So a request that needs no quorum never waits behind those that wait for one.
@@ -52,7 +57,8 @@ const READS: usize = 2;
 impl<A: Application> Clone for Group<A> {
     fn clone(&self) -> Self {
         let (sessions, signers) = (Arc::clone(&self.sessions), Arc::clone(&self.signers));
-        Self { router: self.router.clone(), sessions, signers }
+        let (connections, shares) = (self.connections.clone(), self.shares);
+        Self { router: self.router.clone(), sessions, signers, connections, shares }
     }
 }
 
@@ -80,7 +86,28 @@ impl Node {
 
 impl<A: Application> Group<A> {
     fn new(router: Router) -> Self {
-        Self { router, sessions: Pool::new(READS + 1, SESSIONS), signers: Pool::new(1, 0) }
+        let (sessions, signers) = (Pool::new(READS + 1, SESSIONS), Pool::new(1, 0));
+        Self { router, sessions, signers, connections: Connections::default(), shares: false }
+    }
+
+    /// The handle of another group of the same cluster. All handles that are made in this way, also from each other, share one connection
+    /// to each node. Only two requests to the same group that are under way at once need two. This function sends nothing.
+    ///
+    /// ```
+    /// # use quorate_std::{Application, Failure, Group, GroupId};
+    /// fn for_shards<A: Application>(first: &Group<A>) -> Result<Vec<Group<A>>, Failure> {
+    ///     (1..=100).map(|shard| first.beside(GroupId::new(shard))).collect()
+    /// }
+    /// ```
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if the nodes have a single group, or for group 0.
+    pub fn beside(&self, group: GroupId) -> Result<Self, Failure> {
+        Ok(Self {
+            connections: self.connections.clone(),
+            shares: true,
+            ..Self::new(self.router.beside(group)?)
+        })
     }
 
     /// A handle for a program that runs no node; a node has [its own](Node::group). With an identity the connections use TLS.
@@ -149,7 +176,8 @@ impl<A: Application> Group<A> {
                 None => {
                     let mut new = Client::new(&contact.nodes, contact.group, WITHIN)?;
                     new.asking = new.asking.sharing(contact.known.clone());
-                    place.insert(new.with_identity(contact.identity.clone()))
+                    let shared = self.shares.then(|| self.connections.clone());
+                    place.insert(Client { shared, ..new.with_identity(contact.identity.clone()) })
                 }
             };
             request(client.within(left))
