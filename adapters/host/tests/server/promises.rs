@@ -102,7 +102,11 @@ fn the_record_of_what_followers_have_stored_delays_nothing() {
     world[leader].inputs = std::mem::take(&mut world[leader].held);
     world.turn(leader);
     let touched = world[leader].computer.state().touched.clone();
-    assert_eq!(touched.matches("/group").count(), 3, "one file is created, written and synced");
+    assert_eq!(
+        touched.matches("/group").count(),
+        4,
+        "one file is created, written, synced and renamed"
+    );
 }
 
 #[test]

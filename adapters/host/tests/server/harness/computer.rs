@@ -221,6 +221,7 @@ impl Disk for Watched {
     }
 
     fn rename(&self, from: &str, to: &str) -> Result<(), Error> {
+        self.touch(from)?;
         self.disk.rename(from, to)
     }
 
