@@ -34,6 +34,7 @@ fn add(amount: i64) -> <State as StateMachine>::Command {
 /// Idle groups, each of which has counted to 5.
 fn cluster(founders: u8) -> World {
     let mut world = World::new(Elsewhere::Refuses);
+    world.set_forward = 5_000;
     (1..=founders).for_each(|id| start(&mut world, founders, id, Computer::new(id)));
     world.pass(3_000);
     world.create(1, GROUPS);
@@ -142,4 +143,46 @@ fn a_node_gives_its_changes_to_a_group_of_which_it_is_no_member_any_more() {
     world.pass(100);
     world.stop(3);
     assert_eq!(world[3].said("ends with changes"), 0, "they are gone from its disk");
+}
+
+#[test]
+fn a_repeated_change_counts_once_also_if_the_log_has_it_or_its_replica_has_moved() {
+    let mut world = cluster(3);
+    let repeat = |world: &mut World, client, amount| {
+        world.cut(3, [1, 2]);
+        world.pass(7_000);
+        for group in 1..=GROUPS {
+            let request = replica::Request::Command {
+                client: ClientId::new(client),
+                sequence: 1,
+                command: add(amount),
+            };
+            let reply = ask(world, (3, group), accepting(1), Ask::Submit(request)).unwrap();
+            assert!(matches!(reply.body, ReplyBody::Done(_)), "group {group}");
+        }
+    };
+    repeat(&mut world, 7, 5);
+    repeat(&mut world, 500, 10);
+    for factor in [2, 3] {
+        world.direct(directory::Command::SetReplicationFactor(factor));
+        world.pass(10_000);
+        world.cuts.clear();
+        world.pass(10_000);
+    }
+    repeat(&mut world, 500, 10);
+    world.cuts.clear();
+    world.pass(10_000);
+    assert_eq!(counts(&mut world), [Some(15); GROUPS as usize]);
+}
+
+#[test]
+fn a_civil_clock_that_is_set_back_makes_no_answer_younger() {
+    let mut world = cluster(3);
+    world.cut(3, [1, 2]);
+    world.pass(7_000);
+    let before = read(&mut world, (3, 1), accepting(1)).unwrap().1.unwrap();
+    [1, 2].into_iter().for_each(|id| drop(world.crash(id)));
+    world.set_forward = 0;
+    let after = read(&mut world, (3, 1), accepting(1)).unwrap().1.unwrap();
+    assert!(before >= Span::secs(9) && after >= Span::secs(9), "{before:?} {after:?}");
 }

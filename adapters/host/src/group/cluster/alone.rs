@@ -2,7 +2,7 @@
 //! shared log. A group gets its [`Merging`] only when a client or another member needs it, so an idle group pays nothing.
 
 use super::Io;
-use super::clients::{reply, reply_with};
+use super::clients::{Body, reply, reply_with};
 use super::directory::DIRECTORY;
 use super::driver::Driver;
 use super::leftovers::Leftovers;
@@ -31,15 +31,21 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// What the bytes of the messages between such members begin with.
 const MARK: &[u8] = b"alone";
+/// For how many replicas that it has given up a node remembers the answers.
+const FORMER: usize = 256;
+
+/// The part of one group that works without a quorum, and when it is due.
+type Scheduled<S> = (Box<dyn Merging<S>>, Option<Instant>);
 
 /// What a node keeps for its groups without a quorum.
 pub(crate) struct Alone<S: Service> {
     config: Config,
     /// `None` unless the state merges.
     pub(super) merges: Option<Box<dyn Merges<S>>>,
-    /// Each with the time at which it is in `due`.
-    groups: BTreeMap<GroupId, (Box<dyn Merging<S>>, Option<Instant>)>,
+    groups: BTreeMap<GroupId, Scheduled<S>>,
     due: BTreeSet<(Instant, GroupId)>,
+    /// Those of the replicas that this node has given up, the oldest first. A client may still repeat a change.
+    former: VecDeque<(GroupId, Box<dyn Merging<S>>)>,
     /// The records that are on their way to the disk, in order, each with its number.
     writing: VecDeque<(Key, u64)>,
     pub(super) leftovers: Leftovers<S>,
@@ -59,6 +65,7 @@ impl<S: Service> Default for Alone<S> {
             merges: None,
             groups,
             due,
+            former: VecDeque::new(),
             writing,
             leftovers,
             hints_at: None,
@@ -188,6 +195,15 @@ impl<S: Service> Driver<S> {
     ) -> Option<RequestOf<S>> {
         let has_waited = |at| self.now.mono.since(at) >= self.alone.config.after;
         let is_meant = accepts(request.number) && self.lost_at(group).is_some_and(has_waited);
+        if let Some(body) = self.repeated(group, &request, is_meant) {
+            let number = if accepts(request.number) {
+                answered(request.number, self.age(group))
+            } else {
+                request.number
+            };
+            reply::<S>(group, (connection, number), body, io);
+            return None;
+        }
         if is_meant && matches!(request.ask, Ask::Submit(_)) {
             self.begin_alone(group);
         }
@@ -218,6 +234,27 @@ impl<S: Service> Driver<S> {
         None
     }
 
+    /// The reply to a command that an earlier replica on this node has taken or, if the group has no quorum, that the log has applied.
+    fn repeated(&self, group: GroupId, request: &RequestOf<S>, is_alone: bool) -> Option<Body<S>> {
+        let Ask::Submit(replica::Request::Command { client, sequence, .. }) = request.ask else {
+            return None;
+        };
+        let mut former = self.alone.former.iter().filter(|it| it.0 == group);
+        if let Some(response) = former.find_map(|it| it.1.response(client, sequence)) {
+            let is_durable = self.alone.writing.iter().all(|it| it.0.0 != group);
+            return Some(if is_durable {
+                ReplyBody::Done(Inner(OneOf::Service(response)))
+            } else {
+                ReplyBody::Unknown
+            });
+        }
+        match self.node.group(group).filter(|_| is_alone)?.outcome(client, sequence) {
+            replica::Outcome::Done(response) => Some(ReplyBody::Done(Inner(response.clone()))),
+            replica::Outcome::Superseded => Some(ReplyBody::Superseded),
+            replica::Outcome::Opened | replica::Outcome::NoSession => None,
+        }
+    }
+
     fn why_no_change(&self, group: GroupId) -> String {
         match self.view.map() {
             _ if self.alone.merges.is_none() || group == DIRECTORY => {
@@ -235,7 +272,9 @@ impl<S: Service> Driver<S> {
     fn age(&self, group: GroupId) -> Span {
         let written =
             self.node.group(group).map(|it| Known::Written(it.applied().stamp).age(self.now));
-        let lost = self.lost_at(group).map(|at| self.now.mono.since(at));
+        // The civil clock may have been set back.
+        let applied_at = self.groups.get(&group).and_then(|it| it.applied_at);
+        let lost = applied_at.or_else(|| self.lost_at(group)).map(|at| self.now.mono.since(at));
         written.max(lost).unwrap_or(Span::micros(u64::MAX))
     }
 
@@ -381,14 +420,16 @@ impl<S: Service> Driver<S> {
         self.step_alone(group, io);
         self.alone.schedule(group, None);
         self.alone.degraded.remove(&group);
-        let copy = self.alone.groups.remove(&group)?.0.copy();
-        self.alone.leftovers.add((group, self.groups.get(&group)?.since), copy);
+        let (it, _) = self.alone.groups.remove(&group)?;
+        self.alone.leftovers.add((group, self.groups.get(&group)?.since), it.copy());
+        self.alone.former.push_back((group, it));
+        self.alone.former.drain(..self.alone.former.len().saturating_sub(FORMER));
         Some(())
     }
 
     /// The line for the log of a node that ends with changes which its groups may lack.
     pub(crate) fn farewell(&self) -> Option<String> {
-        let lacks = |(group, it): &(&GroupId, &(Box<dyn Merging<S>>, _))| {
+        let lacks = |(group, it): &(&GroupId, &Scheduled<S>)| {
             seen(&self.node, **group).and_then(|replica| it.0.farewell(replica)).is_some()
         };
         let open = self.alone.groups.iter().filter(lacks).map(|it| *it.0);

@@ -168,7 +168,7 @@ impl<S: Service + Mergeable> Alone<S> {
     /// The last applied entry, if the records may name it. A program that knows only rules before 3 cannot read that.
     fn recordable(&self, replica: Seen<'_, S>) -> Option<EntryId> {
         let may = replica.present.state.rules_number().is_some_and(|it| it.number() >= 3);
-        may.then(|| replica.applied)
+        may.then_some(replica.applied)
     }
 
     /// Removes the records, because the replica has applied all changes of this node.
@@ -356,6 +356,13 @@ impl<S: Service + Mergeable> Merging<S> for Alone<S> {
 
     fn copy(&self) -> Option<S> {
         self.degraded.state().cloned()
+    }
+
+    fn response(&self, client: ClientId, sequence: u64) -> Option<S::Response> {
+        self.degraded
+            .answer(client)
+            .filter(|_| self.degraded.has_answered(client, sequence))
+            .cloned()
     }
 
     fn abandon(&mut self) {

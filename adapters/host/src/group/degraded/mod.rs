@@ -16,7 +16,7 @@ use crate::storage::divergence::Divergence;
 use crate::wire::diagnostics;
 use crate::wire::protocol::Request;
 use quorate::group::degraded::Present;
-use quorate::id::{EntryId, Index, Slot};
+use quorate::id::{ClientId, EntryId, Index, Slot};
 use quorate::raft::Raft;
 use quorate::replica::{self, Replica};
 use quorate::time::{Instant, Now, Span};
@@ -64,6 +64,8 @@ pub(crate) trait Merging<S: Service>: Send {
     fn figures(&self) -> [(&'static str, u64); 3];
     /// The state with the changes that the log may lack, if there are any.
     fn copy(&self) -> Option<S>;
+    /// The response to this request, if it was the last change of its client.
+    fn response(&self, client: ClientId, sequence: u64) -> Option<S::Response>;
     /// Ends the wait of all clients, because the node gives up its replica.
     fn abandon(&mut self);
     /// Says whether the node [is removed](Core::is_removed).

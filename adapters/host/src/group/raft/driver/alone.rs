@@ -131,6 +131,16 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         if accepts(request.number) && self.is_being_founded(now) {
             return Some(request);
         }
+        // The part that takes changes without a quorum does not know what the log has applied.
+        if let Ask::Submit(replica::Request::Command { client, sequence, .. }) = request.ask
+            && accepts(request.number)
+            && self.is_alone(now)
+            && let replica::Outcome::Done(response) = self.core.replica().outcome(client, sequence)
+        {
+            let body = ReplyBody::Done(response.clone());
+            self.reply(connection, answered(request.number, self.age(now)), body, io);
+            return None;
+        }
         let request = self.core.take(now, connection, request)?;
         if !accepts(request.number) || !self.is_alone(now) {
             return Some(request);
