@@ -22,6 +22,7 @@ mod output;
 mod recover;
 mod running;
 mod serve;
+mod signals;
 mod sim;
 mod status;
 mod supervised;
@@ -61,15 +62,17 @@ fn main() -> ExitCode {
                 Ok(config) => config,
                 Err(failure) => return supervised.conclude(Err(failure.into())),
             };
-            let (record, http) = (record.as_deref(), http.as_deref());
-            let join = (&join[..], timeout);
-            supervised.conclude(serve::run(
-                &config,
-                (record, http),
-                join,
-                (runtime.runtime, rules.policy(), copy.accept_copy),
+            let flags = serve::Flags {
+                record: record.as_deref(),
+                http: http.as_deref(),
+                join: &join,
+                timeout,
+                runtime: runtime.runtime,
+                rules: rules.policy(),
+                accept_copy: copy.accept_copy,
                 lie_after,
-            ))
+            };
+            supervised.conclude(serve::run(&config, flags))
         }
         Command::Leave { node, group } => conclude(members::leave(node, &group)),
         Command::Transfer { node, group } => conclude(members::transfer(node, &group)),

@@ -1,7 +1,7 @@
 //! Runs a node of any kind on threads or on tokio, until it stops by itself or the process gets a signal.
 
 use crate::arguments::Runtime;
-use crate::serve::stop_signal;
+use crate::signals::stop_signal;
 use crate::threads::task;
 use quorate_host::group::Stopped;
 use quorate_host::group::council::Monitor;
