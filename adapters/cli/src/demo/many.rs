@@ -12,6 +12,7 @@ use quorate::id::GroupId;
 use quorate_host::group::cluster::directory::{Command, DIRECTORY, Directory, Response};
 use quorate_host::wire::diagnostics;
 use quorate_std::{Client, ask};
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -77,6 +78,23 @@ fn play(groups: u64) -> Result<(), String> {
     );
     let wrong = load.wrong(&nodes[1..])?;
 
+    let stop =
+        |node| processes.kill(node).map_err(|error| format!("cannot kill a process: {error}"));
+    (0..COUNT).try_for_each(stop)?;
+    let restarted = Instant::now();
+    let start_again =
+        |node| processes.spawn(node).map_err(|error| format!("cannot start a process: {error}"));
+    (0..COUNT).try_for_each(start_again)?;
+    await_led(&nodes, groups + 1, restarted)?;
+    let restart = restarted.elapsed();
+    say(
+        start,
+        &format!(
+            "all processes were killed and started again; all groups have leaders after {restart:.0?}"
+        ),
+    );
+    let wrong = BTreeSet::from_iter(wrong.into_iter().chain(load.wrong(&nodes)?));
+
     let a_group = |memory: Option<Vec<u64>>| {
         let (more, less) = memory.zip(empty.clone())?;
         let (more, less): (u64, u64) = (more.iter().sum(), less.iter().sum());
@@ -98,6 +116,7 @@ fn play(groups: u64) -> Result<(), String> {
         ("time of a command, 99 of 100", format!("{} ms", slow.as_millis())),
         ("groups led by the killed process", led.to_string()),
         ("until all of them have leaders again", format!("{} ms", takeover.as_millis())),
+        ("the same after a restart of all processes", format!("{} ms", restart.as_millis())),
         ("groups with a wrong counter", wrong.len().to_string()),
     ];
     for (name, value) in rows {
