@@ -165,14 +165,16 @@ pub(crate) enum Command {
     },
     /// Save the state of a running group in one file.
     Backup {
-        /// The file, a named pipe or a device; - for standard output. An older file of this name is replaced.
+        /// The file, a named pipe or a device; - for standard output. An older file of this name is replaced. With --group 0, a
+        /// folder such as backups/, which gets a file for each group of the cluster.
         file: PathBuf,
         #[command(flatten)]
         group: Group,
     },
     /// Begin a new group from a backup, on one node with an empty data folder; other nodes join it afterwards.
     Restore {
-        /// The file that `quorate backup` has written, of at most 1 GiB, or a pipe; - for standard input.
+        /// The file that `quorate backup` has written, of at most 1 GiB, or a pipe; - for standard input. For a node with
+        /// [groups], also a folder with files named *.backup.
         file: PathBuf,
         /// The configuration file of the node.
         #[arg(long, value_name = "FILE")]
@@ -187,6 +189,9 @@ pub(crate) enum Command {
         /// Only show what the node has, to compare several that are left; this changes no byte.
         #[arg(long)]
         dry_run: bool,
+        /// For a node with [groups]: only write a backup of each group into this folder, unless that has a later one.
+        #[arg(long, value_name = "FOLDER", conflicts_with = "dry_run")]
+        into: Option<PathBuf>,
     },
     /// Run a command under a lease; acquire, renew, release, show and watch leases.
     #[command(subcommand, arg_required_else_help = false)]

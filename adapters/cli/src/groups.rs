@@ -161,27 +161,30 @@ fn replace(node: u64, nodes: &Nodes) -> Verdict {
     }
 }
 
-fn list(nodes: &Nodes, json: bool) -> Verdict {
-    let mut client = connect(nodes)?;
-    let mut after = DIRECTORY;
+/// The groups of a cluster, as ranges.
+pub(crate) fn all(client: &mut Client<Directory>) -> Result<Vec<(GroupId, GroupId)>, Failure> {
+    let _waiting = Waiting::show("waiting for the list of groups");
+    let mut all: Vec<(GroupId, GroupId)> = Vec::new();
     loop {
-        let waiting = Waiting::show("waiting for the list of groups");
-        let answer = client.query(Query::After(after))?;
-        drop(waiting);
-        let Answer::Groups(ranges) = answer else { return Ok(()) };
-        let Some((_, last)) = ranges.last() else { return Ok(()) };
-        after = *last;
-        for (first, last) in ranges {
-            if json {
-                let mut groups = first.number()..=last.number();
-                groups.try_for_each(|group| show_json(&GroupObject { group }))?;
-            } else if first == last {
-                show(&first.to_string())?;
-            } else {
-                show(&format!("{first}-{last}"))?;
-            }
+        match client.query(Query::After(all.last().map_or(DIRECTORY, |it| it.1)))? {
+            Answer::Groups(ranges) if !ranges.is_empty() => all.extend(ranges),
+            _ => return Ok(all),
         }
     }
+}
+
+fn list(nodes: &Nodes, json: bool) -> Verdict {
+    for (first, last) in all(&mut connect(nodes)?)? {
+        if json {
+            let mut groups = first.number()..=last.number();
+            groups.try_for_each(|group| show_json(&GroupObject { group }))?;
+        } else if first == last {
+            show(&first.to_string())?;
+        } else {
+            show(&format!("{first}-{last}"))?;
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -82,7 +82,9 @@ fn main() -> ExitCode {
         }
         Command::Backup { file, group } => conclude(recover::backup(&file, &group)),
         Command::Restore { file, config } => conclude(recover::restore(&file, &config)),
-        Command::Recover { config, dry_run } => conclude(recover::recover(&config, dry_run)),
+        Command::Recover { config, dry_run, into } => {
+            conclude(recover::recover(&config, dry_run, into.as_deref()))
+        }
         Command::Keys { folder, nodes, hosts, client, role, number, days } => {
             let order =
                 keys::Order { nodes, hosts, client, role: role.into(), group: number, days };

@@ -1,6 +1,8 @@
 //! `quorate backup`, `quorate restore` and `quorate recover`: the state of a group in a file, and new groups that begin with
 //! such a state or with what one node still has.
 
+mod cluster;
+
 use crate::arguments::Group;
 use crate::output::{Waiting, plain, readable, show, tell};
 use crate::verdict::{Failure, Verdict};
@@ -11,6 +13,7 @@ use quorate::time::{Now, Wall};
 use quorate_host::clock::Clock;
 use quorate_host::config::{Config, settings};
 use quorate_host::disk::folder::{self, StateLimits};
+use quorate_host::group::cluster::directory::DIRECTORY;
 use quorate_host::service::data::Beside;
 use quorate_host::service::{Service as _, lease};
 use quorate_host::start::StartError;
@@ -36,6 +39,11 @@ const STANDARD: &str = "-";
 
 /// Saves the state of a running group in a file.
 pub(crate) fn backup(file: &Path, group: &Group) -> Verdict {
+    if group.number == DIRECTORY.number()
+        && (file.is_dir() || file.as_os_str().as_encoded_bytes().ends_with(b"/"))
+    {
+        return cluster::backup(file, group);
+    }
     let name = if file == Path::new(STANDARD) {
         "standard output".to_owned()
     } else {
@@ -84,6 +92,9 @@ fn read_backup(file: &Path) -> Result<Backup, Failure> {
 /// Begins a new group from such a file, on a node with an empty data folder.
 pub(crate) fn restore(file: &Path, config: &Path) -> Verdict {
     let (loaded, limits, asker) = load(config)?;
+    if let Some(many) = cluster::load(config)? {
+        return cluster::restore(file, (config, &loaded, &many), &asker);
+    }
     refuse_beside(&loaded, &asker, founders(&loaded), None, RESTORE_BESIDE)?;
     finish(&loaded, "move the content of its data folder away first")?;
     let backup = read_backup(file)?;
@@ -94,8 +105,16 @@ pub(crate) fn restore(file: &Path, config: &Path) -> Verdict {
 }
 
 /// Begins a new group with what a node still has, after a majority of its group is lost for good.
-pub(crate) fn recover(config: &Path, is_trial: bool) -> Verdict {
+pub(crate) fn recover(config: &Path, is_trial: bool, backups: Option<&Path>) -> Verdict {
     let (loaded, limits, asker) = load(config)?;
+    if let Some(many) = cluster::load(config)? {
+        return cluster::recover((config, &loaded, &many), &asker, is_trial, backups);
+    }
+    if backups.is_some() {
+        return Err(Failure::Usage(
+            "only a node with [groups] has --into; leave it out".to_owned(),
+        ));
+    }
     if !is_trial {
         refuse_beside(&loaded, &asker, founders(&loaded), None, RECOVER_BESIDE)?;
         finish(&loaded, "run this command again to begin another group")?;
@@ -187,13 +206,6 @@ fn load(file: &Path) -> Result<(Config, StateLimits, Asker), Failure> {
             file.display()
         );
         return Err(Failure::Usage(line));
-    }
-    if quorate_host::config::cluster::Config::load(file).map_err(|error| usage(&error))?.is_some() {
-        return Err(Failure::Usage(format!(
-            "{}: a node with [groups] cannot be restored or recovered; if it has lost its data, use `quorate group replace`; to use the \
-             backup of one of its groups, restore that with the file of a node without [groups]",
-            file.display()
-        )));
     }
     let (config, settings) = settings::load(file).map_err(|error| usage(&error))?;
     Ok((config, settings.state, Asker::new(settings.identity)))

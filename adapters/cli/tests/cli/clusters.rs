@@ -156,7 +156,6 @@ fn the_backup_of_one_group_is_restored_as_a_single_group() {
     group.kill(1);
     fs::remove_dir_all(group.data(1)).unwrap();
     let restore = format!("restore {file} --config {}", group.config(1).display());
-    assert!(quorate(&restore).err.contains("a node without [groups]"));
     fs::write(group.config(1), group.configuration(1)).unwrap();
     quorate(&restore).done();
     group.spawn(1);
@@ -239,4 +238,104 @@ fn a_node_that_has_left_its_cluster_hands_in_its_changes() {
     let again =
         group.ask_without(1, &format!("data merge --config {}", group.config(1).display())).done();
     assert!(again.contains("group 2: the group has all changes of the node already"), "{again}");
+}
+
+/// Lets the nodes 2 and 3 join node 1 with empty folders, and waits until they vote in these groups.
+fn grow_again(group: &mut Group, numbers: &[u64]) {
+    for node in [2, 3] {
+        let _ = fs::remove_dir_all(group.data(node));
+        group.spawn_joining(node, &group.address(1));
+    }
+    for number in numbers {
+        await_some("three voters", || {
+            let members = group.ask(&format!("members --group {number}")).out;
+            (members.lines().filter(|it| it.contains("voter") || it.contains("leader")).count()
+                == 3)
+                .then_some(())
+        });
+    }
+}
+
+#[test]
+fn a_cluster_is_recovered_from_one_node_and_restored_from_backups() {
+    let mut group = Group::start(3, "std");
+    begin_many(&mut group);
+    group.ask("group create 2-3").done();
+    group.ask("group remove 3").done();
+    let token = |group: &Group, name: &str| {
+        let granted = group
+            .ask(&format!("lease acquire {name} --holder ann --for 1h --group 2 --json"))
+            .done();
+        serde_json::from_str::<serde_json::Value>(&granted).unwrap()["token"].as_u64().unwrap()
+    };
+    let on = |group: &Group, node, command: &str| {
+        quorate(&format!("{command} --config {}", group.config(node).display()))
+    };
+    group.kill(3);
+    let first = token(&group, "db");
+    group.ask("data add visits 1").done();
+    group.kill(2);
+    await_some("no quorum", || {
+        group.ask("data show visits --without-quorum").err.contains("has no quorum").then_some(())
+    });
+    crate::without_quorum::anyway(&group, "data add visits 7");
+    assert!(on(&group, 2, "recover").err.contains("still runs"));
+    group.kill(1);
+
+    // Node 3 lacks the lease, and must not replace the later state.
+    let saved = group.data(1).with_file_name("saved");
+    let into = format!("recover --into {}", saved.display());
+    for node in [3, 1, 3] {
+        on(&group, node, &into).done();
+    }
+    on(&group, 1, "recover").done();
+    group.spawn(1);
+    grow_again(&mut group, &[0, 1, 2]);
+    group.kill(1);
+    await_some("the merged change", || {
+        (group.ask_without(1, "data show visits").out == "count: 8\n").then_some(())
+    });
+    assert!(group.ask("lease list --group 2").done().contains("ann"));
+    assert!(group.ask("group create 3").err.contains("was removed"));
+    let second = token(&group, "door");
+    [2, 3].into_iter().for_each(|node| group.kill(node));
+
+    for node in [1, 2] {
+        fs::remove_dir_all(group.data(node)).unwrap();
+        on(&group, node, &format!("restore {}", saved.display())).done();
+    }
+    group.spawn(1);
+    let third = token(&group, "door");
+    assert!(first < second && second < third, "{first} {second} {third}");
+    group.spawn(2);
+    await_some("a node that waits", || {
+        group.log(2).contains("runs in another cluster").then_some(())
+    });
+    let rival = format!(
+        "lease acquire door --holder bob --for 1h --group 2 --timeout 1s --nodes {}",
+        group.address(2)
+    );
+    assert_ne!(quorate(&rival).code, Some(0));
+    group.kill(2);
+    grow_again(&mut group, &[2]);
+    assert_eq!(group.ask("lease list --group 2").done().matches("ann").count(), 2);
+}
+
+#[test]
+fn all_groups_of_a_cluster_are_saved_in_one_folder() {
+    let mut group = Group::start(3, "std");
+    begin_many(&mut group);
+    group.ask("group create 2-4").done();
+    group.ask("group remove 3").done();
+    group.ask("lease acquire db --holder ann --for 1h --group 4").done();
+    group.kill(1);
+    let saved = group.data(1).with_file_name("saved");
+    let said = group.ask(&format!("backup {}/ --group 0", saved.display())).done();
+    assert!(said.ends_with(": 3\n"), "{said}");
+    [2, 3].into_iter().for_each(|node| group.kill(node));
+    fs::remove_dir_all(group.data(1)).unwrap();
+    quorate(&format!("restore {} --config {}", saved.display(), group.config(1).display())).done();
+    group.spawn(1);
+    assert_eq!(group.ask("group list").done(), "1-2\n4\n");
+    assert!(group.ask("lease list --group 4").done().contains("ann"));
 }

@@ -645,7 +645,11 @@ fn cluster<S: Service, P: Platform>(
     (io.outputs, io.commands) = (lines, commands);
     let addresses = [me].into_iter().chain(driver.view.others()).map(|it| driver.view.address(it));
     let contact = Contact::new(addresses.collect(), GroupId::new(1), identity.cloned());
-    let nodes = Nodes::open(&mut io, config, &mut driver.view, known, life);
+    let mut nodes = Nodes::open(&mut io, config, &mut driver.view, known, life);
+    if driver.is_anew() {
+        let others = config.nodes.iter().filter(|it| it.node != me);
+        nodes.seek_rivals(&mut io, others.map(|it| it.address.clone()).collect());
+    }
     let node = ClusterNode::new(now.mono, driver, nodes, life);
     server(
         Box::new(node),

@@ -160,7 +160,7 @@ pub fn open_on<S: Service, D: Disk>(
     opened.known.refused.clone().map_or(Ok(opened), |why| Err(OpenError::Groups(why)))
 }
 
-fn recover<S: Service, D: Disk>(
+pub(super) fn recover<S: Service, D: Disk>(
     (config, is_server): (&Config, bool),
     (mut folder, disk, options): (Folder<D>, D, Options),
     (limits, [seed, run]): (Limits, [u64; 2]),

@@ -1,5 +1,6 @@
 //! Recovers the member of a group from a data folder, and says why that has failed.
 
+pub mod anew;
 pub mod cluster;
 pub mod council;
 mod error;

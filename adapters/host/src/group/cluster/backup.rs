@@ -4,12 +4,13 @@ use super::Io;
 use super::clients::{From, Reading, reply};
 use super::directory::DIRECTORY;
 use super::driver::Driver;
-use super::state::{OneOf, ResponseOf};
+use super::state::{OneOf, ResponseOf, State};
 use crate::service::Service;
 use crate::storage::backup::file::Backup;
 use crate::storage::backup::transfer::frame_of;
 use crate::wire::protocol::ReplyBody;
-use quorate::id::GroupId;
+use quorate::id::{GroupId, NodeId};
+use quorate::replica::Replica;
 
 impl<S: Service> Driver<S> {
     /// Answers a request for a part. The first one waits for a read, so that the backup has all that was acknowledged.
@@ -21,7 +22,7 @@ impl<S: Service> Driver<S> {
         io: &mut impl Io,
     ) {
         if group == DIRECTORY {
-            let why = "has only the list of groups in group 0; take a backup of each group that `quorate group list` shows";
+            let why = "has only the list of groups in group 0; take a backup of each group that `quorate group list` shows, or give a folder such as backups/ for all";
             return reply::<S>(group, from, ReplyBody::Rejected(why.to_owned()), io);
         }
         if part == 0 {
@@ -38,18 +39,25 @@ impl<S: Service> Driver<S> {
         (connection, number): From,
         io: &mut impl Io,
     ) {
-        let inner = |it: &ResponseOf<S>| match it {
-            OneOf::Service(response) => Some(response.clone()),
-            OneOf::Directory(_) => None,
-        };
-        let part = self.backup.begin(connection, || {
-            let (settings, mut state) = (&self.settings, Vec::new());
-            self.node.group(group)?.write_backup_as(inner, usize::MAX, &mut state).ok()?;
-            let from = (group.number(), settings.me.number());
-            let voters = self.node.group(group)?.raft().configuration().voters().len();
-            let group = (voters as u32, settings.election_timeout.as_millis());
-            Backup::from_state(S::KIND.to_owned(), from, group, state)
-        });
+        let part = self
+            .backup
+            .begin(connection, || of(self.node.group(group)?, (group, self.settings.me)));
         frame_of(group, number, part).into_iter().for_each(|it| io.reply(connection, it));
     }
+}
+
+/// A backup of this replica of a group, on this node.
+pub(crate) fn of<S: Service>(
+    replica: &Replica<State<S>>,
+    (group, node): (GroupId, NodeId),
+) -> Option<Backup> {
+    let inner = |it: &ResponseOf<S>| match it {
+        OneOf::Service(response) => Some(response.clone()),
+        OneOf::Directory(_) => None,
+    };
+    let (raft, mut state) = (replica.raft(), Vec::new());
+    replica.write_backup_as(inner, usize::MAX, &mut state).ok()?;
+    let settings =
+        (raft.configuration().voters().len() as u32, raft.config().election_timeout.as_millis());
+    Backup::from_state(S::KIND.to_owned(), (group.number(), node.number()), settings, state)
 }

@@ -123,6 +123,17 @@ impl Directory {
         self.groups.iter().copied()
     }
 
+    /// That of a cluster which begins anew with this map. The numbers that the former one had removed stay removed.
+    pub(super) fn anew(master: Master, former: Option<&Self>) -> Self {
+        Self {
+            groups: master.map.groups.keys().copied().filter(|it| *it != DIRECTORY).collect(),
+            removed: former.map(|it| it.removed.clone()).unwrap_or_default(),
+            rules: RulesNumber::NEWEST,
+            master: Some(Box::new(master)),
+            ..Self::default()
+        }
+    }
+
     pub(super) fn count(&self) -> usize {
         self.groups.len()
     }

@@ -107,6 +107,8 @@ pub(super) struct Group<S: Service> {
     was_asked: bool,
     /// Since when it knows of no leader, if it has known of one since the start.
     pub(super) lost_at: Option<Instant>,
+    /// When it has last applied an entry.
+    pub(super) applied_at: Option<Instant>,
 }
 
 impl<S: Service> Group<S> {
@@ -123,6 +125,7 @@ impl<S: Service> Group<S> {
             proposed_at: Instant::ORIGIN,
             was_asked: false,
             lost_at: None,
+            applied_at: None,
         }
     }
 }
@@ -582,6 +585,7 @@ impl<S: Service> Driver<S> {
             replica::Output::Submitted { first, .. } => it.clients.submitted(first.index),
             replica::Output::Applied { index } => {
                 self.directory_changed |= group == DIRECTORY;
+                it.applied_at = Some(self.now.mono);
                 for (from, body) in it.clients.applied(replica, index) {
                     reply::<S>(group, from, body, io);
                 }

@@ -10,8 +10,9 @@
 
 pub mod admission;
 pub(crate) mod alone;
+pub(crate) mod anew;
 mod answering;
-mod backup;
+pub(crate) mod backup;
 mod clients;
 mod clocks;
 pub mod directory;

@@ -28,6 +28,12 @@ pub(crate) struct Stored {
     pub(crate) founders: Vec<NodeId>,
 }
 
+impl Stored {
+    pub(crate) fn of(map: Map) -> Self {
+        Self { map: Some(map), ..Self::default() }
+    }
+}
+
 /// Why a node is no longer part of its cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Gone {

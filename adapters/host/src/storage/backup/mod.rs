@@ -24,7 +24,7 @@ mod first_folder;
 mod first_start;
 pub(crate) mod overlay;
 pub(crate) mod positions;
-mod replacing;
+pub(crate) mod replacing;
 pub(crate) mod transfer;
 
 pub(crate) use begin::replica_of;

@@ -20,7 +20,7 @@ const BEFORE: &str = "before-";
 
 /// Replaces the content. `write` makes the new one in an empty folder. Returns the subfolder with the former content, if there
 /// was any.
-pub(super) fn replace(
+pub(crate) fn replace(
     data: &Path,
     write: impl FnOnce(&Path) -> Result<(), Error>,
 ) -> Result<Option<PathBuf>, Error> {

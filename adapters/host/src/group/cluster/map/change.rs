@@ -6,7 +6,7 @@ use super::membership::{Description, MOST, Membership, Record};
 use super::placement::{Arrival, Course, Placement};
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::{owners, slots};
-use quorate::id::{GroupId, Incarnation, Members, NodeId, Slot};
+use quorate::id::{GroupId, Incarnation, Index, Members, NodeId, Slot};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, VecDeque};
 
@@ -82,6 +82,20 @@ impl Master {
         };
         let (membership, groups) =
             (Membership { version: 1, ..membership }, founders.map(place).collect());
+        Self { map: Map { membership, version: 1, groups, removal: 0 }, former: VecDeque::new() }
+    }
+
+    /// The first map of a cluster that begins anew on this node. The log of each group begins with the entry `at`.
+    pub(crate) fn anew(
+        membership: Membership,
+        node: NodeId,
+        groups: impl Iterator<Item = GroupId>,
+        at: Index,
+    ) -> Self {
+        let mut it = Placement::new([(Slot::new(0), node)].into_iter(), 1);
+        it.members.iter_mut().for_each(|it| it.since = at);
+        it.free_since = at;
+        let groups = groups.map(|group| (group, it.clone())).collect();
         Self { map: Map { membership, version: 1, groups, removal: 0 }, former: VecDeque::new() }
     }
 

@@ -3,6 +3,7 @@
 
 use super::super::roster::{PATIENCE, PAUSE};
 use super::Nodes;
+use super::listed::FOREIGN;
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::view::View;
 use crate::group::cluster::wire::NODES;
@@ -16,6 +17,9 @@ use quorate::time::Span;
 const REFUSED: Span = Span::millis(250);
 /// While a search has so many addresses, it takes no further one.
 const SEARCHED: usize = 64;
+
+const RIVAL: &str = "runs in another cluster, so this one, which was restored or recovered, waits; stop one of the two, empty its \
+    data folder, and let it join the other";
 
 /// The addresses that a link tries in turn, the present one first, and what the log has said about it.
 #[derive(Default)]
@@ -91,6 +95,12 @@ impl Nodes {
         }
     }
 
+    /// Two clusters with the same states would grant the same leases. So this one waits until no other runs at these addresses.
+    pub(in crate::server) fn seek_rivals(&mut self, io: &mut Io, addresses: Vec<String>) {
+        self.search(io, addresses);
+        self.seeks_rivals = self.links.contains_key(&LinkId::Search);
+    }
+
     /// Logs why another node refuses this one, once for each reason, and goes on with the next address.
     pub(in crate::server) fn miss(&mut self, io: &mut Io, view: &mut View, id: LinkId, why: Miss) {
         let Some(link) = self.links.get_mut(&id) else { return };
@@ -103,6 +113,21 @@ impl Nodes {
             _ => ("the node".to_owned(), view.nodes().is_empty()),
         };
         let Miss::Failed(failure) = why else { return };
+        if self.seeks_rivals && id == LinkId::Search {
+            let is_rival = failure.lasting().is_some_and(|it| it == FOREIGN);
+            if !is_rival {
+                link.addresses.remove(0);
+            } else if link.reported.replace(address.clone()).as_ref() != Some(&address) {
+                io.warn(format!("the node at {address} {RIVAL}"));
+            }
+            self.seeks_rivals = !link.addresses.is_empty();
+            if !self.seeks_rivals {
+                self.links.remove(&id);
+                return io.close_link(id);
+            }
+            link.open(io, id);
+            return io.pause_link(id, if is_rival { REFUSED } else { Span::ZERO });
+        }
         if let Some(why) = failure.lasting().filter(|it| link.reported.as_ref() != Some(it)) {
             // A node that a search has found may say the same as it has on its own link.
             if id != LinkId::Search || is_joining {

@@ -23,7 +23,7 @@ use crate::server::io::ConnectionId;
 use crate::wire::frame::{self, Kind};
 use quorate::id::{Incarnation, NodeId};
 
-const FOREIGN: &str =
+pub(super) const FOREIGN: &str =
     "it belongs to another cluster; stop it, or correct the address in the configuration file";
 const FORKED: &str = "it knows a copy of this node's data folder, so it belongs to a copy of this cluster, or this folder is an older \
     copy; stop that node, or put the newest folder back";

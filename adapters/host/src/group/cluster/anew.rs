@@ -1,0 +1,122 @@
+//! A cluster that begins anew on one node, with the states of a lost one. It has another identity, so it refuses all former nodes. The
+//! positions of its groups begin at the present time, as [those of a single group](crate::storage::backup) do.
+
+use super::directory::{DIRECTORY, Directory};
+use super::driver::Driver;
+use super::map::change::Master;
+use super::map::membership::{Description, Membership, Record};
+use super::settings::LIMITS;
+use super::state::{OneOf, ResponseOf, State};
+use super::view::Stored;
+use crate::config::cluster::Config;
+use crate::service::Service;
+use crate::storage::backup::Error;
+use crate::storage::shared_log::Task;
+use crate::wire::protocol::LogWrite;
+use quorate::codec::Codec as _;
+use quorate::id::{EntryId, GroupId, Incarnation, Index, Members, NodeId, Slot, Term};
+use quorate::limits::Limits;
+use quorate::membership::roster;
+use quorate::raft::{self, Write};
+use quorate::replica::{self, Replica, base_of};
+use quorate::time::Now;
+use quorate::{StateMachine, hlc};
+
+/// The settings of a replica that is only read. It has room for the backup of a single group.
+fn config() -> replica::Config {
+    let raft = raft::Config {
+        limits: Limits::default(),
+        ..raft::Config::lan(Slot::new(0), Members::first(1), 1)
+    };
+    replica::Config { raft, clock: hlc::Config::default(), roster: roster::Config::default() }
+}
+
+/// What the log of a group begins with that continues this replica from the position `at`.
+fn first_records<T: StateMachine, S: Service>(
+    (group, mut replica): (GroupId, Replica<T>),
+    wrap: impl Fn(&T::Response) -> Option<ResponseOf<S>>,
+    (at, now): (Index, Now),
+) -> Result<Task, Error> {
+    // A clock that is behind would give fencing tokens a second time.
+    let behind = replica.clock().ahead_by(now).unwrap_or_default();
+    if at <= replica.applied().entry.index || behind > hlc::Config::default().max_offset {
+        return Err(Error::Clock);
+    }
+    let mut bytes = Vec::new();
+    replica.begin_group(at, |_| Ok::<(), Error>(()))?;
+    replica.write_backup_as(wrap, LIMITS.sessions, &mut bytes).map_err(|_| Error::State)?;
+    // Only an empty log ends with term zero, and the directory's state is not from a log.
+    let (mut head, first) =
+        (Vec::new(), EntryId { term: replica.applied().entry.term.max(Term::new(1)), index: at });
+    first.encode(&mut head).map_err(|_| Error::State)?;
+    bytes.iter_mut().zip(head).for_each(|(to, from)| *to = from);
+    let base =
+        base_of(&bytes).ok().filter(|_| bytes.len() <= LIMITS.snapshot).ok_or(Error::State)?;
+    let writes: [LogWrite<()>; 1] =
+        [(Write::Rebase { term: base.snapshot.boundary.term, vote: None, base }, Vec::new())];
+    let record = postcard::to_stdvec(writes.as_slice()).map_err(|_| Error::State)?;
+    Ok(Task::Rewrite(group, Some((base.snapshot, bytes)), record))
+}
+
+/// The first records of a group that begins with the state in a backup. `empty` is the state of a new group.
+pub(crate) fn group<S: Service>(
+    group: GroupId,
+    backup: &[u8],
+    empty: S,
+    time: (Index, Now),
+) -> Result<Task, Error> {
+    let snapshot = base_of(backup).map_err(|_| Error::State)?.snapshot;
+    let replica =
+        Replica::recover(config(), empty, Some((snapshot, backup))).map_err(|_| Error::State)?;
+    first_records::<_, S>((group, replica), |it| Some(OneOf::Service(it.clone())), time)
+}
+
+/// The first records of the directory, and the node's view.
+pub(crate) fn directory<S: Service>(
+    (file, incarnation): (&Config, Incarnation),
+    (identity, replication_factor): (u64, u8),
+    (groups, former): (impl Iterator<Item = GroupId>, Option<&Directory>),
+    time: (Index, Now),
+) -> Result<[Task; 2], Error> {
+    let (me, zone) = (NodeId::new(file.node.id), file.zone.clone().unwrap_or_default());
+    let record = Record {
+        incarnation: Some(incarnation),
+        slot: Slot::new(0),
+        since: 1,
+        description: Description {
+            address: file.address().to_owned(),
+            zone,
+            mark: incarnation.number(),
+        },
+        is_described: true,
+        has_moved: true,
+        leaves: false,
+    };
+    let (election_timeout_ms, nodes) = (file.election_timeout.as_millis(), [(me, record)].into());
+    let membership =
+        Membership { identity, version: 1, replication_factor, election_timeout_ms, nodes };
+    let master = Master::anew(membership, me, groups.chain([DIRECTORY]), time.0);
+    let view = postcard::to_stdvec(&Stored::of(master.map.clone())).map_err(|_| Error::State)?;
+    let replica =
+        Replica::new(config(), Directory::anew(master, former)).map_err(|_| Error::State)?;
+    Ok([
+        first_records::<_, S>((DIRECTORY, replica), |it| Some(OneOf::Directory(*it)), time)?,
+        Task::View(view, Vec::new()),
+    ])
+}
+
+impl<S: Service> Driver<S> {
+    /// Takes a group from a node that does not run, with everything applied that is in its log, whether it was committed or not.
+    pub(crate) fn salvage(&mut self, group: GroupId) -> Option<Replica<State<S>>> {
+        let mut replica = self.node.close(group).ok()?;
+        replica.apply_whole_log();
+        Some(replica)
+    }
+
+    /// Whether the cluster has begun anew on this node, and has not run yet.
+    pub(crate) fn is_anew(&self) -> bool {
+        let raft = self.node.group(DIRECTORY).map(Replica::raft);
+        self.view.others().is_empty()
+            && raft.is_some_and(|it| it.config().since > Index::ZERO && it.vote().is_none())
+    }
+}
