@@ -27,7 +27,8 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Like [`write_backup`](Self::write_backup), for a replica of another state with the same snapshots: one of the two wraps the
-    /// other. `convert` gives a response the other form. The other replica has room for so many `sessions`.
+    /// other. `convert` gives a response the other form. The other replica has room for so many `sessions`, and its group has these
+    /// `voters`.
     ///
     /// # Errors
     /// [`NoRoom`] if the sink is too small.
@@ -35,12 +36,15 @@ impl<S: StateMachine> Replica<S> {
     pub fn write_backup_as<R: Codec, K: Sink + ?Sized>(
         &self,
         convert: impl Fn(&S::Response) -> Option<R>,
-        sessions: usize,
+        (sessions, voters): (usize, Members),
         sink: &mut K,
     ) -> Result<(), NoRoom> {
-        let (alone, sessions) =
-            (Configuration::of(Members::first(1)), self.sessions.converted(convert, sessions));
-        encode((self.applied, &alone, &sessions, &Roster::new()), &self.state, sink)
+        let sessions = self.sessions.converted(convert, sessions);
+        encode(
+            (self.applied, &Configuration::of(voters), &sessions, &Roster::new()),
+            &self.state,
+            sink,
+        )
     }
 
     /// Applies every entry of the log, whether it is committed or not. Call this only if a majority of the group is lost

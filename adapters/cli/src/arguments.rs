@@ -179,6 +179,9 @@ pub(crate) enum Command {
         /// The configuration file of the node.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
+        /// For a node with [groups]: let the groups begin empty of which the folder has no backup.
+        #[arg(long)]
+        accept_missing: bool,
     },
     /// Begin a new group with the data of one stopped node, after most members have lost theirs for good. What only the
     /// others had is lost, and no former member can come back.
@@ -186,12 +189,8 @@ pub(crate) enum Command {
         /// The configuration file of the node.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
-        /// Only show what the node has, to compare several that are left; this changes no byte.
-        #[arg(long)]
-        dry_run: bool,
-        /// For a node with [groups]: only write a backup of each group into this folder, unless that has a later one.
-        #[arg(long, value_name = "FOLDER", conflicts_with = "dry_run")]
-        into: Option<PathBuf>,
+        #[command(flatten)]
+        recovery: Recovery,
     },
     /// Run a command under a lease; acquire, renew, release, show and watch leases.
     #[command(subcommand, arg_required_else_help = false)]
@@ -322,6 +321,20 @@ pub(crate) enum Command {
     /// Test groups in a simulator that injects faults, and replay recorded nodes.
     #[command(subcommand, arg_required_else_help = false)]
     Sim(crate::sim::Sim),
+}
+
+/// How a node is recovered.
+#[derive(Args, Debug)]
+pub(crate) struct Recovery {
+    /// Only show what the node has, to compare several that are left; this changes no byte.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// For a node with [groups]: only write a backup of each group into this folder, unless that has a later one.
+    #[arg(long, value_name = "FOLDER", conflicts_with = "dry_run")]
+    pub(crate) into: Option<PathBuf>,
+    /// For a node with [groups]: let the groups begin empty of which the node has nothing.
+    #[arg(long, conflicts_with_all = ["dry_run", "into"])]
+    pub(crate) accept_missing: bool,
 }
 
 /// What a client may do.

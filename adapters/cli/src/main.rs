@@ -81,10 +81,10 @@ fn main() -> ExitCode {
             conclude(join::replace(&config, &join, timeout))
         }
         Command::Backup { file, group } => conclude(recover::backup(&file, &group)),
-        Command::Restore { file, config } => conclude(recover::restore(&file, &config)),
-        Command::Recover { config, dry_run, into } => {
-            conclude(recover::recover(&config, dry_run, into.as_deref()))
+        Command::Restore { file, config, accept_missing } => {
+            conclude(recover::restore(&file, &config, accept_missing))
         }
+        Command::Recover { config, recovery } => conclude(recover::recover(&config, &recovery)),
         Command::Keys { folder, nodes, hosts, client, role, number, days } => {
             let order =
                 keys::Order { nodes, hosts, client, role: role.into(), group: number, days };

@@ -2,8 +2,9 @@
 //! such a state or with what one node still has.
 
 mod cluster;
+mod saved;
 
-use crate::arguments::Group;
+use crate::arguments::{Group, Recovery};
 use crate::output::{Waiting, plain, readable, show, tell};
 use crate::verdict::{Failure, Verdict};
 use quorate::hlc::Stamp;
@@ -89,12 +90,21 @@ fn read_backup(file: &Path) -> Result<Backup, Failure> {
     backup.map_err(|error| Failure::Usage(format!("standard input {error}")))
 }
 
+fn refuse_for_clusters(is_given: bool, flag: &str) -> Verdict {
+    if is_given {
+        Err(Failure::Usage(format!("only a node with [groups] has {flag}; leave it out")))
+    } else {
+        Ok(())
+    }
+}
+
 /// Begins a new group from such a file, on a node with an empty data folder.
-pub(crate) fn restore(file: &Path, config: &Path) -> Verdict {
+pub(crate) fn restore(file: &Path, config: &Path, accept_missing: bool) -> Verdict {
     let (loaded, limits, asker) = load(config)?;
     if let Some(many) = cluster::load(config)? {
-        return cluster::restore(file, (config, &loaded, &many), &asker);
+        return cluster::restore(file, (config, &loaded, &many), &asker, accept_missing);
     }
+    refuse_for_clusters(accept_missing, "--accept-missing")?;
     refuse_beside(&loaded, &asker, founders(&loaded), None, RESTORE_BESIDE)?;
     finish(&loaded, "move the content of its data folder away first")?;
     let backup = read_backup(file)?;
@@ -105,16 +115,14 @@ pub(crate) fn restore(file: &Path, config: &Path) -> Verdict {
 }
 
 /// Begins a new group with what a node still has, after a majority of its group is lost for good.
-pub(crate) fn recover(config: &Path, is_trial: bool, backups: Option<&Path>) -> Verdict {
+pub(crate) fn recover(config: &Path, recovery: &Recovery) -> Verdict {
     let (loaded, limits, asker) = load(config)?;
     if let Some(many) = cluster::load(config)? {
-        return cluster::recover((config, &loaded, &many), &asker, is_trial, backups);
+        return cluster::recover((config, &loaded, &many), &asker, recovery);
     }
-    if backups.is_some() {
-        return Err(Failure::Usage(
-            "only a node with [groups] has --into; leave it out".to_owned(),
-        ));
-    }
+    refuse_for_clusters(recovery.into.is_some(), "--into")?;
+    refuse_for_clusters(recovery.accept_missing, "--accept-missing")?;
+    let is_trial = recovery.dry_run;
     if !is_trial {
         refuse_beside(&loaded, &asker, founders(&loaded), None, RECOVER_BESIDE)?;
         finish(&loaded, "run this command again to begin another group")?;

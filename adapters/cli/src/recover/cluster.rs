@@ -1,7 +1,7 @@
 //! `quorate backup`, `quorate restore` and `quorate recover` for a node with many groups.
 
-use super::{ONE, finish, read_backup, state, written};
-use crate::arguments::Group;
+use super::{ONE, finish, read_backup, saved, state, written};
+use crate::arguments::{Group, Recovery};
 use crate::groups;
 use crate::output::{Waiting, plain, show};
 use crate::verdict::{Failure, Verdict};
@@ -10,80 +10,92 @@ use quorate_host::clock::Clock;
 use quorate_host::config::{self, cluster::Config};
 use quorate_host::disk::folder::StateLimits;
 use quorate_host::group::cluster::directory::DIRECTORY;
-use quorate_host::start::anew::{Remains, is_later};
+use quorate_host::start::anew::Remains;
+use quorate_host::storage::backup::inventory::Inventory;
+use quorate_host::wire::diagnostics::{FIGURES, IDENTITY};
 use quorate_std::Client;
 use quorate_std::ask::Asker;
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::time::Duration;
 
 /// The file of the node, and both readings of it.
 type Node<'a> = (&'a Path, &'a config::Config, &'a Config);
 
 /// The most missing groups that are named.
 const NAMED: usize = 20;
+const OR_EMPTY: &str = "or let them begin empty with --accept-missing";
 
 pub(super) fn load(file: &Path) -> Result<Option<Config>, Failure> {
     Config::load(file).map_err(|error| Failure::Usage(error.to_string()))
 }
 
 /// Saves each group of a running cluster in a folder. A group that does not answer does not keep the others from being saved.
-pub(super) fn backup(folder: &Path, cluster: &Group) -> Verdict {
+pub(super) fn backup(into: &Path, cluster: &Group) -> Verdict {
     let (asker, Group { nodes, timeout, .. }) = (cluster.asker(), cluster);
-    let mut directory =
-        Client::new(nodes, DIRECTORY, *timeout)?.with_identity(asker.identity().cloned());
-    let groups =
-        groups::all(&mut directory)?.into_iter().flat_map(|it| it.0.number()..=it.1.number());
     // The nodes that were named may have no replica of a group.
     let members = asker.members(nodes, DIRECTORY, *timeout)?.into_iter().map(|it| it.address);
     let mut nodes = nodes.clone();
     nodes.extend(Vec::from_iter(members.filter(|it| !nodes.contains(it))));
     nodes.sort_by_cached_key(|it| !asker.accepts(it, ONE));
-    let failed = |error| Failure::Refused(format!("cannot write to {}: {error}", folder.display()));
-    fs::create_dir_all(folder).map_err(failed)?;
-    let (mut saved, mut missing, waiting) = (0, Vec::new(), Waiting::show("fetching the states"));
-    for group in groups {
-        match asker.backup(&nodes, GroupId::new(group), *timeout) {
-            Ok(backup) => {
-                backup.save(&file_of(folder, group)).map(|()| saved += 1).map_err(failed)?
-            }
+    let inventory = inventory(&asker, &nodes, *timeout)?;
+    saved::begin(into, inventory.clone(), Inventory::after)?;
+    let (mut count, mut missing, waiting) = (0, Vec::new(), Waiting::show("fetching the states"));
+    for group in inventory.groups() {
+        match asker.backup(&nodes, group, *timeout) {
+            Ok(backup) => saved::save(into, &backup).map(|()| count += 1)?,
             Err(failure) => missing.push((group, failure)),
         }
     }
     drop(waiting);
-    show(&format!("backups written to {}: {saved}", folder.display()))?;
-    let Some((first, why)) = missing.first() else { return Ok(()) };
-    let named = Vec::from_iter(missing.iter().take(NAMED).map(|it| it.0.to_string())).join(", ");
-    Err(Failure::Refused(format!(
-        "{} groups were not saved, beginning with {named}; group {first}: {why}",
-        missing.len()
-    )))
+    show(&format!("backups written to {}: {count}", into.display()))?;
+    match missing.first().zip(named(missing.iter().map(|it| it.0))) {
+        Some(((first, why), all)) => {
+            Err(Failure::Refused(format!("{all} could not be saved; group {first}: {why}")))
+        }
+        None => Ok(()),
+    }
 }
 
-fn file_of(folder: &Path, group: u64) -> PathBuf {
-    folder.join(format!("group-{group}.backup"))
+/// Which groups the cluster has now.
+fn inventory(asker: &Asker, nodes: &[String], timeout: Duration) -> Result<Inventory, Failure> {
+    let mut directory =
+        Client::new(nodes, DIRECTORY, timeout)?.with_identity(asker.identity().cloned());
+    let groups = groups::all(&mut directory)?.into_iter().map(|it| (it.0.number(), it.1.number()));
+    let ask = |node: &String| {
+        let answer = |number| asker.answer(node, DIRECTORY, ONE, number).ok()?;
+        let factor = answer(FIGURES)?
+            .lines()
+            .find_map(|it| it.strip_prefix("replication_factor ")?.parse().ok())?;
+        Some((Inventory::identity_in(answer(IDENTITY)?)?, factor))
+    };
+    let unknown = || {
+        Failure::Refused(
+            "no node has named its cluster; upgrade the nodes, or save each group by itself"
+                .to_owned(),
+        )
+    };
+    let (identity, factor) = nodes.iter().find_map(ask).ok_or_else(unknown)?;
+    Ok(Inventory::new(identity, factor, groups))
 }
 
 /// Begins a new cluster from one backup, or from a folder of them.
-pub(super) fn restore(from: &Path, node: Node<'_>, asker: &Asker) -> Verdict {
+pub(super) fn restore(from: &Path, node: Node<'_>, asker: &Asker, accept_missing: bool) -> Verdict {
     refuse_beside(node.2, &[], asker)?;
     finish(node.1, "move the content of its data folder away first")?;
-    let failed = |error| Failure::Usage(format!("cannot read {}: {error}", from.display()));
-    let mut files = vec![from.to_owned()];
-    if from.is_dir() {
-        files = fs::read_dir(from)
-            .and_then(|all| all.map(|it| Ok(it?.path())).collect())
-            .map_err(failed)?;
-        files.retain(|it| it.extension().is_some_and(|it| it.eq_ignore_ascii_case("backup")));
-    }
-    if files.is_empty() {
-        return Err(Failure::Usage(format!(
-            "{} has no file named *.backup; give a folder with backups",
+    let remains = if from.is_dir() {
+        saved::read(from)?
+    } else {
+        let mut remains = Remains::default();
+        remains.add(read_backup(from)?);
+        remains
+    };
+    describe(&remains)?;
+    if let Some(missing) = named(remains.missing()).filter(|_| !accept_missing) {
+        return Err(Failure::Refused(format!(
+            "{} has no backup of {missing}; add these backups, {OR_EMPTY}",
             from.display()
         )));
     }
-    let mut remains = Remains::default();
-    files.iter().try_for_each(|it| read_backup(it).map(|it| remains.add(it)))?;
-    describe(&remains)?;
     begin(remains, node)
 }
 
@@ -91,10 +103,9 @@ pub(super) fn restore(from: &Path, node: Node<'_>, asker: &Asker) -> Verdict {
 pub(super) fn recover(
     node: Node<'_>,
     asker: &Asker,
-    is_trial: bool,
-    into: Option<&Path>,
+    Recovery { dry_run, into, accept_missing }: &Recovery,
 ) -> Verdict {
-    let begins = !is_trial && into.is_none();
+    let begins = !dry_run && into.is_none();
     if begins {
         finish(node.1, "run this command again to begin another cluster")?;
     }
@@ -104,24 +115,39 @@ pub(super) fn recover(
         refuse_beside(node.2, remains.others(), asker)?;
     }
     describe(&remains)?;
-    let missing = Vec::from_iter(remains.missing().map(|it| it.to_string()));
-    if !missing.is_empty() {
-        let (count, named) = (missing.len(), missing[..missing.len().min(NAMED)].join(", "));
-        let line = format!("the node has nothing of {count} groups, beginning with {named}");
-        if begins {
+    match named(remains.missing()) {
+        Some(missing) if begins && !accept_missing => {
             return Err(Failure::Refused(format!(
-                "{line}; run `quorate recover --into FOLDER` on each node that is left, add backups of the other groups, and give that \
-                 folder to `quorate restore`"
+                "the node has nothing of {missing}; run `quorate recover --into FOLDER` on each node that is left, and give that folder to \
+                 `quorate restore`, {OR_EMPTY}"
             )));
         }
-        show(&line)?;
+        Some(missing) if !begins => show(&format!("the node has nothing of {missing}"))?,
+        _ => {}
     }
     match into {
-        Some(folder) => save(&remains, folder),
-        None if is_trial => show(
+        Some(into) => {
+            let count = saved::collect(into, &remains)?;
+            show(&format!(
+                "backups written to {}: {count}; the data folder is unchanged",
+                into.display()
+            ))
+        }
+        None if *dry_run => show(
             "nothing was changed; if several nodes are left, collect the latest state of each group with --into",
         ),
         None => begin(remains, node),
+    }
+}
+
+/// How many groups these are, and the first of them. `None` if there are none.
+fn named(groups: impl Iterator<Item = GroupId>) -> Option<String> {
+    let all = Vec::from_iter(groups.map(|it| it.to_string()));
+    match all.as_slice() {
+        [] => None,
+        [one] => Some(format!("group {one}")),
+        all if all.len() <= NAMED => Some(format!("the groups {}", all.join(", "))),
+        all => Some(format!("{} groups, beginning with {}", all.len(), all[..NAMED].join(", "))),
     }
 }
 
@@ -129,20 +155,6 @@ fn describe(remains: &Remains) -> Verdict {
     remains
         .backups()
         .try_for_each(|it| show(&format!("group {} up to {}", it.group, written(it.last, it.at))))
-}
-
-fn save(remains: &Remains, folder: &Path) -> Verdict {
-    let failed = |error| Failure::Refused(format!("cannot write to {}: {error}", folder.display()));
-    fs::create_dir_all(folder).map_err(failed)?;
-    let mut count = 0;
-    for backup in remains.backups() {
-        let file = file_of(folder, backup.group);
-        if !file.exists() || is_later(backup, &read_backup(&file)?) {
-            backup.save(&file).map_err(failed)?;
-            count += 1;
-        }
-    }
-    show(&format!("backups written to {}: {count}; the data folder is unchanged", folder.display()))
 }
 
 /// Refuses to begin a new cluster while another node runs.
@@ -161,16 +173,17 @@ fn refuse_beside(config: &Config, known: &[(NodeId, String)], asker: &Asker) -> 
 }
 
 fn begin(remains: Remains, (file, _, config): Node<'_>) -> Verdict {
+    let (factor, empty) = (remains.replication_factor(config), named(remains.missing()));
     let begun =
         remains.begin_cluster(config, || state(StateLimits::default()), Clock::default().now())?;
-    let (node, address) =
-        (config.node.id, config.node.advertise.as_ref().unwrap_or(&config.node.listen));
+    let (node, address) = (config.node.id, config.address());
+    empty.map_or(Ok(()), |it| show(&format!("empty: {it}")))?;
     show(
         "lost: everything that the groups acknowledged after these entries; a holder may still use a lease from that time until it \
           runs out, with a lower fencing token than each new one, if this machine's clock is right",
     )?;
     show(&format!(
-        "node {node} is the only node of the new cluster {:016x}, which refuses all former nodes",
+        "node {node} is the only node of the new cluster {:016x}, which refuses all former nodes; its replication factor is {factor}",
         begun.identity
     ))?;
     if let Some(former) = &begun.former {

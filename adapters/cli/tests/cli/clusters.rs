@@ -256,23 +256,24 @@ fn grow_again(group: &mut Group, numbers: &[u64]) {
     }
 }
 
+/// Acquires a lease in the group with this number.
+fn token(group: &Group, name: &str, number: u64) -> u64 {
+    let acquire = format!("lease acquire {name} --holder ann --for 1h --group {number} --json");
+    let granted = serde_json::from_str::<serde_json::Value>(&group.ask(&acquire).done());
+    granted.unwrap()["token"].as_u64().unwrap()
+}
+
 #[test]
 fn a_cluster_is_recovered_from_one_node_and_restored_from_backups() {
     let mut group = Group::start(3, "std");
     begin_many(&mut group);
     group.ask("group create 2-3").done();
     group.ask("group remove 3").done();
-    let token = |group: &Group, name: &str| {
-        let granted = group
-            .ask(&format!("lease acquire {name} --holder ann --for 1h --group 2 --json"))
-            .done();
-        serde_json::from_str::<serde_json::Value>(&granted).unwrap()["token"].as_u64().unwrap()
-    };
     let on = |group: &Group, node, command: &str| {
         quorate(&format!("{command} --config {}", group.config(node).display()))
     };
     group.kill(3);
-    let first = token(&group, "db");
+    let first = token(&group, "db", 2);
     group.ask("data add visits 1").done();
     group.kill(2);
     await_some("no quorum", || {
@@ -297,7 +298,7 @@ fn a_cluster_is_recovered_from_one_node_and_restored_from_backups() {
     });
     assert!(group.ask("lease list --group 2").done().contains("ann"));
     assert!(group.ask("group create 3").err.contains("was removed"));
-    let second = token(&group, "door");
+    let second = token(&group, "door", 2);
     [2, 3].into_iter().for_each(|node| group.kill(node));
 
     for node in [1, 2] {
@@ -305,7 +306,7 @@ fn a_cluster_is_recovered_from_one_node_and_restored_from_backups() {
         on(&group, node, &format!("restore {}", saved.display())).done();
     }
     group.spawn(1);
-    let third = token(&group, "door");
+    let third = token(&group, "door", 2);
     assert!(first < second && second < third, "{first} {second} {third}");
     group.spawn(2);
     await_some("a node that waits", || {
@@ -325,17 +326,43 @@ fn a_cluster_is_recovered_from_one_node_and_restored_from_backups() {
 fn all_groups_of_a_cluster_are_saved_in_one_folder() {
     let mut group = Group::start(3, "std");
     begin_many(&mut group);
-    group.ask("group create 2-4").done();
-    group.ask("group remove 3").done();
+    group.ask("group create 2-5").done();
     group.ask("lease acquire db --holder ann --for 1h --group 4").done();
-    group.kill(1);
     let saved = group.data(1).with_file_name("saved");
-    let said = group.ask(&format!("backup {}/ --group 0", saved.display())).done();
-    assert!(said.ends_with(": 3\n"), "{said}");
+    let save = format!("backup {}/ --group 0", saved.display());
+    group.ask(&save).done();
+    group.ask("group remove 3").done();
+    group.kill(1);
+    let said = group.ask(&save).done();
+    assert!(said.ends_with(": 4\n"), "{said}");
+    // These have no backup.
+    group.ask("group create 6").done();
+    let lost = [5, 6].map(|it| token(&group, "db", it));
     [2, 3].into_iter().for_each(|node| group.kill(node));
+
     fs::remove_dir_all(group.data(1)).unwrap();
-    quorate(&format!("restore {} --config {}", saved.display(), group.config(1).display())).done();
+    let restore = format!("restore {} --config {}", saved.display(), group.config(1).display());
+    fs::copy(saved.join("group-4.backup"), saved.join("old.backup")).unwrap();
+    assert!(quorate(&restore).err.contains("are both of group 4"));
+    for name in ["old.backup", "group-5.backup"] {
+        fs::remove_file(saved.join(name)).unwrap();
+    }
+    assert!(quorate(&restore).err.contains("has no backup of group 5"));
+    let said = quorate(&format!("{restore} --accept-missing")).done();
+    assert!(said.contains("group 3 was removed"), "{said}");
     group.spawn(1);
-    assert_eq!(group.ask("group list").done(), "1-2\n4\n");
+    assert_eq!(group.ask("group list").done(), "1-2\n4-5\n");
     assert!(group.ask("lease list --group 4").done().contains("ann"));
+    assert!(group.ask("group create 3").err.contains("was removed"));
+    assert!(group.ask(&save).err.contains("may be of another cluster"));
+
+    // No token is given twice, also by a group that is founded later on several nodes.
+    grow_again(&mut group, &[0, 5]);
+    group.ask("group create 6-7").done();
+    assert!([5, 6].map(|it| token(&group, "db", it)).iter().zip(lost).all(|it| *it.0 > it.1));
+    (1..=3).for_each(|node| group.kill(node));
+    group.spawn(1);
+    [2, 3].into_iter().for_each(|node| group.spawn_joining(node, &group.address(1)));
+    assert!(group.ask("lease list --group 6").done().contains("ann"));
+    assert!(token(&group, "db", 7) > lost[1]);
 }

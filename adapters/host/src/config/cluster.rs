@@ -91,7 +91,8 @@ pub struct Config {
 
 impl Config {
     /// The address at which other nodes reach this one.
-    pub(crate) fn address(&self) -> &str {
+    #[must_use]
+    pub fn address(&self) -> &str {
         let listed =
             self.nodes.iter().find(|it| it.node.number() == self.node.id).map(|it| &it.address);
         self.node.advertise.as_ref().or(listed).unwrap_or(&self.node.listen)

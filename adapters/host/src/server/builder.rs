@@ -20,6 +20,7 @@ use crate::clock::Pulse;
 use crate::config::settings::Settings;
 use crate::config::{self, Config, ServerConfig};
 use crate::disk::{self, log::Options};
+use crate::group::cluster::anew::former_nodes;
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::council::{self, Beginning};
 use crate::group::degraded::{Alone, Degradable, Merges, MergesOf, Merging};
@@ -629,6 +630,7 @@ fn cluster<S: Service, P: Platform>(
     });
     let start::cluster::Opened { mut driver, log, known, life, folder, asides } =
         opened.map_err(StartError::Open)?;
+    let former = former_nodes(&asides).into_iter().map(|it| it.1);
     if let Some((_, merges)) = choices.merge {
         let merged = driver.merge_with(merges(), config.max_divergence_duration, asides);
         merged.map_err(|it| StartError::Open(OpenError::Aside(it)))?;
@@ -648,7 +650,7 @@ fn cluster<S: Service, P: Platform>(
     let mut nodes = Nodes::open(&mut io, config, &mut driver.view, known, life);
     if driver.is_anew() {
         let others = config.nodes.iter().filter(|it| it.node != me);
-        nodes.seek_rivals(&mut io, others.map(|it| it.address.clone()).collect());
+        nodes.seek_rivals(&mut io, others.map(|it| it.address.clone()).chain(former).collect());
     }
     let node = ClusterNode::new(now.mono, driver, nodes, life);
     server(

@@ -1,5 +1,5 @@
 //! Begins a new cluster on the disk of one node: from backups of groups, or from what the node still has. Other nodes join it with empty
-//! data folders. Until it has run, the node waits while a node of its file runs in another cluster.
+//! data folders. Until it has run, the node waits while a node of its file, or of the lost cluster, runs in another cluster.
 
 use super::cluster::{FOLDER, LIMITS, recover};
 use crate::config::cluster::{Config, NODES};
@@ -9,6 +9,7 @@ use crate::group::cluster::state::State;
 use crate::group::cluster::{anew, backup, wire};
 use crate::service::Service;
 use crate::storage::asides::Records;
+use crate::storage::backup::inventory::Inventory;
 use crate::storage::backup::overlay::Overlay;
 use crate::storage::backup::replacing::replace;
 use crate::storage::backup::{Backup, Begun, Error};
@@ -18,9 +19,9 @@ use crate::storage::shared_log::{SharedLog, Task, options};
 use crate::storage::store::OpenError;
 use quorate::id::{GroupId, Incarnation, Index, NodeId};
 use quorate::time::{Now, Wall};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-/// The states with which a new cluster begins: the newest one of each group.
+/// The states with which a new cluster begins: one for each group.
 ///
 /// ```no_run
 /// # use quorate_host::{config::cluster::Config, service::lease::table, start::anew::Remains, storage::backup::Error};
@@ -31,11 +32,9 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Debug, Default)]
 pub struct Remains {
     backups: BTreeMap<u64, Backup>,
-    /// What a node knows of the lost cluster: its groups, its other nodes, and its replication factor.
-    groups: BTreeSet<GroupId>,
+    inventory: Inventory,
+    /// The other nodes of the lost cluster.
     others: Vec<(NodeId, String)>,
-    replication_factor: Option<u8>,
-    directory: Option<Directory>,
     /// The changes that the node has taken without a quorum.
     unmerged: Records,
     /// The last incarnation of the node, and the lock on its folder.
@@ -68,17 +67,15 @@ impl Remains {
             (folder.incarnation(), (folder, Overlay::of(&data.join("log"))?, options()));
         let opened = recover((config, true), disks, (LIMITS, [0, 0]), now, state)?;
         let (mut driver, mut it) = (opened.driver, Self::default());
-        it.groups.extend(
-            driver.view.map().iter().flat_map(|it| it.groups.keys()).filter(|it| **it != DIRECTORY),
-        );
-        it.others.extend(
-            driver
-                .view
-                .others()
-                .into_iter()
-                .flat_map(|node| driver.view.addresses(node).into_iter().map(move |it| (node, it))),
-        );
-        it.replication_factor = driver.view.membership().map(|it| it.replication_factor);
+        let others = driver.view.others().into_iter();
+        it.others
+            .extend(others.flat_map(|node| {
+                driver.view.addresses(node).into_iter().map(move |it| (node, it))
+            }));
+        if driver.is_anew() {
+            it.others = anew::former_nodes(&opened.asides);
+        }
+        let mut directory = None;
         for group in Vec::from_iter(driver.node().groups()) {
             // A replica that is still being built has nothing of its group.
             let Some(replica) =
@@ -87,15 +84,27 @@ impl Remains {
                 continue;
             };
             match replica.state() {
-                State::Directory(directory) => it.directory = Some(directory.clone()),
-                State::Service(_) => it.add(backup::of(&replica, (group, me)).ok_or(Error::State)?),
+                State::Directory(it) => directory = Some(it.clone()),
+                State::Service(_) => {
+                    drop(it.add(backup::of(&replica, (group, me)).ok_or(Error::State)?))
+                }
             }
         }
-        if let Some(directory) = &it.directory {
-            it.groups.extend(directory.groups());
-            it.groups.retain(|group| !directory.was_removed(*group));
-            it.backups.retain(|group, _| !directory.was_removed(GroupId::new(*group)));
+        if directory.is_none() && driver.view.map().is_none() {
+            return Err(Error::Empty { folder: data.clone() });
         }
+        let placed = driver.view.map().into_iter().flat_map(|it| it.groups.keys().copied());
+        let groups = placed
+            .chain(directory.iter().flat_map(Directory::groups))
+            .filter(|it| *it != DIRECTORY);
+        let (identity, factor) = driver
+            .view
+            .membership()
+            .map_or((0, config.nodes.len() as u8), |it| (it.identity, it.replication_factor));
+        let inventory =
+            Inventory::new(identity, factor, groups.map(|it| (it.number(), it.number())));
+        it.inventory = inventory.removing(directory.iter().flat_map(Directory::removed));
+        it.backups.retain(|group, _| !it.inventory.was_removed(*group));
         it.unmerged = opened.asides;
         it.unmerged.retain(|key, records| {
             key.0 != wire::NODES && records.first().is_some_and(|it| merged_at(it).is_none())
@@ -103,11 +112,33 @@ impl Remains {
         Ok(Self { former: Some((former, lock)), ..it })
     }
 
-    /// Adds the backup of a group, unless a later state of it is known.
-    pub fn add(&mut self, backup: Backup) {
-        if self.backups.get(&backup.group).is_none_or(|known| is_later(&backup, known)) {
-            self.backups.insert(backup.group, backup);
-        }
+    /// Remains of the cluster with this inventory, without any backup yet.
+    #[must_use]
+    pub fn of(inventory: Inventory) -> Self {
+        Self { inventory: Inventory::default().and(&inventory), ..Self::default() }
+    }
+
+    /// Adds the backup of a group, unless the group was removed. Returns the backup that it replaces.
+    pub fn add(&mut self, backup: Backup) -> Option<Backup> {
+        (!self.inventory.was_removed(backup.group))
+            .then(|| self.backups.insert(backup.group, backup))?
+    }
+
+    /// What is known of the lost cluster.
+    #[must_use]
+    pub const fn inventory(&self) -> &Inventory {
+        &self.inventory
+    }
+
+    /// The replication factor of the new cluster: that of the lost one. If that is not known, the file counts, and then the backups.
+    #[must_use]
+    pub fn replication_factor(&self, config: &Config) -> u8 {
+        let most =
+            self.backups().map(|it| it.replication_factor).chain([config.nodes.len() as u32]).max();
+        let known = Some(self.inventory.replication_factor)
+            .filter(|it| *it > 0)
+            .or(config.replication_factor);
+        known.map(u32::from).or(most).unwrap_or(1).clamp(1, NODES as u32) as u8
     }
 
     /// The state of each group.
@@ -117,7 +148,7 @@ impl Remains {
 
     /// The groups of the lost cluster of which there is no state.
     pub fn missing(&self) -> impl Iterator<Item = GroupId> {
-        self.groups.iter().copied().filter(|it| !self.backups.contains_key(&it.number()))
+        self.inventory.groups().filter(|it| !self.backups.contains_key(&it.number()))
     }
 
     /// The other nodes of the lost cluster, with each address at which they may be.
@@ -126,7 +157,7 @@ impl Remains {
         &self.others
     }
 
-    /// Begins a cluster with these groups, whose only node is this one. Former data moves to a subfolder. Unless the remains are
+    /// Begins a cluster with these groups, whose only node is this one. The [missing](Self::missing) ones begin empty. Former data moves to a subfolder. Unless the remains are
     /// [those of the node](Self::of_node), its data folder must be empty.
     ///
     /// # Errors
@@ -145,7 +176,9 @@ impl Remains {
         if let Some(other) = self.backups().find(|it| it.kind != S::KIND) {
             return Err(Error::OtherKind { found: other.kind.clone(), wanted: S::KIND });
         }
-        if self.backups.len() > MOST || self.backups.keys().any(|it| !(1..=HIGHEST).contains(it)) {
+        let all =
+            Vec::from_iter(self.backups.keys().copied().chain(self.missing().map(GroupId::number)));
+        if all.len() > MOST || all.iter().any(|it| !(1..=HIGHEST).contains(it)) {
             let why = format!(
                 "a cluster has at most {MOST} groups, and none with the number 0; restore such a backup as a single group"
             );
@@ -153,17 +186,10 @@ impl Remains {
         }
         let (time, identity) =
             ((Index::new(now.wall.map(Wall::as_micros).ok_or(Error::Clock)?), now), Os.random());
-        let of_backups =
-            self.backups().map(|it| it.replication_factor.min(NODES as u32) as u8).max();
-        let of_founders = Some(config.nodes.len() as u8).filter(|it| *it > 0);
-        let factor = config
-            .replication_factor
-            .or(self.replication_factor)
-            .or(of_founders)
-            .or(of_backups)
-            .unwrap_or(1);
+        let factor = self.replication_factor(config);
         let first = |it: &Backup| anew::group(GroupId::new(it.group), &it.state, state(), time);
         let mut tasks = self.backups().map(first).collect::<Result<Vec<_>, _>>()?;
+        tasks.push(anew::remember(&self.others));
         // No replica of the new cluster has such an epoch, so the node offers these changes to their groups.
         for (((group, _), records), epoch) in self.unmerged.into_iter().zip((0..=u64::MAX).rev()) {
             tasks.extend(records.into_iter().map(|it| Task::Aside((group, epoch), false, it)));
@@ -179,7 +205,7 @@ impl Remains {
             tasks.extend(anew::directory::<S>(
                 node,
                 (identity, factor),
-                (groups, self.directory.as_ref()),
+                (groups, &self.inventory),
                 time,
             )?);
             let (mut log, _) = SharedLog::open(Os.open(&path.join("log"))?, options())?;
@@ -189,20 +215,5 @@ impl Remains {
             Ok(folder.record_log()?)
         })?;
         Ok(Begun { identity, former, unmerged: None })
-    }
-}
-
-/// Whether a state of a group is later than another one. The higher term counts, as in an election. But the terms of a group that
-/// began anew say nothing beside those of the former one. Its positions are higher by more than a log can hold uncommitted.
-#[must_use]
-pub fn is_later(one: &Backup, other: &Backup) -> bool {
-    let began = |it: &Backup| crate::storage::backup::is_from_clock(it.last.index);
-    match began(one) || began(other) {
-        true if one.last.index.number().abs_diff(other.last.index.number())
-            > LIMITS.entries as u64 =>
-        {
-            one.last.index > other.last.index
-        }
-        _ => one.last > other.last,
     }
 }

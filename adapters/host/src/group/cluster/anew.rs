@@ -1,26 +1,44 @@
 //! A cluster that begins anew on one node, with the states of a lost one. It has another identity, so it refuses all former nodes. The
-//! positions of its groups begin at the present time, as [those of a single group](crate::storage::backup) do.
+//! positions of its groups begin at the present time, as [those of a single group](crate::storage::backup) do. So do those of the groups
+//! that are created later, because the lost cluster may have had groups with their numbers.
 
 use super::directory::{DIRECTORY, Directory};
 use super::driver::Driver;
 use super::map::change::Master;
 use super::map::membership::{Description, Membership, Record};
 use super::settings::LIMITS;
-use super::state::{OneOf, ResponseOf, State};
+use super::state::{CommandOf, OneOf, ResponseOf, State};
 use super::view::Stored;
+use super::wire::NODES;
 use crate::config::cluster::Config;
-use crate::service::Service;
+use crate::service::{Service, rules};
+use crate::storage::asides::{Key, Records};
 use crate::storage::backup::Error;
-use crate::storage::shared_log::Task;
+use crate::storage::backup::inventory::Inventory;
+use crate::storage::shared_log::{Image, Task};
 use crate::wire::protocol::LogWrite;
 use quorate::codec::Codec as _;
 use quorate::id::{EntryId, GroupId, Incarnation, Index, Members, NodeId, Slot, Term};
 use quorate::limits::Limits;
 use quorate::membership::roster;
-use quorate::raft::{self, Write};
+use quorate::raft::{self, Snapshot, Write};
 use quorate::replica::{self, Replica, base_of};
 use quorate::time::Now;
 use quorate::{StateMachine, hlc};
+
+/// The record with the addresses of the other nodes of the lost cluster.
+const FORMER_NODES: Key = (NODES, 2);
+
+pub(crate) fn former_nodes(records: &Records) -> Vec<(NodeId, String)> {
+    records
+        .get(&FORMER_NODES)
+        .and_then(|it| postcard::from_bytes(it.first()?).ok())
+        .unwrap_or_default()
+}
+
+pub(crate) fn remember(former_nodes: &[(NodeId, String)]) -> Task {
+    Task::Aside(FORMER_NODES, true, postcard::to_stdvec(former_nodes).unwrap_or_default())
+}
 
 /// The settings of a replica that is only read. It has room for the backup of a single group.
 fn config() -> replica::Config {
@@ -31,21 +49,18 @@ fn config() -> replica::Config {
     replica::Config { raft, clock: hlc::Config::default(), roster: roster::Config::default() }
 }
 
-/// What the log of a group begins with that continues this replica from the position `at`.
-fn first_records<T: StateMachine, S: Service>(
-    (group, mut replica): (GroupId, Replica<T>),
+/// What the log of a group with these founders begins with that continues this replica from the position `at`.
+fn beginning<T: StateMachine, S: Service>(
+    mut replica: Replica<T>,
     wrap: impl Fn(&T::Response) -> Option<ResponseOf<S>>,
-    (at, now): (Index, Now),
-) -> Result<Task, Error> {
-    // A clock that is behind would give fencing tokens a second time.
-    let behind = replica.clock().ahead_by(now).unwrap_or_default();
-    if at <= replica.applied().entry.index || behind > hlc::Config::default().max_offset {
-        return Err(Error::Clock);
-    }
+    (at, founders): (Index, Members),
+) -> Result<((Snapshot, Vec<u8>), Vec<u8>), Error> {
     let mut bytes = Vec::new();
     replica.begin_group(at, |_| Ok::<(), Error>(()))?;
-    replica.write_backup_as(wrap, LIMITS.sessions, &mut bytes).map_err(|_| Error::State)?;
-    // Only an empty log ends with term zero, and the directory's state is not from a log.
+    replica
+        .write_backup_as(wrap, (LIMITS.sessions, founders), &mut bytes)
+        .map_err(|_| Error::State)?;
+    // Only an empty log ends with term zero, and a new state is not from a log.
     let (mut head, first) =
         (Vec::new(), EntryId { term: replica.applied().entry.term.max(Term::new(1)), index: at });
     first.encode(&mut head).map_err(|_| Error::State)?;
@@ -55,7 +70,44 @@ fn first_records<T: StateMachine, S: Service>(
     let writes: [LogWrite<()>; 1] =
         [(Write::Rebase { term: base.snapshot.boundary.term, vote: None, base }, Vec::new())];
     let record = postcard::to_stdvec(writes.as_slice()).map_err(|_| Error::State)?;
-    Ok(Task::Rewrite(group, Some((base.snapshot, bytes)), record))
+    Ok(((base.snapshot, bytes), record))
+}
+
+/// The first records of a group whose only founder continues this replica.
+fn first_records<T: StateMachine, S: Service>(
+    (group, replica): (GroupId, Replica<T>),
+    wrap: impl Fn(&T::Response) -> Option<ResponseOf<S>>,
+    (at, now): (Index, Now),
+) -> Result<Task, Error> {
+    // A clock that is behind would give fencing tokens a second time.
+    let behind = replica.clock().ahead_by(now).unwrap_or_default();
+    if at <= replica.applied().entry.index || behind > hlc::Config::default().max_offset {
+        return Err(Error::Clock);
+    }
+    let (snapshot, record) = beginning::<T, S>(replica, wrap, (at, Members::first(1)))?;
+    Ok(Task::Rewrite(group, Some(snapshot), record))
+}
+
+/// Completes the log of a founder of a group that was created in such a cluster: it begins at `at` with the `empty` state. All founders
+/// make the same beginning, and none stores it, so no crash can lose it.
+pub(super) fn found<S: Service>(
+    image: &mut Image,
+    empty: S,
+    at: Index,
+    founders: Members,
+) -> Result<(), Error> {
+    let first = image
+        .records
+        .first()
+        .and_then(|it| postcard::take_from_bytes::<Vec<LogWrite<CommandOf<S>>>>(it).ok());
+    if first.is_some_and(|(writes, _)| matches!(writes.first(), Some((Write::Rebase { .. }, _)))) {
+        return Ok(());
+    }
+    let replica = Replica::new(config(), rules::at_first(empty)).map_err(|_| Error::State)?;
+    let (snapshot, record) = beginning::<S, S>(replica, |_| None, (at, founders))?;
+    image.snapshot.get_or_insert(snapshot);
+    image.records.insert(0, record);
+    Ok(())
 }
 
 /// The first records of a group that begins with the state in a backup. `empty` is the state of a new group.
@@ -75,7 +127,7 @@ pub(crate) fn group<S: Service>(
 pub(crate) fn directory<S: Service>(
     (file, incarnation): (&Config, Incarnation),
     (identity, replication_factor): (u64, u8),
-    (groups, former): (impl Iterator<Item = GroupId>, Option<&Directory>),
+    (groups, former): (impl Iterator<Item = GroupId>, &Inventory),
     time: (Index, Now),
 ) -> Result<[Task; 2], Error> {
     let (me, zone) = (NodeId::new(file.node.id), file.zone.clone().unwrap_or_default());
@@ -98,7 +150,8 @@ pub(crate) fn directory<S: Service>(
     let master = Master::anew(membership, me, groups.chain([DIRECTORY]), time.0);
     let view = postcard::to_stdvec(&Stored::of(master.map.clone())).map_err(|_| Error::State)?;
     let replica =
-        Replica::new(config(), Directory::anew(master, former)).map_err(|_| Error::State)?;
+        Replica::new(config(), Directory::anew(master, former.groups(), former.removed()))
+            .map_err(|_| Error::State)?;
     Ok([
         first_records::<_, S>((DIRECTORY, replica), |it| Some(OneOf::Directory(*it)), time)?,
         Task::View(view, Vec::new()),

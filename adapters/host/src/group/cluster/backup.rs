@@ -9,7 +9,7 @@ use crate::service::Service;
 use crate::storage::backup::file::Backup;
 use crate::storage::backup::transfer::frame_of;
 use crate::wire::protocol::ReplyBody;
-use quorate::id::{GroupId, NodeId};
+use quorate::id::{GroupId, Members, NodeId};
 use quorate::replica::Replica;
 
 impl<S: Service> Driver<S> {
@@ -56,7 +56,7 @@ pub(crate) fn of<S: Service>(
         OneOf::Directory(_) => None,
     };
     let (raft, mut state) = (replica.raft(), Vec::new());
-    replica.write_backup_as(inner, usize::MAX, &mut state).ok()?;
+    replica.write_backup_as(inner, (usize::MAX, Members::first(1)), &mut state).ok()?;
     let settings =
         (raft.configuration().voters().len() as u32, raft.config().election_timeout.as_millis());
     Backup::from_state(S::KIND.to_owned(), (group.number(), node.number()), settings, state)

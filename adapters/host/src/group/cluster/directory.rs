@@ -123,11 +123,27 @@ impl Directory {
         self.groups.iter().copied()
     }
 
-    /// That of a cluster which begins anew with this map. The numbers that the former one had removed stay removed.
-    pub(super) fn anew(master: Master, former: Option<&Self>) -> Self {
+    /// The numbers of the groups that were removed, as ranges.
+    pub(crate) fn removed(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.removed.iter().map(|(first, last)| (*first, *last))
+    }
+
+    /// That of a cluster which begins anew with this map. Those of the `groups` that the map lacks are founded later.
+    pub(super) fn anew(
+        master: Master,
+        groups: impl Iterator<Item = GroupId>,
+        removed: &[(u64, u64)],
+    ) -> Self {
         Self {
-            groups: master.map.groups.keys().copied().filter(|it| *it != DIRECTORY).collect(),
-            removed: former.map(|it| it.removed.clone()).unwrap_or_default(),
+            groups: master
+                .map
+                .groups
+                .keys()
+                .copied()
+                .chain(groups)
+                .filter(|it| *it != DIRECTORY)
+                .collect(),
+            removed: removed.iter().copied().take(REMOVED).collect(),
             rules: RulesNumber::NEWEST,
             master: Some(Box::new(master)),
             ..Self::default()

@@ -12,6 +12,7 @@ use super::map::{RULES, parts};
 use super::state::OneOf;
 use crate::logging::{Level, Line};
 use crate::service::Service;
+use crate::storage::backup::is_from_clock;
 use quorate::StateMachine as _;
 use quorate::id::{ClientId, Index, NodeId, Slot};
 use quorate::node::Input;
@@ -61,7 +62,8 @@ impl<S: Service> Driver<S> {
             (self.planner.submitted, self.planner.dismissal) = (Index::ZERO, Index::ZERO);
             return self.planner.look_at = None;
         };
-        if now < self.planner.next_at || replica.applied().entry.index < self.planner.submitted {
+        let applied = replica.applied().entry.index;
+        if now < self.planner.next_at || applied < self.planner.submitted {
             return self.planner.look_at = Some(now.after(PAUSE));
         }
         self.planner.look_at = Some(now.after(LOOK));
@@ -83,7 +85,12 @@ impl<S: Service> Driver<S> {
         if self.planner.settled != basis {
             let steps = next_steps(directory, map, &silent);
             self.planner.settled = basis.filter(|_| steps.is_empty());
-            changes.extend(steps);
+            changes.extend(steps.into_iter().map(|it| match it {
+                Change::Found(group, nodes) if is_from_clock(applied) => {
+                    Change::FoundAt(group, nodes, applied)
+                }
+                it => it,
+            }));
         }
         self.submit(changes, io);
     }

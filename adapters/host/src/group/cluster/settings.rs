@@ -4,7 +4,7 @@ use super::directory::{DIRECTORY, Directory};
 use super::map::membership::Membership;
 use super::map::placement::Placement;
 use super::state::{CommandOf, State};
-use super::{owners, slots};
+use super::{anew, owners, slots};
 use crate::service::{Service, rules};
 use crate::storage::shared_log::Image;
 use crate::storage::store::OpenError;
@@ -115,9 +115,13 @@ impl<S: Service> Settings<S> {
         &self,
         node: &mut Node<State<S>>,
         (group, placement, nodes): (GroupId, &Placement, &Membership),
-        image: Image,
+        mut image: Image,
     ) -> Result<(), OpenError> {
         let Some(own) = placement.on(self.me, nodes) else { return Ok(()) };
+        if own.since > Index::ZERO && placement.founders.contains(own.slot) && group != DIRECTORY {
+            anew::found(&mut image, (self.state)(), own.since, placement.founders)
+                .map_err(|it| OpenError::Groups(it.to_string()))?;
+        }
         // The disk may still confirm the writes of an earlier replica of the group.
         let boot = self.boot.wrapping_add(own.epoch << 24);
         let replica =

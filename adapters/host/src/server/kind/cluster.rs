@@ -208,7 +208,7 @@ impl<S: Service> ClusterNode<S> {
     fn admit(&mut self, io: &mut Io) {
         let Some(admission) = &mut self.admission else { return self.nodes.accepted_by.clear() };
         self.nodes.accepted_by.iter().for_each(|it| admission.accepted_by(*it));
-        if self.nodes.seeks_rivals {
+        if self.nodes.seeks_rivals() {
             return;
         }
         let is_joining = self.driver.view.nodes().is_empty();
@@ -303,7 +303,7 @@ impl<S: Service> Node for ClusterNode<S> {
 
     fn deadline(&self) -> Option<Instant> {
         match &self.admission {
-            Some(_) if self.nodes.seeks_rivals => None,
+            Some(_) if self.nodes.seeks_rivals() => None,
             Some(_) if self.driver.view.nodes().is_empty() => self.silent_until,
             Some(it) => it.deadline().filter(|_| it.needs().next().is_none()).or(self.silent_until),
             None if self.events.is_empty() => self.driver.deadline().map(|at| at.max(self.turn_at)),

@@ -22,6 +22,7 @@ mod begin;
 pub(crate) mod file;
 mod first_folder;
 mod first_start;
+pub mod inventory;
 pub(crate) mod overlay;
 pub(crate) mod positions;
 pub(crate) mod replacing;

@@ -36,6 +36,8 @@ pub(crate) enum Change {
     },
     Home(GroupId, NodeId),
     Arrive(GroupId, Arrival),
+    /// Founds a group in a cluster that has [begun anew](crate::group::cluster::anew). Its log begins with this entry.
+    FoundAt(GroupId, Vec<NodeId>, Index),
 }
 
 /// A node with an empty data folder wants to take part.
@@ -92,9 +94,7 @@ impl Master {
         groups: impl Iterator<Item = GroupId>,
         at: Index,
     ) -> Self {
-        let mut it = Placement::new([(Slot::new(0), node)].into_iter(), 1);
-        it.members.iter_mut().for_each(|it| it.since = at);
-        it.free_since = at;
+        let it = Placement::new([(Slot::new(0), node)].into_iter(), 1).beginning_at(at);
         let groups = groups.map(|group| (group, it.clone())).collect();
         Self { map: Map { membership, version: 1, groups, removal: 0 }, former: VecDeque::new() }
     }
@@ -232,7 +232,10 @@ impl Master {
             membership.nodes.get(node).is_some_and(|it| it.incarnation.is_some() && !it.leaves)
         };
         match change {
-            Change::Found(group, nodes)
+            Change::Found(group, nodes) => {
+                self.change_group(Change::FoundAt(group, nodes, Index::ZERO), exist, version)
+            }
+            Change::FoundAt(group, nodes, at)
                 if exist.contains(&group) && !groups.contains_key(&group) =>
             {
                 let nodes = BTreeSet::from_iter(nodes);
@@ -240,7 +243,7 @@ impl Master {
                     (1..Members::MOST).contains(&nodes.len()) && nodes.iter().all(is_able);
                 groups.insert(
                     is_sound.then_some(group)?,
-                    Placement::new((0..).map(Slot::new).zip(nodes), version),
+                    Placement::new((0..).map(Slot::new).zip(nodes), version).beginning_at(at),
                 );
                 Some(())
             }

@@ -91,6 +91,12 @@ impl Placement {
         }
     }
 
+    /// The same for a group whose log begins with the entry `at`.
+    pub(super) fn beginning_at(mut self, at: Index) -> Self {
+        self.members.iter_mut().for_each(|it| it.since = at);
+        Self { free_since: at, ..self }
+    }
+
     /// The replicas that are not lost.
     pub(crate) fn existing<'a>(
         &'a self,

@@ -12,6 +12,7 @@ use crate::server::dialer::{LinkId, Miss, Target};
 use crate::tls::{any_node, one_node};
 use quorate::id::NodeId;
 use quorate::time::Span;
+use std::collections::BTreeSet;
 
 /// The pause after another node has refused this one.
 const REFUSED: Span = Span::millis(250);
@@ -96,9 +97,15 @@ impl Nodes {
     }
 
     /// Two clusters with the same states would grant the same leases. So this one waits until no other runs at these addresses.
-    pub(in crate::server) fn seek_rivals(&mut self, io: &mut Io, addresses: Vec<String>) {
-        self.search(io, addresses);
-        self.seeks_rivals = self.links.contains_key(&LinkId::Search);
+    pub(in crate::server) fn seek_rivals(&mut self, io: &mut Io, addresses: BTreeSet<String>) {
+        self.rivals = Vec::from_iter(addresses);
+        self.search(io, self.rivals.clone());
+        self.rivals =
+            self.links.get(&LinkId::Search).map(|it| it.addresses.clone()).unwrap_or_default();
+    }
+
+    pub(in crate::server) const fn seeks_rivals(&self) -> bool {
+        !self.rivals.is_empty()
     }
 
     /// Logs why another node refuses this one, once for each reason, and goes on with the next address.
@@ -113,15 +120,19 @@ impl Nodes {
             _ => ("the node".to_owned(), view.nodes().is_empty()),
         };
         let Miss::Failed(failure) = why else { return };
-        if self.seeks_rivals && id == LinkId::Search {
+        if !self.rivals.is_empty() && id == LinkId::Search {
             let is_rival = failure.lasting().is_some_and(|it| it == FOREIGN);
-            if !is_rival {
-                link.addresses.remove(0);
-            } else if link.reported.replace(address.clone()).as_ref() != Some(&address) {
-                io.warn(format!("the node at {address} {RIVAL}"));
+            link.addresses.retain(|it| *it != address);
+            if is_rival {
+                // The others may start while this node waits, so it asks all again.
+                link.addresses.clone_from(&self.rivals);
+                link.addresses.sort_by_key(|it| *it != address);
+                if link.reported.replace(address.clone()).as_ref() != Some(&address) {
+                    io.warn(format!("the node at {address} {RIVAL}"));
+                }
             }
-            self.seeks_rivals = !link.addresses.is_empty();
-            if !self.seeks_rivals {
+            if link.addresses.is_empty() {
+                self.rivals.clear();
                 self.links.remove(&id);
                 return io.close_link(id);
             }

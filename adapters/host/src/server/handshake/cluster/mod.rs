@@ -74,8 +74,8 @@ pub(in crate::server) struct Nodes {
     refusals: Refusals,
     /// The nodes that have accepted this one, until it takes part.
     pub(in crate::server) accepted_by: BTreeSet<NodeId>,
-    /// Set while a cluster that has begun anew asks the other nodes of its file whether they run in another one.
-    pub(in crate::server) seeks_rivals: bool,
+    /// The addresses at which a cluster that has begun anew looks for another one. Empty once it has found none at any of them.
+    rivals: Vec<String>,
     /// Why the node must end.
     pub(in crate::server) end: Option<Stopped>,
 }
@@ -107,7 +107,7 @@ impl Nodes {
             meetings: BTreeMap::new(),
             behind: BTreeSet::new(),
             accepted_by: BTreeSet::new(),
-            seeks_rivals: false,
+            rivals: Vec::new(),
             end: None,
         };
         it.follow(io, view);
