@@ -4,7 +4,7 @@
 use super::Io;
 use super::clients::{Body, Reading, reply};
 use super::directory::DIRECTORY;
-use super::driver::{Driver, Piece};
+use super::driver::Driver;
 use super::state::{CommandOf, Inner, QueryOf};
 use crate::logging::{Level, Line};
 use crate::service::Service;
@@ -158,7 +158,7 @@ impl<S: Service> Driver<S> {
                 // The directory may have the group by now.
                 self.follow_directory(io);
                 if self.groups.contains_key(&wanted) || self.is_elsewhere(wanted) {
-                    return self.wait(wanted, Piece::Request(connection, request), io);
+                    return self.queue_request(wanted, connection, request, io);
                 }
                 if self.directory().is_some_and(|it| it.has(wanted)) {
                     let why =

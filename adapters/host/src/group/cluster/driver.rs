@@ -4,8 +4,8 @@
 //! In a turn, in this order:
 //!
 //! 1. What has become durable goes to the groups at once. Messages and requests wait in a queue of their group.
-//! 2. The groups take turns ([`Turns`]), so one that has much to do does not stop the others. Commands that wait
-//!    together in one group become one batch.
+//! 2. The groups take turns with their messages, and then with their requests. So one that has much to do does not stop the
+//!    others. Commands that wait together in one group become one batch.
 //! 3. Timers that are due are handled.
 //! 4. All messages for one node leave in one frame.
 //!
@@ -13,7 +13,7 @@
 
 use super::Io;
 use super::alone::Alone;
-use super::clients::{Clients, Reading, reply};
+use super::clients::{Clients, reply};
 use super::clocks::Clocks;
 use super::directory::DIRECTORY;
 use super::exchange::Exchange;
@@ -22,6 +22,7 @@ use super::known::Life;
 use super::liveness::Liveness;
 use super::objections::Objection;
 use super::planner::Planner;
+use super::queues::{Arrived, Backlog, Queues};
 use super::rules::Raising;
 use super::settings::Settings;
 use super::spreading::{STEADY, Spreading};
@@ -31,35 +32,25 @@ use super::wire::{Batch, Frames, Item, NODES, encode_item, encode_message};
 use crate::group::raft::driver::BESIDE;
 use crate::logging::{Level, Line};
 use crate::observer::health::DiskProbe;
-use crate::service::size::{WAITING_BYTES, weight_of};
 use crate::service::{Service, rules};
 use crate::storage::backup::transfer::Kept;
 use crate::storage::files::record_of;
 use crate::storage::shared_log::Task;
 use crate::storage::store::{self, Done};
-use crate::wire::frame::MOST_REQUEST;
 use crate::wire::protocol::{Ask, MemberMessage, Outgoing, ReplyBody, parts_of};
 use quorate::Machine as _;
 use quorate::id::{GroupId, Incarnation, NodeId, Slot, Term};
 use quorate::membership::detector::{self, Verdict};
-use quorate::node::{Input, Node, Output, Turns};
+use quorate::node::{Input, Node, Output};
 use quorate::raft::{Message, Write};
 use quorate::replica;
 use quorate::time::{Instant, Now};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
-/// The most messages and requests that wait in one group. Further requests are refused, and further messages are dropped.
+/// The most messages that wait in one group, and the most requests. Further requests are refused, and further messages are dropped.
 pub const WAITING: usize = 4_096;
-/// The most that wait in all groups together.
+/// The most of each that wait in all groups together.
 pub const WAITING_IN_ALL: usize = 32_768;
-/// While so many reads wait in the directory, the node holds no long command for a group that it does not know.
-const UNKNOWN_GROUPS: usize = 16;
-/// What a group may spend in a turn: a message or a request costs one, and each entry that a message has costs another.
-const QUANTUM: u64 = 64;
-/// What all groups together may spend before the clock is read again.
-const WORK: u64 = 2_048;
-/// The most timers that are handled before the clock is read again.
-const TICKS: usize = 2_048;
 
 /// Something that happened to a node.
 #[non_exhaustive]
@@ -79,18 +70,9 @@ pub enum Event<S: Service> {
     Asides(usize),
 }
 
-/// Something that waits for a group's turn.
-pub(super) enum Piece<S: Service> {
-    /// With its sender, the sender's start, and the epoch of the placement.
-    Message(NodeId, Incarnation, u64, MemberMessage<CommandOf<S>>),
-    Request(u64, RequestOf<S>),
-}
-
 /// What the host keeps of a group.
 pub(super) struct Group<S: Service> {
-    pub(super) pieces: VecDeque<Piece<S>>,
-    /// The weight of the commands among them.
-    bytes: u64,
+    pub(super) queues: Queues<S>,
     pub(super) clients: Clients<S>,
     /// How many snapshots are being written.
     pub(super) storing: u32,
@@ -100,6 +82,8 @@ pub(super) struct Group<S: Service> {
     pub(super) holds_back: Option<Instant>,
     /// The epoch of the placement in which this node got its replica.
     pub(super) since: u64,
+    /// The epoch of the placement whose slots the replica has. This spares each message a look at the map.
+    pub(super) epoch: Option<u64>,
     /// The epoch and the term in which it has last appended a configuration, and when.
     pub(super) proposal: Option<(u64, Term)>,
     pub(super) proposed_at: Instant,
@@ -114,13 +98,13 @@ pub(super) struct Group<S: Service> {
 impl<S: Service> Group<S> {
     pub(super) fn since(since: u64) -> Self {
         Self {
-            pieces: VecDeque::new(),
-            bytes: 0,
+            queues: Queues::default(),
             clients: Clients::default(),
             storing: 0,
             is_stale: false,
             holds_back: None,
             since,
+            epoch: None,
             proposal: None,
             proposed_at: Instant::ORIGIN,
             was_asked: false,
@@ -135,9 +119,7 @@ pub struct Driver<S: Service> {
     pub(super) node: Node<State<S>>,
     pub(super) settings: Settings<S>,
     pub(super) groups: BTreeMap<GroupId, Group<S>>,
-    turns: Turns,
-    /// How many messages and requests wait in all groups together.
-    pub(super) waiting: usize,
+    pub(super) backlog: Backlog,
     outbox: Vec<Output>,
     pub(crate) frames: BTreeMap<NodeId, Frames>,
     /// An encoded message.
@@ -185,10 +167,13 @@ impl<S: Service> Driver<S> {
         (view, life): (View, Life),
         raising: Raising,
     ) -> Self {
-        let own =
-            |group| view.map().and_then(|it| it.groups.get(&group)?.on(view.me, &it.membership));
+        let placed = |group| {
+            let (map, placement) = view.map().and_then(|it| Some((it, it.groups.get(&group)?)))?;
+            let own = placement.on(view.me, &map.membership)?;
+            Some(Group { epoch: Some(placement.epoch), ..Group::since(own.epoch) })
+        };
         let groups =
-            node.groups().map(|it| (it, Group::since(own(it).map_or(0, |it| it.epoch)))).collect();
+            node.groups().map(|it| (it, placed(it).unwrap_or_else(|| Group::since(0)))).collect();
         let present = view.membership().into_iter().flat_map(|it| it.present());
         Self {
             frames: view.others().into_iter().map(|node| (node, Frames::default())).collect(),
@@ -200,8 +185,7 @@ impl<S: Service> Driver<S> {
             node,
             settings,
             groups,
-            turns: Turns::new(QUANTUM),
-            waiting: 0,
+            backlog: Backlog::default(),
             outbox: Vec::new(),
             item: Vec::new(),
             last: life.last,
@@ -237,7 +221,7 @@ impl<S: Service> Driver<S> {
     /// When to take the next [`turn`](Self::turn) if nothing happens.
     pub fn deadline(&self) -> Option<Instant> {
         let has_wishes = !self.view.wishes.is_empty() && self.planner.deadline().is_none();
-        if !self.turns.is_empty() || has_wishes {
+        if !self.backlog.is_empty() || has_wishes {
             return Some(Instant::ORIGIN);
         }
         let change_at = (!self.changing.is_empty()).then_some(self.change_at);
@@ -268,8 +252,8 @@ impl<S: Service> Driver<S> {
         for event in events {
             self.take(event, io);
         }
-        self.work(io);
-        for _ in 0..TICKS {
+        let ticks = self.work(io);
+        for _ in 0..ticks {
             if self.node.deadline().is_none_or(|at| at > now.mono) {
                 break;
             }
@@ -324,10 +308,18 @@ impl<S: Service> Driver<S> {
                             self.hear_leftover(from, &message.chunk, io);
                         }
                         Item::Group(group, message) => {
-                            self.wait(group, Piece::Message(from, incarnation, 0, message), io);
+                            self.queue_message(
+                                group,
+                                Arrived { from, incarnation, epoch: 0, message },
+                                io,
+                            );
                         }
                         Item::InEpoch(group, epoch, message) => {
-                            self.wait(group, Piece::Message(from, incarnation, epoch, message), io);
+                            self.queue_message(
+                                group,
+                                Arrived { from, incarnation, epoch, message },
+                                io,
+                            );
                         }
                         Item::Last(_) => {}
                     }
@@ -349,9 +341,9 @@ impl<S: Service> Driver<S> {
                         reply::<S>(group, (connection, request.number), body, io);
                     }
                     None => {
-                        let left = self.answer_alone(group, connection, request, io);
-                        left.into_iter()
-                            .for_each(|it| self.wait(group, Piece::Request(connection, it), io));
+                        if let Some(left) = self.answer_alone(group, connection, request, io) {
+                            self.queue_request(group, connection, left, io);
+                        }
                     }
                 }
             }
@@ -387,102 +379,6 @@ impl<S: Service> Driver<S> {
         }
     }
 
-    /// Puts a message or a request into the queue of its group.
-    pub(super) fn wait(&mut self, group: GroupId, piece: Piece<S>, io: &mut impl Io) {
-        let bytes = match &piece {
-            Piece::Request(_, RequestOf::<S> { ask: Ask::Submit(it), .. }) => {
-                weight_of::<State<S>>(it)
-            }
-            _ => 0,
-        };
-        let may_ask = bytes <= MOST_REQUEST as u64
-            || self.groups.get(&DIRECTORY).is_some_and(|it| it.clients.reads() < UNKNOWN_GROUPS);
-        let is_elsewhere = !self.groups.contains_key(&group) && self.is_elsewhere(group);
-        match (self.groups.get_mut(&group), piece) {
-            (Some(it), piece)
-                if it.pieces.len() < WAITING
-                    && self.waiting < WAITING_IN_ALL
-                    && it.bytes.saturating_add(bytes) <= WAITING_BYTES =>
-            {
-                it.bytes = it.bytes.saturating_add(bytes);
-                self.waiting = self.waiting.saturating_add(1);
-                it.pieces.push_back(piece);
-                let _ = self.turns.wait(group); // There is room for all groups.
-            }
-            (Some(_), Piece::Message(..)) => {}
-            (None, Piece::Request(connection, request)) if is_elsewhere => {
-                self.answer_without_replica(group, (connection, request.number), &request.ask, io);
-            }
-            (None, Piece::Request(connection, request)) if may_ask => {
-                self.read(DIRECTORY, Reading::Group(group, connection, request), io);
-            }
-            (_, Piece::Request(connection, request)) => {
-                let why = "the group has too many requests; try again later".to_owned();
-                reply::<S>(group, (connection, request.number), ReplyBody::Busy(why), io);
-            }
-            (None, Piece::Message(from, incarnation, epoch, message)) => {
-                self.receive(group, (from, incarnation), epoch, &message, io);
-            }
-        }
-    }
-
-    /// Lets the groups that have something to do take turns.
-    fn work(&mut self, io: &mut impl Io) {
-        let mut left = WORK;
-        while let Some((group, budget)) = self.turns.turn().filter(|_| left > 0) {
-            let mut spent = 0;
-            while spent < budget {
-                match self.work_on(group, budget.saturating_sub(spent), io) {
-                    0 => break,
-                    cost => spent = spent.saturating_add(cost),
-                }
-            }
-            let has_more = self.groups.get(&group).is_some_and(|it| !it.pieces.is_empty());
-            self.turns.spent(group, spent, has_more);
-            left = left.saturating_sub(spent.max(1));
-        }
-    }
-
-    /// Handles a message, a request, or several commands of a group, and returns the cost. Zero if nothing waits.
-    fn work_on(&mut self, group: GroupId, budget: u64, io: &mut impl Io) -> u64 {
-        let Some(it) = self.groups.get_mut(&group) else { return 0 };
-        let most = usize::try_from(budget).unwrap_or(usize::MAX).min(self.settings.limits.batch);
-        let mut batch = Vec::new();
-        while batch.len() < most
-            && let Some(Piece::Request(_, RequestOf::<S> { ask: Ask::Submit(_), .. })) =
-                it.pieces.front()
-        {
-            if let Some(Piece::Request(from, request)) = it.pieces.pop_front()
-                && let Ask::Submit(submitted) = request.ask
-            {
-                it.bytes = it.bytes.saturating_sub(weight_of::<State<S>>(&submitted));
-                it.clients.submits((from, request.number), &submitted);
-                batch.push(submitted);
-            }
-        }
-        self.waiting = self.waiting.saturating_sub(batch.len());
-        if !batch.is_empty() {
-            let input = replica::Input::Submit { requests: &batch };
-            self.step(Input::Group { group, input }, io);
-            return batch.len() as u64;
-        }
-        let piece = it.pieces.pop_front();
-        self.waiting = self.waiting.saturating_sub(usize::from(piece.is_some()));
-        match piece {
-            None => 0,
-            // The node was replaced while its message waited.
-            Some(Piece::Message(from, incarnation, ..)) if !self.is_present(from, incarnation) => 1,
-            Some(Piece::Message(from, incarnation, epoch, message)) => {
-                self.receive(group, (from, incarnation), epoch, &message, io);
-                1_u64.saturating_add(message.entries.len() as u64)
-            }
-            Some(Piece::Request(connection, request)) => {
-                self.answer(group, (connection, request.number), request.ask, io);
-                1
-            }
-        }
-    }
-
     /// Whether a node still has the slot that is in its [incarnation](Life::start).
     pub(crate) fn is_present(&self, node: NodeId, incarnation: Incarnation) -> bool {
         let has = |slot: Slot| Life::slot_in(incarnation) == u64::from(slot.number());
@@ -494,16 +390,21 @@ impl<S: Service> Driver<S> {
         }
     }
 
-    fn receive(
+    /// `is_current` if the message has the [epoch](Group::epoch) of its group. Then the slots of the replica tell who is a member.
+    pub(super) fn receive(
         &mut self,
         group: GroupId,
-        (from, incarnation): (NodeId, Incarnation),
-        epoch: u64,
-        MemberMessage { header, entries, chunk }: &MemberMessage<CommandOf<S>>,
+        arrived: &Arrived<S>,
+        is_current: bool,
         io: &mut impl Io,
     ) {
-        let header = *header;
-        if !self.admits(group, from, epoch) {
+        let &Arrived {
+            from,
+            incarnation,
+            epoch,
+            message: MemberMessage { header, ref entries, ref chunk },
+        } = arrived;
+        if !is_current && !self.admits(group, from, epoch) {
             return self.step(sign_of_life(from, incarnation), io);
         }
         if matches!(header.message, Message::Campaign { .. }) {
@@ -561,8 +462,7 @@ impl<S: Service> Driver<S> {
                 io.disk(Task::Group(group, store::Task::Write { receipt, record, rebase }));
             }
             replica::Output::Send { to, header } => {
-                let epoch =
-                    self.view.map().and_then(|it| it.groups.get(&group)).map_or(0, |it| it.epoch);
+                let epoch = it.epoch.unwrap_or(0);
                 for header in parts_of(header) {
                     let entries = replica.entries_of(&header);
                     let message = Outgoing { header, entries, chunk: replica.chunk_of(&header) };

@@ -110,6 +110,7 @@ impl<S: Service> Driver<S> {
                     .by(self.view.me),
             );
         }
+        self.groups.entry(group).and_modify(|it| it.epoch = Some(placement.epoch));
         self.changing.insert(group);
         self.owe(group, quorate::time::Span::ZERO);
     }

@@ -4,7 +4,7 @@
 use super::Io;
 use super::clients::{Body, reply};
 use super::directory::{DIRECTORY, Directory};
-use super::driver::{Driver, Group, Piece};
+use super::driver::{Driver, Group};
 use super::state::State;
 use crate::logging::{Level, Line};
 use crate::service::Service;
@@ -72,16 +72,13 @@ impl<S: Service> Driver<S> {
         self.end_alone(group, io);
         let _ = self.node.close(group);
         let Some(mut gone) = self.groups.remove(&group) else { return };
-        self.waiting = self.waiting.saturating_sub(gone.pieces.len());
         let (submitted, reads) = gone.clients.all();
         submitted.into_iter().for_each(|from| reply::<S>(group, from, ReplyBody::Unknown, io));
         for reading in reads {
             self.end_read(group, reading, &why, io);
         }
-        for piece in gone.pieces {
-            if let Piece::Request(connection, request) = piece {
-                reply::<S>(group, (connection, request.number), why(), io);
-            }
+        for (connection, request) in self.backlog.remove(gone.queues) {
+            reply::<S>(group, (connection, request.number), why(), io);
         }
     }
 

@@ -32,6 +32,7 @@ mod members;
 mod moves;
 mod objections;
 mod planner;
+mod queues;
 pub(crate) mod refusals;
 mod report;
 mod routing;
