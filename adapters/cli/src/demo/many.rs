@@ -158,7 +158,8 @@ fn await_led(nodes: &[String], groups: u64, since: Instant) -> Result<(), String
         if since.elapsed() > PATIENCE {
             return Err(format!("only {led} of {groups} groups have leaders"));
         }
-        thread::sleep(Duration::from_millis(5));
+        // Each question makes a node look at all its groups.
+        thread::sleep(Duration::from_micros(5 * groups.max(1_000)));
     }
 }
 

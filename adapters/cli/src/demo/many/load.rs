@@ -23,6 +23,8 @@ type Heard = Reply<<State as StateMachine>::Response, <State as Service>::Answer
 /// How long a client waits for an answer, or after a refusal, before it asks again.
 const PATIENCE: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(5);
+/// How many threads read the counters.
+const READERS: usize = 16;
 
 /// The client of one group.
 struct Client {
@@ -98,18 +100,32 @@ impl Load {
 
     /// The groups whose counter is not the number of answered commands.
     pub(super) fn wrong(&self, addresses: &[String]) -> Result<Vec<GroupId>, String> {
-        let mut wrong = Vec::new();
-        for client in &self.clients {
-            let asked = quorate_std::Client::<State>::new(addresses, client.group, super::PATIENCE);
-            let query = Extended::Second(Query::One { name: self.name });
-            let answer = asked.and_then(|mut it| it.query(query)).map_err(|it| it.to_string())?;
-            let expected = client.sequence.saturating_sub(1);
-            match answer {
-                Extended::Second(Answer::Entry(it)) if it.count as u64 == expected => {}
-                _ => wrong.push(client.group),
+        let (name, share) = (self.name, self.clients.len().div_ceil(READERS));
+        let check = move |clients: &[Client]| {
+            let mut first =
+                quorate_std::Client::<State>::new(addresses, GroupId::new(1), super::PATIENCE)?;
+            let mut wrong = Vec::new();
+            for client in clients {
+                let expected = client.sequence.saturating_sub(1);
+                match first
+                    .beside::<State>(client.group)?
+                    .query(Extended::Second(Query::One { name }))?
+                {
+                    Extended::Second(Answer::Entry(it)) if it.count as u64 == expected => {}
+                    _ => wrong.push(client.group),
+                }
             }
-        }
-        Ok(wrong)
+            Ok::<_, quorate_std::Failure>(wrong)
+        };
+        thread::scope(|scope| {
+            let readers = self.clients.chunks(share).map(|it| scope.spawn(move || check(it)));
+            let mut wrong = Vec::new();
+            for reader in Vec::from_iter(readers) {
+                let read = reader.join().map_err(|_| "a reader has panicked".to_owned())?;
+                wrong.extend(read.map_err(|it| it.to_string())?);
+            }
+            Ok(wrong)
+        })
     }
 
     /// Handles the answers that have arrived, and sends what is due.
