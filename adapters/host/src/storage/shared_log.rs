@@ -367,7 +367,9 @@ impl<D: Disk> SharedLog<D> {
     }
 
     fn append(&mut self, head: Head, parts: &[&[u8]]) -> Result<(), DiskFailed> {
-        let mut record = postcard::to_stdvec(&head).map_err(failed)?;
+        let room =
+            Vec::with_capacity(parts.iter().map(|it| it.len()).sum::<usize>() + size_of::<Head>());
+        let mut record = postcard::to_extend(&head, room).map_err(failed)?;
         parts.iter().for_each(|part| record.extend_from_slice(part));
         self.log.append(&record).map_err(failed)?;
         let (segment, bytes) = (self.log.segment(), record.len() as u64);

@@ -53,14 +53,15 @@ impl cluster::Io for Effects<'_> {
     fn disk(&mut self, task: Task) {
         let is_checked = matches!(task, Task::AcceptCopy(_));
         let waiting = &mut self.0.disks.shared.waiting;
-        let earlier = waiting
-            .iter_mut()
-            .rev()
-            .find_map(|it| if let Task::View(bytes, _) = it { Some(bytes) } else { None });
-        match (task, earlier) {
+        match task {
             // A view may be stored early, so a slow disk makes its queue no longer.
-            (Task::View(bytes, removed), Some(earlier)) if removed.is_empty() => *earlier = bytes,
-            (task, _) => waiting.push(task),
+            Task::View(bytes, removed) if removed.is_empty() => {
+                match waiting.iter_mut().rfind(|it| matches!(it, Task::View(..))) {
+                    Some(Task::View(earlier, _)) => *earlier = bytes,
+                    _ => waiting.push(Task::View(bytes, removed)),
+                }
+            }
+            task => waiting.push(task),
         }
         if is_checked {
             self.1.end_doubt(self.0);
