@@ -1,5 +1,5 @@
 //! `quorate demo --bft --clients N`: how many requests a second a Byzantine group of four processes answers, beside the number
-//! that this machine could answer if signatures were all its work.
+//! that this machine could answer if each request and each answer had a signature of its own, and these were all its work.
 
 use super::byzantine::{Cast, Members};
 use super::conclude;
@@ -28,6 +28,8 @@ const WARM_UP: Duration = Duration::from_millis(100);
 const MEASURED: Duration = Duration::from_millis(500);
 /// How long a client waits for an answer.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// A member takes no more connections of clients.
+const SEPARATE: usize = 256;
 /// How many requests a member checks together, when enough are waiting.
 const BATCH: usize = 64;
 /// How many signatures each processor makes and checks in a turn, to measure that.
@@ -63,6 +65,7 @@ const WAYS: [Way; 3] = [
 struct Figures {
     /// How long each answer took, the shortest first.
     times: Vec<Duration>,
+    clients: usize,
     /// Requests a second, if signatures were all the work.
     allowed: f64,
 }
@@ -94,11 +97,11 @@ fn measure(clients: u32) -> Result<(), String> {
         |name, value: &dyn Fn(&Figures) -> String| line(name, all.iter().map(value).collect());
     line("connections of the clients", of_ways(|it| if it.shares { "shared" } else { "separate" }));
     line("threads of the clients", of_ways(|it| if it.has_pool { "a pool" } else { "one" }));
-    row("clients, each with one request under way", &|_| clients.to_string());
+    row("clients, each with one request under way", &|it| it.clients.to_string());
     row("requests answered a second", &|it| format!("{:.0}", it.rate()));
     row("median time for an answer", &|it| it.percentile(50));
     row("99th percentile", &|it| it.percentile(99));
-    row("a second, if signatures were all the work", &|it| format!("{:.0}", it.allowed));
+    row("a second, with single signatures as all work", &|it| format!("{:.0}", it.allowed));
     row("reached of these", &|it| format!("{:.0} %", 100.0 * it.rate() / it.allowed));
     let is_empty = all.iter().any(|it| it.times.is_empty());
     if is_empty { Err("no request was answered".to_owned()) } else { Ok(()) }
@@ -111,11 +114,14 @@ fn load(config: &Config, key: &Path, way: &Way) -> Result<Figures, String> {
         if way.has_pool { Builder::new_multi_thread() } else { Builder::new_current_thread() };
     let runtime = runtime.enable_all().build().map_err(|error| error.to_string())?;
     let _inside = runtime.enter();
+    let mut config = config.clone();
+    config.clients.truncate(if way.shares { usize::MAX } else { SEPARATE });
+    let config = &config;
     let connect = if way.shares { Client::<Table>::multiplexed } else { Client::secured };
     let client = connect(config, None, keys()?, PATIENCE).map_err(|error| error.to_string())?;
     let acquiring = (0..client.limit()).map(|number| acquire(client.clone(), number));
     let leases = runtime.block_on(all_of(acquiring))?;
-    let (mut figures, keys) = (Figures::default(), keys()?);
+    let (mut figures, keys) = (Figures { clients: leases.len(), ..Figures::default() }, keys()?);
     for _ in 0..TURNS {
         figures.allowed += allowed_by_signatures(config, &keys)? / f64::from(TURNS);
         // After a pause a client first asks for its last number. That is not measured.

@@ -11,6 +11,9 @@
 //!   never be executed. One of them is correct, and all correct members execute the same requests, so the
 //!   command still takes effect once.
 //!
+//! Clients with one key can [sign together](Caller::sign_all). They do so only after `f + 1` members have said that they accept such
+//! requests. One of them is correct, and says it only when the programs of all members do.
+//!
 //! Members of the first release send answers without a name, and no answer to the question for the last number.
 //! While a group is upgraded, the client accepts such answers, of which one of `f + 1` is correct.
 
@@ -19,7 +22,7 @@ use crate::group::council::wire::Refusal;
 use crate::group::council::{Answered, reads_the_log};
 use crate::service::Service;
 use crate::signing::{
-    Checked, Hello, Keys, MOST_COMMAND, Reply, Request, RollError, Speaker, Verifier, nonce,
+    Checked, Hello, Keys, MOST_COMMAND, Reply, Request, RollError, Speaker, Verifier, nonce, shared,
 };
 use quorate::client::broadcast::{self, Answer, Client, Input, Kind, Outcome, Output};
 use quorate::id::{ClientId, Digest, Index, Members, Slot};
@@ -32,6 +35,7 @@ use quorate::time::{Instant, Now, Span};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::SystemTime;
 
 /// What the runtime must do for a [`Caller`].
@@ -54,6 +58,8 @@ struct Pending {
     numbered_at: Option<Instant>,
     /// The signed request, and the name in its answers.
     signed: Option<(Arc<Request>, Digest)>,
+    /// Its receivers and its number, while it waits to be signed together with others.
+    unsigned: Option<(Members, u64)>,
     /// The names that it had under the same number in earlier councils, one for each change of the members.
     former_names: Vec<Digest>,
     refusals: BTreeMap<Slot, Refusal>,
@@ -80,6 +86,8 @@ struct Group {
     members: Members,
     resend: Span,
     give_up: Span,
+    /// The bits of the members that have said that they accept shared signatures.
+    sharing: Arc<AtomicU32>,
 }
 
 /// A client, without IO. It has one request at a time.
@@ -98,6 +106,8 @@ pub struct Caller {
     is_unheard: bool,
     /// Whether a command waits until `f + 1` members have answered that question.
     insists: bool,
+    /// Whether the runtime calls [`sign_all`](Self::sign_all).
+    signs_later: bool,
     pending: Option<Pending>,
 }
 
@@ -125,7 +135,8 @@ impl Caller {
         let (scope, machine) = (config.scope(&roll), config.machine(0));
         let verifier = Arc::new(Verifier::new(roll, scope, &machine));
         let (members, resend) = (machine.members, config.timeout);
-        let group = Group { keys, scope, verifier, members, resend, give_up };
+        let group =
+            Group { keys, scope, verifier, members, resend, give_up, sharing: Arc::default() };
         Ok(Self::of(group, client, first, seed))
     }
 
@@ -140,6 +151,7 @@ impl Caller {
             answered_at: None,
             is_unheard: false,
             insists: false,
+            signs_later: false,
             pending: None,
             group,
         }
@@ -174,6 +186,38 @@ impl Caller {
     #[must_use]
     pub fn of_changing_members(self) -> Self {
         Self { insists: true, ..self }
+    }
+
+    /// The same client, for a runtime that calls [`sign_all`](Self::sign_all) before it waits.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn signing_together(self) -> Self {
+        Self { signs_later: true, ..self }
+    }
+
+    /// Signs the new requests of clients that were made from [one another](Self::another), with one signature for many. `out` takes the
+    /// place of a client, and what to do for it.
+    #[doc(hidden)]
+    pub fn sign_all(callers: &mut [Self], mut out: impl FnMut(usize, Call)) {
+        let waiting = callers.iter_mut().enumerate().filter_map(|(place, it)| {
+            let (to, sequence) = it.pending.as_mut()?.unsigned.take()?;
+            Some((place, to, (it.client, sequence), &it.group, it.pending.as_mut()?))
+        });
+        for some in Vec::from_iter(waiting).chunks_mut(shared::MOST) {
+            let group = some[0].3;
+            let all =
+                Vec::from_iter(some.iter().map(|(_, _, (client, sequence), _, it)| {
+                    (*client, *sequence, &it.command[..])
+                }));
+            let signed =
+                Request::sign_together(&group.keys, &group.scope, &all).unwrap_or_default();
+            for ((place, to, _, _, pending), signed) in
+                some.iter_mut().zip(signed.into_iter().map(Arc::new))
+            {
+                pending.signed = Some((Arc::clone(&signed), group.verifier.name_of(&signed)));
+                out(*place, Call::Send(*to, signed));
+            }
+        }
     }
 
     /// Its ID.
@@ -252,6 +296,7 @@ impl Caller {
             give_up_at: now.mono.after(self.group.give_up),
             numbered_at: (!is_known).then(|| now.mono.after(self.group.resend.divided(4))),
             signed: None,
+            unsigned: None,
             former_names: Vec::new(),
             refusals: BTreeMap::new(),
             attempts: 0,
@@ -346,7 +391,7 @@ impl Caller {
             }
             return None;
         };
-        let (sequence, name) = (signed.sequence, *name);
+        let (sequence, name, content) = (signed.sequence, *name, reply.content());
         if reply.sequence != sequence {
             if reply.sequence > sequence && !reply.is_stale {
                 self.hurry(now, out);
@@ -356,16 +401,15 @@ impl Caller {
         } else if is_of_log {
             // A member that does not know such reads answers with the council's state, as `Answered::Read`.
             let is_known =
-                matches!(Answered::<(), ()>::from_bytes(&reply.result), Some(Answered::Done(())));
-            return reply.result.strip_suffix(name.bytes()).filter(|_| is_known).map(<[u8]>::len);
+                matches!(Answered::<(), ()>::from_bytes(content), Some(Answered::Done(())));
+            return content.strip_suffix(name.bytes()).filter(|_| is_known).map(<[u8]>::len);
         } else if reply.is_stale == (kind == Kind::StaleRead) {
-            let split =
-                postcard::take_from_bytes::<Answered<S::Response, S::Answer>>(&reply.result);
+            let split = postcard::take_from_bytes::<Answered<S::Response, S::Answer>>(content);
             let (_, rest) = split.ok()?;
             if rest.is_empty()
                 || [name].iter().chain(&pending.former_names).any(|it| rest == it.bytes())
             {
-                return Some(reply.result.len().saturating_sub(rest.len()));
+                return Some(content.len().saturating_sub(rest.len()));
             }
             self.hurry(now, out);
         }
@@ -378,6 +422,9 @@ impl Caller {
         // again when the request is repeated.
         if reply.entry.index < self.seen && !self.reads_the_log() {
             return;
+        }
+        if reply.content().len() < reply.result.len() {
+            self.group.sharing.fetch_or(Members::only(reply.from).bits(), Ordering::Relaxed);
         }
         let at = Position { entry: reply.entry, stamp: reply.stamp };
         let answer = Answer { at, answer: reply.result.get(..length).unwrap_or_default().to_vec() };
@@ -451,7 +498,7 @@ impl Caller {
     /// Sends the request with the next number.
     fn send_anew(&mut self, now: Now, out: &mut Vec<Call>) {
         let Some(pending) = &mut self.pending else { return };
-        (pending.numbered_at, pending.signed) = (None, None);
+        (pending.numbered_at, pending.signed, pending.unsigned) = (None, None, None);
         pending.former_names.clear();
         pending.refusals.clear();
         let (kind, give_up) = (pending.kind, pending.give_up_at.since(now.mono));
@@ -469,17 +516,7 @@ impl Caller {
         for output in outputs {
             match output {
                 Output::Send { to, sequence, .. } => {
-                    let known = self.pending.as_ref().and_then(|it| it.signed.clone());
-                    let signed = known.map(|it| it.0).or_else(|| {
-                        let command = self.pending.as_ref().map(|it| it.command.as_slice());
-                        self.sign(sequence, command.unwrap_or_default())
-                    });
-                    let Some(signed) = signed else { continue };
-                    let name = self.group.verifier.name_of(&signed);
-                    if let Some(pending) = &mut self.pending {
-                        pending.signed = Some((Arc::clone(&signed), name));
-                    }
-                    out.push(Call::Send(to, signed));
+                    out.extend(self.signed(to, sequence).map(|it| Call::Send(to, it)))
                 }
                 Output::Done(outcome) => {
                     let is_of_council = !self.reads_the_log();
@@ -494,18 +531,48 @@ impl Caller {
         }
     }
 
+    /// The request that is under way, unless it waits for [`sign_all`](Self::sign_all). It is signed once for each number, because
+    /// another path would give it another name.
+    fn signed(&mut self, to: Members, sequence: u64) -> Option<Arc<Request>> {
+        let (Group { keys, scope, verifier, members, sharing, .. }, pending) =
+            (&self.group, self.pending.as_mut()?);
+        if pending.signed.is_none() {
+            let has_room = (1..=MOST_COMMAND - shared::LONGEST).contains(&pending.command.len());
+            let are_accepted = Members::from_bits(sharing.load(Ordering::Relaxed)).len()
+                > quorum::liars(members.len());
+            // A client that insists signs again for the next council, and must sign the same.
+            if has_room && are_accepted && self.signs_later && !self.insists {
+                pending.unsigned = Some((to, sequence));
+                return None;
+            }
+            let path = if has_room { &shared::EMPTY[..] } else { &[] };
+            let signed = Request::sign(
+                keys,
+                scope,
+                self.client,
+                sequence,
+                &[&pending.command, path].concat(),
+            )?;
+            let name = verifier.name_of(&signed);
+            pending.signed = Some((Arc::new(signed), name));
+        }
+        pending.signed.as_ref().map(|it| Arc::clone(&it.0))
+    }
+
     /// The question for the last number. Members answer it under any number, and never order it.
     fn question(&self) -> Option<Arc<Request>> {
-        self.sign(self.number_of_question(), &[])
+        Request::sign(
+            &self.group.keys,
+            &self.group.scope,
+            self.client,
+            self.number_of_question(),
+            &[],
+        )
+        .map(Arc::new)
     }
 
     /// A client that insists must not count the old answers that another program with its key has got.
     const fn number_of_question(&self) -> u64 {
         if self.insists { self.number } else { 0 }
-    }
-
-    fn sign(&self, sequence: u64, command: &[u8]) -> Option<Arc<Request>> {
-        Request::sign(&self.group.keys, &self.group.scope, self.client, sequence, command)
-            .map(Arc::new)
     }
 }

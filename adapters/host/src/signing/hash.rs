@@ -38,6 +38,10 @@ pub(super) mod context {
     pub(in super::super) static CONFIGURATION: Context =
         Context::new("quorate 2026-11-24 pbft configuration");
     pub(in super::super) static LOG: Context = Context::new("quorate 2026-12-20 group log");
+    pub(in super::super) static LEAF: Context =
+        Context::new("quorate 2026-12-28 shared signature leaf");
+    pub(in super::super) static PARENT: Context =
+        Context::new("quorate 2026-12-28 shared signature parent");
     pub(in super::super) static SIGNATURE: Context =
         Context::new("quorate 2026-11-24 pbft checked signature");
 }

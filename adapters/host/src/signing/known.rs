@@ -16,10 +16,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 pub(super) const SHARE: usize = 3 * SLOTS;
 /// How many signatures of one client are remembered.
 const OF_A_CLIENT: usize = 4;
+/// How many [shared](super::shared) signatures are remembered. They have no share, because several client IDs use one. A flood of
+/// them can make each request cost a check, as it does without sharing.
+const ROOTS: usize = 4_096;
 
 /// The cache.
 #[derive(Debug, Default)]
-pub(super) struct Known(BTreeMap<Speaker, Share>);
+pub(super) struct Known(BTreeMap<Speaker, Share>, Share);
 
 #[derive(Debug, Default)]
 struct Share {
@@ -46,15 +49,29 @@ impl Known {
     /// Call this only for members and listed clients, because it creates a share for each signer.
     pub(super) fn insert(&mut self, signer: Speaker, name: Digest) {
         let most = if matches!(signer, Speaker::Member(_)) { SHARE } else { OF_A_CLIENT };
-        let share = self.0.entry(signer).or_default();
-        if !share.known.insert(name) {
+        self.0.entry(signer).or_default().insert(name, most);
+    }
+
+    /// The name of a shared signature must cover the key too.
+    pub(super) fn contains_root(&self, name: &Digest) -> bool {
+        self.1.known.contains(name)
+    }
+
+    pub(super) fn insert_root(&mut self, name: Digest) {
+        self.1.insert(name, ROOTS);
+    }
+}
+
+impl Share {
+    fn insert(&mut self, name: Digest, most: usize) {
+        if !self.known.insert(name) {
             return;
         }
-        share.order.push_back(name);
-        if share.order.len() > most
-            && let Some(oldest) = share.order.pop_front()
+        self.order.push_back(name);
+        if self.order.len() > most
+            && let Some(oldest) = self.order.pop_front()
         {
-            share.known.remove(&oldest);
+            self.known.remove(&oldest);
         }
     }
 }

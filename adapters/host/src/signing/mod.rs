@@ -53,7 +53,7 @@
 //! [`Roll`] refuses those keys.
 //!
 //! A signature that was checked once is remembered, because a view-change message consists mostly of votes
-//! that its receiver has already checked.
+//! that its receiver has already checked. Many requests of one key, and many replies of one member, can share a signature (`shared`).
 
 #![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
@@ -70,6 +70,7 @@ mod known;
 pub(crate) mod queues;
 mod roll;
 mod share;
+pub(crate) mod shared;
 mod signer;
 pub(crate) mod speed;
 mod validity;
@@ -89,6 +90,7 @@ pub use hash::{command_digest, payload_digest, result_digest, state_digest, stat
 pub use hello::{Hello, Speaker, nonce};
 pub use keys::{Keys, KeysError, PublicKey};
 pub use roll::{Roll, RollError};
+pub(crate) use signer::Unsigned;
 pub use signer::{NotMine, Signer};
 pub use vault::{Kept, Vault};
 pub use verifier::Verifier;

@@ -5,6 +5,7 @@ use super::hash::{result_digest, signed_bytes};
 use super::hello::{Hello, Speaker};
 use super::keys::Keys;
 use super::roll::Roll;
+use super::shared;
 use super::verifier::named;
 use super::wire::{Proofs, Reply, Request, Signature, Signed, SignedNewView, SignedViewChange};
 use quorate::bounded::List;
@@ -20,6 +21,19 @@ pub struct Signer {
     scope: Scope,
     me: Slot,
 }
+
+/// The answer to a request that was ordered.
+pub(crate) struct Unsigned {
+    pub(crate) client: ClientId,
+    pub(crate) sequence: u64,
+    pub(crate) at: Position,
+    pub(crate) result: Vec<u8>,
+    /// Whether the client reads a [shared] signature.
+    pub(crate) may_share: bool,
+}
+
+/// A longer answer has a signature of its own, so that a path never makes it too long for a frame.
+const SHARED_BYTES: usize = 64 << 10;
 
 /// The group's configuration has another public key for this member than the one in the data folder. Other
 /// members would reject all of its signatures.
@@ -110,5 +124,51 @@ impl Signer {
         let Position { entry, stamp } = at;
         let from = self.me;
         Some(Reply { from, client, sequence, entry, stamp, result: bytes, is_stale, signature })
+    }
+
+    /// Signs answers with as few signatures as their clients allow. Leaves out those that are too long for a frame.
+    pub(crate) fn replies(&self, answers: Vec<Unsigned>) -> Vec<Reply> {
+        let (sharing, others): (Vec<_>, Vec<_>) =
+            answers.into_iter().partition(|it| it.may_share && it.result.len() <= SHARED_BYTES);
+        let alone =
+            |it: &Unsigned, result: &[u8]| self.reply(it.client, it.sequence, it.at, result, false);
+        let mut replies = Vec::from_iter(others.iter().filter_map(|it| alone(it, &it.result)));
+        for some in sharing.chunks(shared::MOST) {
+            if let [it] = some {
+                replies.extend(alone(it, &[&it.result[..], &shared::EMPTY].concat()));
+                continue;
+            }
+            let said = |&Unsigned { client, sequence, at, ref result, .. }| {
+                let said = Statement::Reply {
+                    client,
+                    sequence,
+                    at,
+                    result: result_digest(result),
+                    is_stale: false,
+                };
+                signed_bytes(&said, &self.scope, self.me)
+            };
+            let (signature, paths) = shared::sign(&self.keys, some.iter().map(said));
+            replies.extend(
+                some.iter().zip(paths).filter_map(|(it, path)| {
+                    let (
+                        &Unsigned { client, sequence, at: Position { entry, stamp }, .. },
+                        mut result,
+                    ) = (it, List::new());
+                    result.extend(&[&it.result[..], &path].concat()).ok()?;
+                    Some(Reply {
+                        from: self.me,
+                        client,
+                        sequence,
+                        entry,
+                        stamp,
+                        result,
+                        is_stale: false,
+                        signature,
+                    })
+                }),
+            );
+        }
+        replies
     }
 }

@@ -27,14 +27,17 @@ pub(super) struct Claim {
 
 impl Claim {
     pub(super) fn is_valid(&self) -> bool {
-        self.key.verify(&library_form(&self.signature), &self.bytes).is_ok()
+        is_valid(&self.key, &self.bytes, &self.signature)
     }
 
     /// Whether the signature is one of a former key.
     pub(super) fn was_valid(&self) -> bool {
-        let signature = library_form(&self.signature);
-        self.former.iter().any(|(key, bytes)| key.verify(&signature, bytes).is_ok())
+        self.former.iter().any(|(key, bytes)| is_valid(key, bytes, &self.signature))
     }
+}
+
+pub(super) fn is_valid(key: &VerificationKey, bytes: &[u8], signature: &Signature) -> bool {
+    key.verify(&library_form(signature), bytes).is_ok()
 }
 
 /// Checks a batch. Returns `false` if a signature is invalid, and for a single signature; then each must be

@@ -8,6 +8,7 @@ use super::hello::{Hello, Speaker};
 use super::keys::PublicKey;
 use super::known::{Known, name_of};
 use super::roll::{Roll, RollError, usable};
+use super::shared::{self, Path};
 use super::validity::{self, BATCH, Claim};
 use super::wire::{
     Certificate, Proofs, Reply, Request, Signature, Signed, SignedNewView, SignedPrepared,
@@ -19,9 +20,9 @@ use quorate::pbft::statement::CLIENT;
 use quorate::pbft::{
     Checkpoint, Config, Message, Phase, Scope, Stable, Statement, ViewChange, Vote, is_quorum,
 };
-use quorate::rules::RAISER;
+use quorate::rules::{RAISER, RulesNumber};
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
 
 /// A signature to check. `None` if it is known to be valid.
@@ -46,11 +47,17 @@ pub struct Verifier {
     replaced: RwLock<BTreeMap<ClientId, Option<VerificationKey>>>,
     /// The keys of clients that other members have in their rolls. Their requests are valid here, but they cannot connect.
     foreign: RwLock<BTreeMap<ClientId, VerificationKey>>,
+    /// Whether requests with a [shared] signature are valid.
+    takes_shared: AtomicBool,
     made: AtomicU64,
     spared: AtomicU64,
     /// How many messages were refused for each reason in [`REFUSED`].
     refused: [AtomicU64; REFUSED.len()],
 }
+
+/// The rules number at which the programs of all members know [shared] signatures. Before, a client could stop the group with a request
+/// that only some of them accept.
+const SHARED_FROM: u8 = 6;
 
 /// The names of the counters of refused messages.
 const REFUSED: [&str; 3] =
@@ -70,6 +77,7 @@ impl Verifier {
             former: RwLock::default(),
             replaced: RwLock::default(),
             foreign: RwLock::default(),
+            takes_shared: AtomicBool::new(false),
             made: AtomicU64::new(0),
             spared: AtomicU64::new(0),
             refused: Default::default(),
@@ -81,6 +89,17 @@ impl Verifier {
     pub fn checks(&self) -> Checks {
         let [made, spared] = [&self.made, &self.spared].map(|it| it.load(Ordering::Relaxed));
         Checks { made, spared }
+    }
+
+    /// Takes the rules number of the state. Each request that was valid stays so.
+    pub(crate) fn follow_rules(&self, rules: Option<RulesNumber>) {
+        if rules.is_some_and(|it| it.number() >= SHARED_FROM) {
+            self.takes_shared.store(true, Ordering::Relaxed);
+        }
+    }
+
+    pub(crate) fn takes_shared(&self) -> bool {
+        self.takes_shared.load(Ordering::Relaxed)
     }
 
     /// Counts a message that was refused.
@@ -314,6 +333,14 @@ impl Verifier {
         self.each(requests, |it| self.claim_of_client(it))
     }
 
+    /// The same, for requests that stay where they are.
+    pub(crate) fn verdicts_on<'a>(
+        &self,
+        requests: impl Iterator<Item = &'a Request>,
+    ) -> Vec<Result<(), Rejected>> {
+        self.verdicts(&Vec::from_iter(requests.map(|it| self.claim_of_client(it)))).collect()
+    }
+
     /// The digest by which the machine identifies a request. It covers client, sequence number and command,
     /// but not the signature.
     #[must_use]
@@ -328,13 +355,13 @@ impl Verifier {
     /// [`Rejected`].
     pub fn reply(&self, reply: Reply, wants: bool) -> Result<Checked<Reply>, Rejected> {
         wanted(wants)?;
-        self.member(&reply.statement(), reply.from, &reply.signature)?;
+        self.are_right(&[self.claim_of_reply(&reply)])?;
         Ok(Checked(reply))
     }
 
     /// Checks answers in batches. Each result is the same as that of a single check.
     pub(crate) fn replies(&self, replies: Vec<Reply>) -> Vec<Result<Checked<Reply>, Rejected>> {
-        self.each(replies, |it| self.claim_of(&it.statement(), it.from, &it.signature))
+        self.each(replies, |it| self.claim_of_reply(it))
     }
 
     /// Checks which peer speaks on a connection. `to` is this member, and `nonce` the number that it sent to
@@ -503,6 +530,15 @@ impl Verifier {
                 .copied()
         };
         let key = self.client_key(request.client).or_else(foreign).ok_or(Rejected::NoSuchSigner)?;
+        if let (content, Some(path)) = shared::split(&request.command) {
+            let said = request.statement_with(content);
+            let is_in = |scope: &Scope| {
+                self.is_shared(&key, &signed_bytes(&said, scope, CLIENT), path, &request.signature)
+            };
+            if is_in(&self.scope) || self.former().iter().any(|it| is_in(&it.scope)) {
+                return wanted(self.takes_shared()).map(|()| None);
+            }
+        }
         let said = request.statement();
         let bytes = signed_bytes(&said, &self.scope, CLIENT);
         let name = (Speaker::Client(request.client), name_of(&bytes, &request.signature));
@@ -515,6 +551,44 @@ impl Verifier {
             former.iter().map(|it| (key, signed_bytes(&said, &it.scope, CLIENT))).collect();
         let (signature, name) = (request.signature, Some(name));
         Ok(Some(Claim { from: CLIENT, key, bytes, signature, name, former }))
+    }
+
+    fn claim_of_reply(&self, reply: &Reply) -> Open {
+        if let ((content, Some(path)), Some(key)) =
+            (shared::split(&reply.result), self.roll.member(reply.from))
+            && self.is_shared(
+                key,
+                &signed_bytes(&reply.statement_with(content), &self.scope, reply.from),
+                path,
+                &reply.signature,
+            )
+        {
+            return Ok(None);
+        }
+        self.claim_of(&reply.statement(), reply.from, &reply.signature)
+    }
+
+    /// Whether the signature is one of the root to which this path leads. It is checked at once, so that the other leaves find it known.
+    fn is_shared(
+        &self,
+        key: &VerificationKey,
+        leaf: &[u8],
+        path: Path<'_>,
+        signature: &Signature,
+    ) -> bool {
+        if path.is_empty() {
+            return false;
+        }
+        let bytes = path.signed_bytes(leaf);
+        let name = name_of(&[key.as_ref(), &bytes].concat(), signature);
+        let is_known = self.known().contains_root(&name);
+        let counter = if is_known { &self.spared } else { &self.made };
+        counter.fetch_add(1, Ordering::Relaxed);
+        let is_new = !is_known && validity::is_valid(key, &bytes, signature);
+        if is_new {
+            self.known().insert_root(name);
+        }
+        is_known || is_new
     }
 
     /// Whether this signature was checked before and is valid.

@@ -6,6 +6,7 @@
 
 use super::hash::{command_digest, result_digest, signed_bytes};
 use super::keys::Keys;
+use super::shared;
 use crate::wire::frame::{self, MOST_REQUEST};
 use quorate::bounded::List;
 use quorate::hlc::Stamp;
@@ -163,6 +164,7 @@ pub struct Request {
     /// Its sequence number.
     pub sequence: u64,
     /// The command.
+    #[serde(with = "crate::wire::bytes")]
     pub command: List<u8, MOST_COMMAND>,
     /// The client's signature.
     pub signature: Signature,
@@ -185,6 +187,37 @@ impl Request {
         Some(Self { client, sequence, command: bytes, signature })
     }
 
+    /// Signs requests of clients with one key, each as client, sequence number and command. They [share](shared) one signature, so
+    /// there must be at most [`shared::MOST`]. `None` if a command is too long with its path.
+    pub(crate) fn sign_together(
+        keys: &Keys,
+        scope: &Scope,
+        all: &[(ClientId, u64, &[u8])],
+    ) -> Option<Vec<Self>> {
+        if let &[(client, sequence, command)] = all {
+            return Some(vec![Self::sign(
+                keys,
+                scope,
+                client,
+                sequence,
+                &[command, &shared::EMPTY].concat(),
+            )?]);
+        }
+        let said = all.iter().map(|&(client, sequence, it)| Statement::Request {
+            client,
+            sequence,
+            command: command_digest(it),
+        });
+        let (signature, paths) =
+            shared::sign(keys, said.map(|it| signed_bytes(&it, scope, CLIENT)));
+        let request = |(&(client, sequence, content), path): (&(ClientId, u64, &[u8]), Vec<u8>)| {
+            let mut command = List::new();
+            command.extend(&[content, &path].concat()).ok()?;
+            Some(Self { client, sequence, command, signature })
+        };
+        all.iter().zip(paths).map(request).collect()
+    }
+
     /// Decodes the requests of a payload without checking them. `None` if the bytes are no payload.
     #[must_use]
     pub fn read_all(payload: &[u8]) -> Option<Vec<Self>> {
@@ -200,8 +233,12 @@ impl Request {
     /// What the client signs.
     #[must_use]
     pub fn statement(&self) -> Statement<'static> {
+        self.statement_with(&self.command)
+    }
+
+    pub(super) fn statement_with(&self, command: &[u8]) -> Statement<'static> {
         let Self { client, sequence, .. } = *self;
-        Statement::Request { client, sequence, command: command_digest(&self.command) }
+        Statement::Request { client, sequence, command: command_digest(command) }
     }
 }
 
@@ -219,6 +256,7 @@ pub struct Reply {
     /// The timestamp of that position.
     pub stamp: Stamp,
     /// The answer.
+    #[serde(with = "crate::wire::bytes")]
     pub result: List<u8, { frame::MOST }>,
     /// Whether the answer comes from the member's current state, so that the request was not ordered.
     pub is_stale: bool,
@@ -230,8 +268,17 @@ impl Reply {
     /// What the member signs.
     #[must_use]
     pub fn statement(&self) -> Statement<'static> {
+        self.statement_with(&self.result)
+    }
+
+    /// The result, without the path of a [shared] signature.
+    pub(crate) fn content(&self) -> &[u8] {
+        shared::split(&self.result).0
+    }
+
+    pub(super) fn statement_with(&self, result: &[u8]) -> Statement<'static> {
         let Self { client, sequence, entry, stamp, is_stale, .. } = *self;
-        let (at, result) = (Position { entry, stamp }, result_digest(&self.result));
+        let (at, result) = (Position { entry, stamp }, result_digest(result));
         Statement::Reply { client, sequence, at, result, is_stale }
     }
 }

@@ -25,7 +25,7 @@ pub(crate) enum Entry {
     /// A write of the machine, with the signatures that prove it.
     Write(Write, Proof),
     /// A payload, and the position at which it was proposed.
-    Payload(Index, Vec<u8>),
+    Payload(Index, #[serde(with = "crate::wire::bytes")] Vec<u8>),
     /// The last executed requests of some clients. The first release does not know this entry.
     Executed(Vec<LastRequest>),
     /// The keys of the members, and those from before replacements. The first release does not know this entry.

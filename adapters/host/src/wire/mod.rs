@@ -1,6 +1,7 @@
 //! What travels on connections, and its form in bytes.
 
 pub mod address_book;
+pub(crate) mod bytes;
 pub mod degraded;
 pub mod diagnostics;
 pub(crate) mod first_terms;

@@ -103,7 +103,7 @@ pub struct MemberMessage<C> {
     /// The entries that the message contains.
     pub entries: Vec<Entry<C>>,
     /// The part of a snapshot that the message contains.
-    #[serde(with = "bytes")]
+    #[serde(with = "super::bytes")]
     pub chunk: Vec<u8>,
 }
 
@@ -400,30 +400,6 @@ pub const fn session_of<C>(request: &quorate::replica::Request<C>) -> (ClientId,
     match request {
         quorate::replica::Request::Open { client } => (*client, 0),
         quorate::replica::Request::Command { client, sequence, .. } => (*client, *sequence),
-    }
-}
-
-/// Serialises a vector as bytes, instead of a list of numbers.
-pub(crate) mod bytes {
-    use serde::{Deserializer, Serializer, de::Visitor};
-    use std::fmt;
-
-    pub(crate) fn serialize<S: Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_bytes(bytes)
-    }
-
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<u8>, D::Error> {
-        struct Bytes;
-        impl Visitor<'_> for Bytes {
-            type Value = Vec<u8>;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("bytes")
-            }
-            fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Vec<u8>, E> {
-                Ok(bytes.to_vec())
-            }
-        }
-        from.deserialize_bytes(Bytes)
     }
 }
 

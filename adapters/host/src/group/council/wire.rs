@@ -7,6 +7,7 @@ use crate::signing::{
     Checked, Rejected, Request, Signed, SignedNewView, SignedStable, SignedViewChange, Verifier,
     payload_digest, state_digest,
 };
+use crate::wire::bytes;
 use quorate::council::{self, Work};
 use quorate::id::Digest;
 use quorate::membership::detector::Message as Sign;
@@ -25,7 +26,7 @@ const _: () = assert!(2 * crate::wire::frame::MOST_REQUEST < MOST_PAYLOAD);
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum Packet {
     /// A vote, checkpoint or status message. A proposal comes with its payload.
-    Message(Signed<Message>, Option<Vec<u8>>),
+    Message(Signed<Message>, #[serde(with = "bytes::optional")] Option<Vec<u8>>),
     /// A view-change message.
     ViewChange(Box<SignedViewChange>),
     /// A new-view message.
@@ -37,11 +38,11 @@ pub enum Packet {
     /// Asks for the payload with this digest.
     NeedPayload(Digest),
     /// The payload with this digest.
-    Payload(Digest, Vec<u8>),
+    Payload(Digest, #[serde(with = "bytes")] Vec<u8>),
     /// Asks for the state of this checkpoint.
     NeedState(Checkpoint),
     /// The state of this checkpoint.
-    State(Checkpoint, Vec<u8>),
+    State(Checkpoint, #[serde(with = "bytes")] Vec<u8>),
     /// A ping or pong of the failure detector.
     Sign(Sign),
 }
@@ -122,12 +123,12 @@ pub fn check<S: Service>(
     for packet in &packets {
         match packet {
             Packet::Message(signed, _) => messages.push(*signed),
-            Packet::Request(signed) => requests.push((**signed).clone()),
+            Packet::Request(signed) => requests.push(&**signed),
             _ => {}
         }
     }
     let mut messages = verifier.messages(messages).into_iter();
-    let mut requests = verifier.requests(requests).into_iter();
+    let mut requests = verifier.verdicts_on(requests.into_iter()).into_iter();
     let heard = packets.into_iter().map(move |packet| {
         Ok(match packet {
             Packet::Message(_, payload) => {
@@ -136,8 +137,9 @@ pub fn check<S: Service>(
                 let payload = payload.and_then(|(bytes, it)| understand(verifier, it, bytes).ok());
                 Heard::Message(message, payload.filter(|it| it.is_signed))
             }
-            Packet::Request(_) => {
-                let signed = requests.next().ok_or(Rejected::Unsound)??.into_inner();
+            Packet::Request(signed) => {
+                requests.next().ok_or(Rejected::Unsound)??;
+                let signed = *signed;
                 let is_question = signed.command.is_empty() || status::is_question(&signed);
                 let read =
                     if is_question { question(verifier, signed) } else { read(verifier, signed)? };
@@ -218,8 +220,10 @@ pub(super) fn understand<S: Service>(
         return Err(Rejected::Unsound);
     }
     let payload = recall(verifier, digest, bytes)?;
-    let signed = payload.requests.iter().map(|it| it.signed.clone()).collect();
-    let is_signed = verifier.requests(signed).iter().all(Result::is_ok);
+    let is_signed = verifier
+        .verdicts_on(payload.requests.iter().map(|it| &it.signed))
+        .iter()
+        .all(Result::is_ok);
     Ok(Payload { is_signed, ..payload })
 }
 

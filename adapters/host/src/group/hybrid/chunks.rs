@@ -30,11 +30,7 @@ pub(super) enum Message<'a> {
     /// Asks for the chunk that begins here.
     Want(Place),
     /// A chunk of a state of this length.
-    Chunk(Place, usize, #[serde(serialize_with = "as_bytes")] &'a [u8]),
-}
-
-fn as_bytes<S: serde::Serializer>(bytes: &&[u8], to: S) -> Result<S::Ok, S::Error> {
-    to.serialize_bytes(bytes)
+    Chunk(Place, usize, #[serde(serialize_with = "crate::wire::bytes::serialize")] &'a [u8]),
 }
 
 impl<'a> Message<'a> {

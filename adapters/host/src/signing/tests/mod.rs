@@ -5,6 +5,7 @@
 mod council;
 mod forgeries;
 mod replacements;
+mod sharing;
 mod vaults;
 mod view_changes;
 mod wire;

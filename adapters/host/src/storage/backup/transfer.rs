@@ -9,7 +9,7 @@
 
 use super::file::Backup;
 use crate::wire::frame::{self, Kind};
-use crate::wire::protocol::{self, Reply, ReplyBody};
+use crate::wire::protocol::{Reply, ReplyBody};
 use quorate::id::GroupId;
 use quorate::time::{Instant, Span};
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ const KEPT: Span = Span::secs(10);
 pub struct Part {
     /// The length of the whole file.
     pub(crate) size: u64,
-    #[serde(with = "protocol::bytes")]
+    #[serde(with = "crate::wire::bytes")]
     pub(crate) bytes: Vec<u8>,
 }
 

@@ -49,6 +49,9 @@ impl Sender {
         let greet: Greet = Arc::new(first.greeter());
         let mut callers: Vec<_> = others.iter().map(|client| first.another(*client)).collect();
         callers.insert(0, first);
+        if !others.is_empty() {
+            callers = callers.into_iter().map(Caller::signing_together).collect();
+        }
         let (heard, replies) = mpsc::channel(REPLIES);
         let members = config.machine(0).members;
         let (links, sending) =
@@ -98,6 +101,7 @@ impl Sender {
 
     /// Sends the requests that are due, and returns those that have ended.
     pub(crate) fn perform(&mut self) -> Vec<(usize, Ended)> {
+        Caller::sign_all(&mut self.callers, |place, call| self.calls.push((place, call)));
         let (mut requests, mut ended) = (Vec::new(), Vec::new());
         for (place, call) in self.calls.drain(..) {
             match call {

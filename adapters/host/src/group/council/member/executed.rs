@@ -89,7 +89,8 @@ impl Executed {
 
     /// Keeps the reply to a request that was executed, if it is short.
     pub(super) fn keep_reply(&mut self, reply: &Arc<Reply>) {
-        let history = self.clients.get_mut(&reply.client).filter(|_| reply.result.len() <= SHORT);
+        let history =
+            self.clients.get_mut(&reply.client).filter(|_| reply.content().len() <= SHORT);
         let Some(History { replies, .. }) = history else { return };
         if replies.len() >= RECENT {
             replies.pop_front();
@@ -100,7 +101,7 @@ impl Executed {
     /// The reply to the request with this name, while it is kept. A result ends with that name.
     pub(super) fn reply_to(&self, client: ClientId, name: Digest) -> Option<Arc<Reply>> {
         let replies = &self.clients.get(&client)?.replies;
-        replies.iter().find(|it| it.result.ends_with(name.bytes())).cloned()
+        replies.iter().find(|it| it.content().ends_with(name.bytes())).cloned()
     }
 
     /// The name of the last request of a client.

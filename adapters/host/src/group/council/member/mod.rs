@@ -23,7 +23,7 @@ use crate::observer::{Durations, EventLog};
 use crate::service::Service;
 use crate::service::rules::Policy;
 use crate::signing::{
-    Accusation, Reply, Request, Signed, SignedStable, Signer, Vault, Verifier, state_digest,
+    Accusation, Reply, Request, Signed, SignedStable, Signer, Vault, Verifier, shared, state_digest,
 };
 use crate::storage::council::{Done, Task};
 use crate::storage::records::Outbox;
@@ -78,6 +78,8 @@ pub struct Member<S: Service> {
     executed: Executed,
     /// The requests of the position that was executed in the current step.
     current: Vec<Request>,
+    /// The names of those among them whose replies may share a signature.
+    sharing: BTreeSet<Digest>,
     /// The last reply to each client.
     replies: BTreeMap<ClientId, Arc<Reply>>,
     /// The states from the last but one stable checkpoint on, durable or being written, for members that lack
@@ -206,6 +208,7 @@ impl<S: Service> Member<S> {
     ) -> Self {
         let Recovered { vault, payloads, states, mut executed, is_log_empty, syncs } = recovered;
         executed.follow(council.clients());
+        verifier.follow_rules(council.state().rules_number());
         Self {
             me: council.pbft().config().me,
             agreement: Agreement::new(council.pbft().config().me, Policy::default()),
@@ -219,6 +222,7 @@ impl<S: Service> Member<S> {
             requests: BTreeMap::new(),
             executed,
             current: Vec::new(),
+            sharing: BTreeSet::new(),
             replies: BTreeMap::new(),
             states,
             wanted: Vec::new(),
@@ -521,9 +525,11 @@ impl<S: Service> Member<S> {
         if restored.is_some() {
             self.executed.follow(self.council.clients());
         }
+        self.verifier.follow_rules(self.council.state().rules_number());
         self.note_executed(restored.unwrap_or(before));
         self.perform_all(now, out.outputs, effects);
         self.current.clear();
+        self.sharing.clear();
         Ok(())
     }
 
@@ -533,10 +539,11 @@ impl<S: Service> Member<S> {
     }
 
     fn perform_all(&mut self, now: Now, outputs: Vec<Output>, effects: &mut Vec<Effect>) {
+        let mut answers = Vec::new();
         for output in outputs {
             match output {
                 Output::Pbft(output) => self.perform(output, effects),
-                Output::Reply { client } => self.reply(client, effects),
+                Output::Reply { client } => answers.extend(self.answer(client)),
                 Output::Snapshot { index, stamp } => {
                     let mut bytes = Bytes(Vec::new());
                     if self.council.snapshot(&mut bytes).is_ok() {
@@ -549,6 +556,7 @@ impl<S: Service> Member<S> {
                 Output::Fetch(_) => self.request_missing(now, effects),
             }
         }
+        self.reply(answers, effects);
     }
 
     /// Remembers which requests were executed in this step: the answers to them have a timestamp after `before`.
@@ -563,6 +571,9 @@ impl<S: Service> Member<S> {
                 let waited = self.requests.get(&it.client).filter(|(_, waited)| waited == it);
                 let name = waited.map_or_else(|| self.verifier.name_of(it), |(name, _)| *name);
                 self.executed.push(it.client, it.sequence, name, last.sequence);
+                if self.verifier.takes_shared() && shared::split(&it.command).1.is_some() {
+                    self.sharing.insert(name);
+                }
             }
         }
         self.current = requests;

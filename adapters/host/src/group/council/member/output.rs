@@ -4,7 +4,7 @@ use super::{Effect, Member};
 use crate::group::council::wire::Packet;
 use crate::group::council::{Answered, Asked};
 use crate::service::Service;
-use crate::signing::{Reply, Request};
+use crate::signing::{Reply, Request, Unsigned};
 use crate::storage::council::{Entry, Proof, Task};
 use crate::wire::frame;
 use quorate::council::Council;
@@ -20,30 +20,34 @@ const LONG: usize = 4 << 10;
 const LONG_REPLIES: usize = 4 * frame::MOST;
 
 impl<S: Service> Member<S> {
-    /// Sends the reply to the last request of a client, which the machine has just executed.
-    pub(super) fn reply(&mut self, client: ClientId, effects: &mut Vec<Effect>) {
-        let Some(last) = self.council.answer(client) else { return };
+    /// The answer to the last request of a client, which the machine has just executed.
+    pub(super) fn answer(&self, client: ClientId) -> Option<Unsigned> {
+        let last = self.council.answer(client)?;
         let (sequence, at) = (last.sequence, last.at);
         // Without the name of the request, the client could take this for the answer to another one.
-        let Some(name) = self.executed.name_of_last(client) else { return };
+        let name = self.executed.name_of_last(client)?;
         let answer: Answered<S::Response, S::Answer> = match &last.response {
             Some(response) => Answered::Done(response.clone()),
             None => {
                 // A read is answered once, from the state at its position. Later requests for it repeat that
                 // reply.
                 let is_it = |it: &&Request| it.client == client && it.sequence == sequence;
-                let Some(read) = self.current.iter().find(is_it) else { return };
-                let asked = postcard::from_bytes(&read.command);
-                let Ok(Asked::<S::Command, S::Query>::Read(query)) = asked else { return };
+                let asked = postcard::from_bytes(&self.current.iter().find(is_it)?.command);
+                let Ok(Asked::<S::Command, S::Query>::Read(query)) = asked else { return None };
                 Answered::Read(self.council.state().answer(&query))
             }
         };
-        let Ok(bytes) = bind(&answer, name) else { return };
-        if let Some(reply) = self.signer.reply(client, sequence, at, &bytes, false) {
-            let (reply, is_long) = (Arc::new(reply), bytes.len() > LONG);
+        let (result, may_share) = (bind(&answer, name).ok()?, self.sharing.contains(&name));
+        Some(Unsigned { client, sequence, at, result, may_share })
+    }
+
+    /// Signs the answers of a step together, and sends them.
+    pub(super) fn reply(&mut self, answers: Vec<Unsigned>, effects: &mut Vec<Effect>) {
+        for reply in self.signer.replies(answers).into_iter().map(Arc::new) {
+            let is_long = reply.result.len() > LONG;
             effects.push(Effect::Reply(Arc::clone(&reply)));
             self.executed.keep_reply(&reply);
-            self.replies.insert(client, reply);
+            self.replies.insert(reply.client, reply);
             if is_long {
                 forget(&mut self.replies, LONG_REPLIES);
             }

@@ -14,7 +14,7 @@ use crate::group::council::{self, Answered, Asked, Heard, check};
 use crate::group::raft::driver;
 use crate::group::raft::member::{self as raft, Host, Inbox};
 use crate::service::Service;
-use crate::signing::{Accusation, LogHash, Reply, Signer, Verifier};
+use crate::signing::{Accusation, LogHash, Reply, Signer, Unsigned, Verifier};
 use crate::storage::council::Done;
 use crate::wire::generation::generation_of;
 use crate::wire::protocol::MemberMessage;
@@ -39,7 +39,7 @@ pub enum Packet<C> {
     /// A packet of the council.
     Council(council::Packet),
     /// A frame with a message of Raft.
-    Log(#[serde(with = "crate::wire::protocol::bytes")] Vec<u8>),
+    Log(#[serde(with = "crate::wire::bytes")] Vec<u8>),
     /// Asks for entries.
     Fetch(Fetch),
     /// Entries that were asked for.
@@ -47,7 +47,7 @@ pub enum Packet<C> {
     /// Asks for the state of the log at a checkpoint.
     NeedState(Checkpoint),
     /// The state that was asked for.
-    State(#[serde(with = "crate::wire::protocol::bytes")] Vec<u8>),
+    State(#[serde(with = "crate::wire::bytes")] Vec<u8>),
 }
 
 impl<C> Packet<C> {
@@ -524,7 +524,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     /// Keeps a reply that says that a command was accepted: its client waits for the response. Passes on the others.
     fn take_reply(&mut self, reply: Arc<Reply>) -> Option<Effect<S::Command>> {
         let decoded =
-            postcard::take_from_bytes::<Answered<Decided<S::Response>, Epoch>>(&reply.result);
+            postcard::take_from_bytes::<Answered<Decided<S::Response>, Epoch>>(reply.content());
         match decoded {
             Ok((Answered::Done(Decided::Said(Answer::Accepted)), name)) if !reply.is_stale => {
                 let (place, name) = ((reply.client, reply.entry.index), name.to_vec());
@@ -537,7 +537,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
 
     /// Answers the critical commands that have taken effect here.
     fn answer_accepted(&mut self, effects: &mut Vec<Effect<S::Command>>) {
-        let (group, signer) = (self.node.driver.core().inner().group(), self.council.signer());
+        let (group, mut answers) = (self.node.driver.core().inner().group(), Vec::new());
         self.accepted.retain(|(client, index), accepted| {
             let reply = &accepted.reply;
             let earlier = || group.earlier_response(*client, *index);
@@ -549,11 +549,12 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
                 Outcome::Done(response) => {
                     let answer = Answered::<_, Epoch>::Done(Decided::Done(response.clone()));
                     let at = Position { entry: reply.entry, stamp: reply.stamp };
-                    let signed = postcard::to_stdvec(&answer).ok().and_then(|mut bytes| {
-                        bytes.extend_from_slice(&accepted.name);
-                        signer.reply(*client, reply.sequence, at, &bytes, false)
-                    });
-                    effects.extend(signed.map(Arc::new).map(Effect::Reply));
+                    let (sequence, may_share) =
+                        (reply.sequence, reply.content().len() < reply.result.len());
+                    answers.extend(postcard::to_stdvec(&answer).ok().map(|mut result| {
+                        result.extend_from_slice(&accepted.name);
+                        Unsigned { client: *client, sequence, at, result, may_share }
+                    }));
                     keep(&mut self.answered, (*client, *index), accepted.clone());
                     false
                 }
@@ -562,6 +563,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
                 Outcome::Opened | Outcome::NoSession => true,
             }
         });
+        effects.extend(self.signer().replies(answers).into_iter().map(Arc::new).map(Effect::Reply));
     }
 }
 

@@ -1,0 +1,94 @@
+//! One signature for many requests, or for many replies. The signer signs the root of a Merkle tree, and each command or result ends
+//! with its [`Path`] to that root. So each is still checked without the others.
+//!
+//! A leaf is the digest of the bytes that would be signed for the statement alone, without the path. Members know a request by a name
+//! that covers its path. So nobody but the signer may be able to give a request another valid path, or the request could take effect
+//! under two names. For that, a path has one encoding, and leaves and inner nodes are hashed in different contexts.
+//!
+//! Bytes that end with an *empty* path have a signature of their own. With it a client says that it reads paths, and a member that it
+//! accepts them. A program that knows no paths takes them for a tail without meaning.
+
+use super::hash::{context, digest};
+use super::keys::Keys;
+use super::wire::Signature;
+use quorate::id::Digest;
+
+/// The most statements with one signature.
+pub(crate) const MOST: usize = 1 << DEPTH;
+const DEPTH: usize = 8;
+/// The most bytes of a path.
+pub(crate) const LONGEST: usize = DEPTH * 32 + EMPTY.len();
+/// The empty path. Each path ends with its sides, its depth, and this mark.
+pub(crate) const EMPTY: [u8; 10] = *b"\0\0\xffshared\xff";
+/// What the signed bytes of a root begin with. No [statement](quorate::pbft::statement) does.
+const DOMAIN: &[u8] = b"quorate root 1\0";
+
+/// The way from a leaf to the root.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Path<'a> {
+    /// The other child of each node on the way.
+    siblings: &'a [[u8; 32]],
+    /// A bit for each of them, which is set if it is the left child.
+    sides: u8,
+}
+
+/// The content of a command or a result, and the path after it if there is one.
+pub(crate) fn split(bytes: &[u8]) -> (&[u8], Option<Path<'_>>) {
+    let read = || {
+        let (rest, &[sides, depth]) = bytes.strip_suffix(EMPTY.get(2..)?)?.split_last_chunk()?;
+        let depth = usize::from(depth);
+        (depth <= DEPTH && usize::from(sides) >> depth == 0).then_some(())?;
+        let (content, siblings) = rest.split_at(rest.len().checked_sub(depth.checked_mul(32)?)?);
+        Some((content, Some(Path { siblings: siblings.as_chunks().0, sides })))
+    };
+    read().unwrap_or((bytes, None))
+}
+
+impl Path<'_> {
+    pub(super) const fn is_empty(self) -> bool {
+        self.siblings.is_empty()
+    }
+
+    /// What was signed, if these signed bytes of a statement are a leaf.
+    pub(super) fn signed_bytes(self, statement: &[u8]) -> Vec<u8> {
+        let step = |own: Digest, (level, other): (usize, &[u8; 32])| match self.sides >> level & 1 {
+            0 => parent(own.bytes(), other),
+            _ => parent(other, own.bytes()),
+        };
+        [DOMAIN, self.siblings.iter().enumerate().fold(leaf(statement), step).bytes()].concat()
+    }
+}
+
+fn leaf(statement: &[u8]) -> Digest {
+    digest(&context::LEAF, &[statement])
+}
+
+fn parent(left: &[u8; 32], right: &[u8; 32]) -> Digest {
+    digest(&context::PARENT, &[left, right])
+}
+
+/// Signs the signed bytes of 2 to [`MOST`] different statements together. Returns the encoded path of each.
+pub(super) fn sign(
+    keys: &Keys,
+    statements: impl Iterator<Item = Vec<u8>>,
+) -> (Signature, Vec<Vec<u8>>) {
+    let mut level = Vec::from_iter(statements.map(|it| leaf(&it)));
+    let mut paths = vec![Vec::new(); level.len()];
+    // No statement has this digest.
+    level.resize(level.len().next_power_of_two(), Digest::NULL);
+    let mut depth = 0_u8;
+    while level.len() > 1 {
+        for (place, path) in paths.iter_mut().enumerate() {
+            path.extend(level.get(place >> depth ^ 1).into_iter().flat_map(Digest::bytes));
+        }
+        level = Vec::from_iter(
+            level.as_chunks().0.iter().map(|[left, right]| parent(left.bytes(), right.bytes())),
+        );
+        depth = depth.saturating_add(1);
+    }
+    for (place, path) in (0..=u8::MAX).zip(&mut paths) {
+        path.extend([place, depth].iter().chain(EMPTY.iter().skip(2)));
+    }
+    let root = level.first().unwrap_or(&Digest::NULL);
+    (keys.sign(&[DOMAIN, root.bytes()].concat()), paths)
+}
