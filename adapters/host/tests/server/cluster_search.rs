@@ -291,9 +291,9 @@ impl Search {
                     .into_iter()
                     .filter(|id| listed.iter().all(|it| it.node != u64::from(*id)))
                 {
-                    if self.takes_part(id)
-                        && self.world.figure_of(id, "nodes_silent") + 1
-                            == self.world.figure_of(id, "nodes")
+                    if self
+                        .figures(id, ["nodes_silent", "nodes"])
+                        .is_some_and(|[silent, all]| silent + 1 == all)
                     {
                         assert!(self.may_leave.remove(&id) && self.nodes.remove(&id));
                         self.world.crash(id);
@@ -327,21 +327,31 @@ impl Search {
     }
 
     fn takes_part(&mut self, id: u8) -> bool {
-        self.world[id].stopped.is_none() && self.world.ask_node(id, FIGURES).is_some()
+        self.figures(id, []).is_some()
+    }
+
+    /// With one question, because a node that has left may end between two.
+    fn figures<const N: usize>(&mut self, id: u8, names: [&str; N]) -> Option<[u64; N]> {
+        let all = self.world[id].stopped.is_none().then(|| self.world.ask_node(id, FIGURES))??;
+        Some(names.map(|name| {
+            all.lines()
+                .find_map(|it| it.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
+                .unwrap()
+        }))
     }
 
     /// Whether all nodes take part and agree on the nodes, and each group has its replicas and moves no more.
     fn is_whole(&mut self) -> bool {
-        let (own, mut replicas) = (self.own(), 0);
+        let (own, mut replicas, mut groups) = (self.own(), 0, 0);
         let agree = own.iter().all(|id| {
-            self.takes_part(*id) && {
-                replicas += self.world.figure_of(*id, "replicas");
-                ["nodes", "nodes_leaving", "nodes_silent", "groups_moving"]
-                    .map(|it| self.world.figure_of(*id, it))
-                    == [own.len() as u64, 0, 0, 0]
-            }
+            let names =
+                ["replicas", "groups", "nodes", "nodes_leaving", "nodes_silent", "groups_moving"];
+            self.figures(*id, names).is_some_and(|[its, all, rest @ ..]| {
+                (replicas, groups) = (replicas + its, groups.max(all));
+                rest == [own.len() as u64, 0, 0, 0]
+            })
         });
-        agree && replicas == self.world.figure_of(own[0], "groups") * self.replicas() as u64
+        agree && replicas == groups * self.replicas() as u64
     }
 
     fn check(&mut self) {

@@ -315,6 +315,21 @@ fn an_evicted_node_ends_although_most_of_its_partners_have_left() {
 }
 
 #[test]
+fn two_evicted_nodes_do_not_keep_each_other_waiting() {
+    let mut world = with_groups(THREE, 2);
+    join(&mut world, THREE, [4, 5]);
+    let away = [3, 4].map(|id| (id, world.crash(id)));
+    join(&mut world, THREE, [6, 7]);
+    for id in [3, 4, 1, 2] {
+        assert_eq!(world.dismiss(id), Some(ReplyBody::Leaving));
+        world.serve(THREE, 6_000);
+    }
+    away.into_iter().for_each(|(id, computer)| world.start(THREE, id, computer));
+    world.serve(THREE, 30_000);
+    assert!([3, 4].iter().all(|id| world[*id].stopped == Some(Ok(()))), "{:?}", world[3].log);
+}
+
+#[test]
 fn an_older_copy_with_one_replica_grants_no_lease_twice() {
     let mut world = with_groups(THREE, 3);
     world.direct(Command::SetReplicationFactor(1));

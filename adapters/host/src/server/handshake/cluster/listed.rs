@@ -173,11 +173,14 @@ impl Nodes {
             self.dismissed_by.extend(view.others().contains(&from).then_some(from));
             let is_confirmed = self.dismissed_by.len() > view.others().len() / 2;
             // One word is enough from the very data folder that this node knows, if this node is leaving or has no other partner left.
+            // Partners that the other cluster lacks count only while this node reaches a majority: they may have been evicted too.
+            let reaches_most = view.reached.len() >= view.nodes().len() / 2;
             let is_known =
                 view.record(from).is_some_and(|it| marks.last() == Some(&it.description.mark));
             let is_needless = |it: &NodeId| {
                 self.dismissed_by.contains(it)
-                    || !theirs.nodes.contains_key(it) && !view.reached.contains_key(it)
+                    || !(theirs.nodes.contains_key(it)
+                        || reaches_most && view.reached.contains_key(it))
             };
             let is_expected = view.record(self.me).is_some_and(|it| it.leaves)
                 || view.others().iter().all(is_needless);
