@@ -28,7 +28,14 @@ impl<S: StateMachine> Node<S> {
             timers: Timers::new(),
             sweep: Sweep { next: 0, left: 0, at: Instant::ORIGIN },
             max_replica_outputs: 0,
+            defers_commits: None,
         })
+    }
+
+    /// Sets for all groups whether their leaders [defer commits](Replica::deferring_commits). A host
+    /// can turn that on while it is busy: a command then needs half as many messages.
+    pub const fn defer_commits(&mut self, defers: bool) {
+        self.defers_commits = Some(defers);
     }
 
     /// Opens a group. `nodes` lists by slot the nodes that have the slots, including this one.

@@ -73,6 +73,8 @@ pub struct Node<S: StateMachine> {
     sweep: Sweep,
     /// The highest `max_outputs` of all replicas that were opened.
     max_replica_outputs: usize,
+    /// `None` while each replica has its own setting.
+    defers_commits: Option<bool>,
 }
 
 /// The kinds of work that can be due. If several are due at the same time, the first in this order
@@ -135,6 +137,9 @@ impl<S: StateMachine> Node<S> {
         let goes_by_clock = replica.raft().config().clock_drift.is_some();
         let now = if goes_by_clock { now } else { Now { mono: latest, ..now } };
         let group = *id;
+        if let Some(defers) = self.defers_commits {
+            replica.defer_commits(defers);
+        }
         replica.step(
             now,
             input,

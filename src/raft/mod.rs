@@ -206,6 +206,10 @@ impl Raft {
         self
     }
 
+    pub(crate) const fn defer_commits(&mut self, defers: bool) {
+        self.defers_commits = defers;
+    }
+
     /// The current term.
     #[must_use]
     pub const fn term(&self) -> Term {

@@ -487,8 +487,12 @@ impl<S: StateMachine> Replica<S> {
     /// The same replica, whose Raft member [defers commits](Raft::deferring_commits).
     #[must_use]
     pub fn deferring_commits(mut self) -> Self {
-        self.raft = self.raft.deferring_commits();
+        self.defer_commits(true);
         self
+    }
+
+    pub(crate) const fn defer_commits(&mut self, defers: bool) {
+        self.raft.defer_commits(defers);
     }
 
     /// Restores a write from before the restart, with its entries. Call this for each, in the order of

@@ -394,6 +394,24 @@ fn a_node_that_was_suspended_suspects_no_peer_and_starts_no_elections() {
 }
 
 #[test]
+fn a_node_that_defers_commits_reports_them_with_the_next_heartbeat() {
+    let mut world = World::quiesced(1);
+    let leader = world.leader(0).unwrap().1;
+    for (client, defers) in [(1, true), (2, false)] {
+        world.hosts[leader].node.defer_commits(defers);
+        let input = replica::Input::Submit { requests: &[open(client)] };
+        world.step(leader, Input::Group { group: group(0), input });
+        let lag = |it: &World| {
+            it.raft(leader, 0).log().last().index.above(it.raft((leader + 1) % 3, 0).commit())
+        };
+        world.pass(Span::millis(5));
+        assert_eq!(lag(&world), u64::from(defers));
+        world.pass(Span::millis(200));
+        assert_eq!(lag(&world), 0);
+    }
+}
+
+#[test]
 fn quiesced_groups_need_no_steps_except_for_the_detector() {
     let mut world = World::quiesced(MANY);
     let terms = world.leaders(MANY);

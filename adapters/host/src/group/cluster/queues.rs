@@ -25,10 +25,13 @@ const QUANTUM: u64 = 64;
 /// What all groups together may spend on messages before the clock is read again, and the same on requests.
 const WORK: u64 = 2_048;
 /// About how much work with messages follows from the requests of one group's turn, and from one timer.
-const AFTER_REQUESTS: u64 = 12;
+const AFTER_REQUESTS: u64 = 8;
 const AFTER_TIMER: u64 = 4;
 /// So much of that work is caused in a turn however far the node is behind. A flood of messages then stops nothing.
 const LEAST: u64 = WORK / 4;
+/// A turn with so many messages is *busy*. Its leaders send no message only to report a commit, so followers learn of that up to a
+/// heartbeat later.
+const BUSY: usize = 64;
 
 /// A message of another node.
 pub(super) struct Arrived<S: Service> {
@@ -147,6 +150,7 @@ impl<S: Service> Driver<S> {
 
     /// Lets the groups that have something to do take turns. Returns how many timers may be handled after that.
     pub(super) fn work(&mut self, io: &mut impl Io) -> u64 {
+        self.node.defer_commits(self.backlog.messages.count >= BUSY);
         let mut left = WORK;
         while let Some((group, budget)) = self.backlog.messages.turns.turn().filter(|_| left > 0) {
             let (spent, has_more) = self.take_messages(group, budget, io);
