@@ -11,8 +11,8 @@
 //!   never be executed. One of them is correct, and all correct members execute the same requests, so the
 //!   command still takes effect once.
 //!
-//! Clients with one key can [sign together](Caller::sign_all). They do so only after `f + 1` members have said that they accept such
-//! requests. One of them is correct, and says it only when the programs of all members do.
+//! Clients with one key can [sign together](Caller::sign_all). They do so only after `2f + 1` members have said that they accept such
+//! requests. `f + 1` of them are correct, which is enough to replace a primary that keeps the others from raising their rules number.
 //!
 //! Members of the first release send answers without a name, and no answer to the question for the last number.
 //! While a group is upgraded, the client accepts such answers, of which one of `f + 1` is correct.
@@ -88,6 +88,32 @@ struct Group {
     give_up: Span,
     /// The bits of the members that have said that they accept shared signatures.
     sharing: Arc<AtomicU32>,
+}
+
+impl Group {
+    /// Notes that the member of these replies accepts shared signatures, if one of them has a path. It may be to a request that has ended.
+    fn note_sharing<S: Service>(&self, replies: &[Reply]) {
+        let known = Members::from_bits(self.sharing.load(Ordering::Relaxed));
+        let has_path = |it: &&Reply| {
+            !known.contains(it.from)
+                && after_answer::<S>(it).is_some_and(|it| shared::split(it).1.is_some())
+        };
+        if let Some(Ok(reply)) =
+            replies.iter().find(has_path).map(|it| self.verifier.reply(it.clone(), true))
+        {
+            self.sharing.fetch_or(Members::only(reply.from).bits(), Ordering::Relaxed);
+        }
+    }
+
+    fn accepts_shared(&self) -> bool {
+        Members::from_bits(self.sharing.load(Ordering::Relaxed)).len()
+            > 2 * quorum::liars(self.members.len())
+    }
+}
+
+/// What follows the answer in a reply: the name of its request, and then perhaps a path.
+fn after_answer<S: Service>(reply: &Reply) -> Option<&[u8]> {
+    Some(postcard::take_from_bytes::<Answered<S::Response, S::Answer>>(&reply.result).ok()?.1)
 }
 
 /// A client, without IO. It has one request at a time.
@@ -359,6 +385,7 @@ impl Caller {
         replies.into_iter().for_each(|it| by_member.entry(it.from).or_default().push(it));
         let mut calls = Vec::new();
         for mut replies in by_member.into_values() {
+            callers[0].group.note_sharing::<S>(&replies);
             let mut awaited = Vec::new();
             replies.retain(|reply| {
                 let Some(place) = callers.iter().position(|it| it.client == reply.client) else {
@@ -391,7 +418,7 @@ impl Caller {
             }
             return None;
         };
-        let (sequence, name, content) = (signed.sequence, *name, reply.content());
+        let (sequence, name) = (signed.sequence, *name);
         if reply.sequence != sequence {
             if reply.sequence > sequence && !reply.is_stale {
                 self.hurry(now, out);
@@ -401,15 +428,17 @@ impl Caller {
         } else if is_of_log {
             // A member that does not know such reads answers with the council's state, as `Answered::Read`.
             let is_known =
-                matches!(Answered::<(), ()>::from_bytes(content), Some(Answered::Done(())));
-            return content.strip_suffix(name.bytes()).filter(|_| is_known).map(<[u8]>::len);
+                matches!(Answered::<(), ()>::from_bytes(&reply.result), Some(Answered::Done(())));
+            return reply.result.strip_suffix(name.bytes()).filter(|_| is_known).map(<[u8]>::len);
         } else if reply.is_stale == (kind == Kind::StaleRead) {
-            let split = postcard::take_from_bytes::<Answered<S::Response, S::Answer>>(content);
-            let (_, rest) = split.ok()?;
+            let rest = after_answer::<S>(reply)?;
             if rest.is_empty()
-                || [name].iter().chain(&pending.former_names).any(|it| rest == it.bytes())
+                || [name]
+                    .iter()
+                    .chain(&pending.former_names)
+                    .any(|it| shared::split(rest).0 == it.bytes())
             {
-                return Some(content.len().saturating_sub(rest.len()));
+                return Some(reply.result.len().saturating_sub(rest.len()));
             }
             self.hurry(now, out);
         }
@@ -422,9 +451,6 @@ impl Caller {
         // again when the request is repeated.
         if reply.entry.index < self.seen && !self.reads_the_log() {
             return;
-        }
-        if reply.content().len() < reply.result.len() {
-            self.group.sharing.fetch_or(Members::only(reply.from).bits(), Ordering::Relaxed);
         }
         let at = Position { entry: reply.entry, stamp: reply.stamp };
         let answer = Answer { at, answer: reply.result.get(..length).unwrap_or_default().to_vec() };
@@ -522,6 +548,10 @@ impl Caller {
                     let is_of_council = !self.reads_the_log();
                     self.pending = None;
                     self.answered_at = matches!(outcome, Outcome::Done(_)).then_some(now.mono);
+                    if self.answered_at.is_none() {
+                        // The members may have become others, which must say it again.
+                        self.group.sharing.store(0, Ordering::Relaxed);
+                    }
                     if let (Outcome::Done(answer), true) = (&outcome, is_of_council) {
                         self.seen = self.seen.max(answer.at.entry.index);
                     }
@@ -534,14 +564,13 @@ impl Caller {
     /// The request that is under way, unless it waits for [`sign_all`](Self::sign_all). It is signed once for each number, because
     /// another path would give it another name.
     fn signed(&mut self, to: Members, sequence: u64) -> Option<Arc<Request>> {
-        let (Group { keys, scope, verifier, members, sharing, .. }, pending) =
-            (&self.group, self.pending.as_mut()?);
+        let (Group { keys, scope, verifier, .. }, pending) = (&self.group, self.pending.as_mut()?);
         if pending.signed.is_none() {
-            let has_room = (1..=MOST_COMMAND - shared::LONGEST).contains(&pending.command.len());
-            let are_accepted = Members::from_bits(sharing.load(Ordering::Relaxed)).len()
-                > quorum::liars(members.len());
-            // A client that insists signs again for the next council, and must sign the same.
-            if has_room && are_accepted && self.signs_later && !self.insists {
+            let has_room = (1..=shared::MOST_CONTENT).contains(&pending.command.len());
+            // A client that insists signs again for the next council, and must sign the same. A member that has just restarted answers
+            // stale reads before it knows its rules number again.
+            let may_share = self.signs_later && !self.insists && pending.kind != Kind::StaleRead;
+            if has_room && may_share && self.group.accepts_shared() {
                 pending.unsigned = Some((to, sequence));
                 return None;
             }

@@ -10,7 +10,7 @@
 
 use super::hash::{context, digest};
 use super::keys::Keys;
-use super::wire::Signature;
+use super::wire::{MOST_COMMAND, Signature};
 use quorate::id::Digest;
 
 /// The most statements with one signature.
@@ -18,6 +18,8 @@ pub(crate) const MOST: usize = 1 << DEPTH;
 const DEPTH: usize = 8;
 /// The most bytes of a path.
 pub(crate) const LONGEST: usize = DEPTH * 32 + EMPTY.len();
+/// A longer command gets no path. It may have no random tail either, and then a user chooses its last bytes.
+pub(crate) const MOST_CONTENT: usize = MOST_COMMAND - LONGEST;
 /// The empty path. Each path ends with its sides, its depth, and this mark.
 pub(crate) const EMPTY: [u8; 10] = *b"\0\0\xffshared\xff";
 /// What the signed bytes of a root begin with. No [statement](quorate::pbft::statement) does.

@@ -12,6 +12,8 @@ const USUAL: usize = 128 << 10;
 const KEPT: usize = 4 << 20;
 /// The most frames of one peer in one step.
 const SHARE: usize = 64;
+/// The same for a client of a cluster, whose one connection serves all groups. These take turns anyway.
+const SHARE_OF_ALL_GROUPS: usize = 1_024;
 
 #[derive(Default)]
 pub(super) struct Inbox {
@@ -53,7 +55,11 @@ impl Inbox {
     /// Removes one hello, one long request, or a share of other frames. An invalid frame is reported once those before it are taken.
     pub(super) fn take(&mut self, kind: Kind, group: Option<GroupId>) -> Result<Frames, Error> {
         let (unread, mut taken) = (self.unread(), 0);
-        let count = if kind == Kind::Hello || self.admitted > 0 { 1 } else { SHARE };
+        let count = match (kind, group) {
+            _ if kind == Kind::Hello || self.admitted > 0 => 1,
+            (Kind::Request, None) => SHARE_OF_ALL_GROUPS,
+            _ => SHARE,
+        };
         let kind = (kind, kind.most().max(self.admitted));
         for _ in 0..count {
             let rest = unread.get(taken..).unwrap_or_default();

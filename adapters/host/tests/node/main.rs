@@ -11,5 +11,6 @@ mod first_start;
 mod long_states;
 mod recording;
 mod rules;
+mod sharing;
 mod store;
 mod waiting;

@@ -49,12 +49,15 @@ fn config() -> replica::Config {
     replica::Config { raft, clock: hlc::Config::default(), roster: roster::Config::default() }
 }
 
+/// A snapshot with its bytes, and the record of a log that begins there.
+type Beginning = ((Snapshot, Vec<u8>), Vec<u8>);
+
 /// What the log of a group with these founders begins with that continues this replica from the position `at`.
 fn beginning<T: StateMachine, S: Service>(
     mut replica: Replica<T>,
     wrap: impl Fn(&T::Response) -> Option<ResponseOf<S>>,
     (at, founders): (Index, Members),
-) -> Result<((Snapshot, Vec<u8>), Vec<u8>), Error> {
+) -> Result<Beginning, Error> {
     let mut bytes = Vec::new();
     replica.begin_group(at, |_| Ok::<(), Error>(()))?;
     replica

@@ -106,13 +106,11 @@ impl<S: Service> Driver<S> {
 
     /// Writes a group anew, if the log needs that. It waits for a snapshot that is being written, which would be newer.
     pub(super) fn rewrite(&mut self, group: GroupId, io: &mut impl Io) {
-        let (Some(it), Some(replica)) = (self.groups.get_mut(&group), self.node.group(group))
+        let Some(it) = self.groups.get_mut(&group).filter(|it| it.is_stale && it.storing == 0)
         else {
             return;
         };
-        if !it.is_stale || it.storing > 0 {
-            return;
-        }
+        let Some(replica) = self.node.group(group) else { return };
         it.is_stale = false;
         let mut image = replica.image();
         let snapshot = image.next().and_then(|write| match write {

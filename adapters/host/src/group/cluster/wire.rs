@@ -23,6 +23,8 @@ pub const NODES: GroupId = GroupId::new(u64::MAX);
 /// A frame with more bytes than this is sent, and another one is begun. With the largest message, it is still shorter than
 /// a frame may be.
 const FULL: usize = 1 << 20;
+/// About how many bytes an item has.
+const USUAL_ITEM: usize = 32;
 
 /// A message in a [`Batch`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -47,12 +49,15 @@ pub type Batch<S> = Vec<Item<CommandOf<S>>>;
 pub(crate) struct Frames {
     frame: Vec<u8>,
     full: Vec<Vec<u8>>,
+    /// The length of the last frame. The next one is usually as long.
+    last: usize,
 }
 
 impl Frames {
     /// Appends an encoded item.
     pub(super) fn push(&mut self, item: &[u8]) {
         if self.frame.is_empty() {
+            self.frame.reserve(self.last);
             frame::begin(&mut self.frame);
         }
         self.frame.extend_from_slice(item);
@@ -65,6 +70,7 @@ impl Frames {
         let mut frame = std::mem::take(&mut self.frame);
         // A frame that is too large counts as lost.
         if !frame.is_empty() && frame::finish(Kind::Member, NODES, &mut frame).is_ok() {
+            self.last = frame.len().min(FULL);
             self.full.push(frame);
         }
     }
@@ -127,7 +133,7 @@ pub fn read_batch<S: Service>(
 
 /// The batch in the body of a frame.
 pub(crate) fn batch_of<S: Service>(mut rest: &[u8]) -> Result<Batch<S>, Error> {
-    let mut batch = Vec::new();
+    let mut batch = Vec::with_capacity(rest.len().min(FULL) / USUAL_ITEM);
     while !rest.is_empty() {
         let (item, after) = postcard::take_from_bytes(rest).map_err(|_| Error::Malformed)?;
         batch.push(item);

@@ -124,7 +124,7 @@ impl<S: Service> Client<S> {
     }
 
     /// A client as [`secured`](Self::secured) makes it, of whose IDs up to 64 share one connection to each member. Their
-    /// requests and answers travel and are checked together, which costs the client and the members much less.
+    /// requests and answers travel together and share signatures, which costs the client and the members much less.
     ///
     /// Members of the first release close such a connection, so use this only when all members are newer.
     ///

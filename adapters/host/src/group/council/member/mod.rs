@@ -571,7 +571,11 @@ impl<S: Service> Member<S> {
                 let waited = self.requests.get(&it.client).filter(|(_, waited)| waited == it);
                 let name = waited.map_or_else(|| self.verifier.name_of(it), |(name, _)| *name);
                 self.executed.push(it.client, it.sequence, name, last.sequence);
-                if self.verifier.takes_shared() && shared::split(&it.command).1.is_some() {
+                let (content, path) = shared::split(&it.command);
+                if self.verifier.takes_shared()
+                    && path.is_some()
+                    && content.len() <= shared::MOST_CONTENT
+                {
                     self.sharing.insert(name);
                 }
             }
