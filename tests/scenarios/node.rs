@@ -395,9 +395,13 @@ fn a_node_that_was_suspended_suspects_no_peer_and_starts_no_elections() {
 
 #[test]
 fn a_node_that_defers_commits_reports_them_with_the_next_heartbeat() {
-    let mut world = World::quiesced(1);
+    let mut world = World::new(1, false);
+    world.pass(Span::secs(3));
     let leader = world.leader(0).unwrap().1;
     for (client, defers) in [(1, true), (2, false)] {
+        // Just after a heartbeat.
+        let sent = world.hosts[leader].sent_at.len();
+        world.pass_until(Span::secs(1), |it| it.hosts[leader].sent_at.len() > sent);
         world.hosts[leader].node.defer_commits(defers);
         let input = replica::Input::Submit { requests: &[open(client)] };
         world.step(leader, Input::Group { group: group(0), input });

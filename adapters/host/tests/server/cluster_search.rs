@@ -259,6 +259,7 @@ impl Search {
         self.nodes.clone().into_iter().for_each(|id| self.start(id));
         let is_whole = (0..40).any(|round| {
             self.serve(1_000);
+            let mut has_replaced = false;
             for id in self.own() {
                 let waits = !self.takes_part(id);
                 let node = &self.world[id];
@@ -278,6 +279,7 @@ impl Search {
                 } else if node.said("quorate group replace") > 0 && self.weak.contains(&id) && waits
                 {
                     self.replace(id);
+                    has_replaced = true;
                 } else if node.said("start this node with --join") > 0 && waits {
                     // It was evicted, or told to leave, before it came back with an empty disk.
                     assert!(self.may_leave.remove(&id) && self.nodes.remove(&id));
@@ -300,7 +302,8 @@ impl Search {
                     }
                 }
             }
-            self.is_whole()
+            // A successor that was replaced too needs a moment to learn of it.
+            self.is_whole() && !has_replaced
         });
         assert!(is_whole, "{}", self.describe());
         self.check();
