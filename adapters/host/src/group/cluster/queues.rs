@@ -16,6 +16,7 @@ use crate::wire::protocol::{Ask, MemberMessage, ReplyBody};
 use quorate::id::{GroupId, Incarnation, NodeId};
 use quorate::node::{Input, Turns};
 use quorate::replica;
+use quorate::time::{Instant, Span};
 use std::collections::VecDeque;
 
 /// While so many reads wait in the directory, the node holds no long command for a group that it does not know.
@@ -29,9 +30,10 @@ const AFTER_REQUESTS: u64 = 8;
 const AFTER_TIMER: u64 = 4;
 /// So much of that work is caused in a turn however far the node is behind. A flood of messages then stops nothing.
 const LEAST: u64 = WORK / 4;
-/// A turn with so many messages is *busy*. Its leaders send no message only to report a commit, so followers learn of that up to a
-/// heartbeat later.
+/// After a turn with so many messages, a node is *busy* for so long. Its leaders then send no message only to report a commit, so
+/// followers learn of that up to a heartbeat later.
 const BUSY: usize = 64;
+const BUSY_FOR: Span = Span::millis(20);
 
 /// A message of another node.
 pub(super) struct Arrived<S: Service> {
@@ -62,6 +64,7 @@ impl<S: Service> Default for Queues<S> {
 pub(super) struct Backlog {
     messages: Waiting,
     requests: Waiting,
+    busy_until: Instant,
 }
 
 struct Waiting {
@@ -150,7 +153,10 @@ impl<S: Service> Driver<S> {
 
     /// Lets the groups that have something to do take turns. Returns how many timers may be handled after that.
     pub(super) fn work(&mut self, io: &mut impl Io) -> u64 {
-        self.node.defer_commits(self.backlog.messages.count >= BUSY);
+        if self.backlog.messages.count >= BUSY {
+            self.backlog.busy_until = self.now.mono.after(BUSY_FOR);
+        }
+        self.node.defer_commits(self.now.mono < self.backlog.busy_until);
         let mut left = WORK;
         while let Some((group, budget)) = self.backlog.messages.turns.turn().filter(|_| left > 0) {
             let (spent, has_more) = self.take_messages(group, budget, io);
