@@ -221,7 +221,7 @@ pub enum ConfigError {
     LeaderLeases,
     /// The state before the first entry is larger than a snapshot may be.
     StateTooLarge,
-    /// Members of an idle group must go on checking their leader: leave `rests` off.
+    /// Members of an idle group must go on checking their leader: leave `rests` off, or use [`Group::quiescing`].
     Quiesces,
 }
 
@@ -310,15 +310,26 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// # Errors
     /// [`ConfigError`] if the replica's configuration does not suit such a group.
     pub fn new(replica: Replica<S>) -> Result<Self, ConfigError> {
+        let rests = replica.raft().config().rests;
+        Self::quiescing(replica)
+            .and_then(|it| if rests { Err(ConfigError::Quiesces) } else { Ok(it) })
+    }
+
+    /// As [`new`](Self::new), for a replica that may quiesce. A leader that lets the group quiesce gains nothing that it would not gain
+    /// by heartbeats alone, and a critical command needs no leader.
+    ///
+    /// The host must wake a quiesced follower with [`replica::Input::Suspect`] of its leader when a client or the council has a request,
+    /// and when the leader's node is silent.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn quiescing(replica: Replica<S>) -> Result<Self, ConfigError> {
         let config = replica.raft().config();
         if config.voters.len() < 4 {
             return Err(ConfigError::TooFewMembers);
         }
         if config.clock_drift.is_some() {
             return Err(ConfigError::LeaderLeases);
-        }
-        if config.rests {
-            return Err(ConfigError::Quiesces);
         }
         let (members, me) = (config.voters, config.me);
         let mut founded = List::new();

@@ -201,6 +201,9 @@ pub(crate) enum Command {
     /// Create, remove and list groups on nodes that have many.
     #[command(subcommand, arg_required_else_help = false)]
     Group(crate::groups::GroupCommand),
+    /// Add and remove the nodes of a cluster whose nodes may lie, and move its replicas.
+    #[command(subcommand, arg_required_else_help = false)]
+    Cluster(crate::cluster::ClusterCommand),
     /// Show the role, term and log positions of each member. One address is enough.
     #[command(after_help = STATUS_COLUMNS)]
     Status {
@@ -284,9 +287,9 @@ pub(crate) enum Command {
         /// Split the network between the nodes instead of killing them, and change data on all sides: they must merge.
         #[arg(long, conflicts_with_all = ["kills", "bft", "hybrid"])]
         partition: bool,
-        /// Run so many groups in three processes instead, and measure them.
+        /// Run so many groups in three processes instead, and measure them. With --hybrid: in five processes, one of which lies.
         #[arg(long, value_name = "N", value_parser = count)]
-        #[arg(conflicts_with_all = ["kills", "bft", "hybrid", "partition", "runtime"])]
+        #[arg(conflicts_with_all = ["kills", "bft", "partition", "runtime"])]
         groups: Option<u32>,
         /// Run 300 groups on nodes that join, leave, die and are cut off instead, and show how the replicas follow.
         #[arg(long, conflicts_with_all = ["kills", "bft", "hybrid", "partition", "runtime", "groups"])]
@@ -422,12 +425,12 @@ pub(crate) struct LeaseGroup {
     /// The group's nodes, as HOST:PORT, separated by commas; or set QUORATE_NODES.
     #[arg(long, value_name = "A,B,C", default_value = trial::NODE, value_delimiter = ',', value_parser = address)]
     pub(crate) nodes: Vec<String>,
-    /// The group's id, as in its nodes' configuration files.
+    /// The group's id, as in its nodes' configuration files. With --council, only a cluster needs it.
     #[arg(long = "group", value_name = "N", default_value = "1", value_parser = number)]
     pub(crate) number: u64,
     /// Use a Byzantine group instead of --nodes: the configuration file of any of its members. In a group with
     /// `tolerates = "byzantine"`, PBFT then orders the command or the read, and the members sign the answer; with --nodes, Raft does.
-    #[arg(long, value_name = "FILE", requires = "key", conflicts_with_all = ["nodes", "number"])]
+    #[arg(long, value_name = "FILE", requires = "key", conflicts_with = "nodes")]
     pub(crate) council: Option<PathBuf>,
     /// With --council: the private key file of a client of that group, made by `quorate council key`.
     #[arg(long, value_name = "FILE", requires = "council")]
@@ -482,7 +485,7 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
 /// The longest duration, a year. A longer one is taken for a mistake.
 const LONGEST_MS: u64 = 8_760 * 3_600_000;
 
-fn number(text: &str) -> Result<u64, String> {
+pub(crate) fn number(text: &str) -> Result<u64, String> {
     text.parse().map_err(|_| "write a whole number".to_owned())
 }
 

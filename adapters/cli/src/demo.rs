@@ -8,6 +8,7 @@ pub(crate) mod cluster;
 pub(crate) mod hybrid;
 mod ledger;
 pub(crate) mod many;
+pub(crate) mod mission;
 mod namespaces;
 mod network;
 mod nodes;
@@ -16,6 +17,7 @@ mod registers;
 mod relay;
 pub(crate) mod requests;
 pub(crate) mod torture;
+mod usage;
 mod writers;
 
 use crate::arguments::Runtime;

@@ -23,6 +23,25 @@ pub(crate) fn check(file: &Path, identity: Option<Identity>) -> Verdict {
         return Err(usage(&"this kind of node has its certificate in [tls]; leave out --identity"));
     }
     let (config, settings) = settings::load(file).map_err(|error| usage(&error))?;
+    if let Some(config) = crate::cluster::load(file)? {
+        let (own, id) = (&config.directory, config.directory.node.node.id);
+        let certificate =
+            check_certificate(settings.identity.as_ref(), GroupId::ZERO, Some(NodeId::new(id)))?;
+        let key = check_key(&own.council)?;
+        show(&format!(
+            "node {id} with many groups listens on {} and {}",
+            own.node.node.listen, own.council.listen
+        ))?;
+        show(&format!(
+            "each group has {} replicas, and tolerates members that lie",
+            config.replication_factor
+        ))?;
+        certificate.iter().chain(&key).chain(&own.unused).try_for_each(|line| show(line))?;
+        return show(&format!(
+            "its data are in {}",
+            own.council.data.parent().unwrap_or(&own.council.data).display()
+        ));
+    }
     let tolerates =
         quorate_host::config::hybrid::Config::load(file).map_err(|error| usage(&error))?;
     let many = quorate_host::config::cluster::Config::load(file).map_err(|error| usage(&error))?;

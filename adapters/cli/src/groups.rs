@@ -1,6 +1,7 @@
 //! `quorate group`: which groups there are on nodes that have many.
 
 use crate::arguments::{address, duration, identity};
+use crate::cluster::Signed;
 use crate::output::{Waiting, show, show_json};
 use crate::verdict::{Failure, Verdict};
 use clap::{Args, Subcommand};
@@ -12,6 +13,7 @@ use quorate_host::group::cluster::directory::{
 use quorate_host::tls::Identity;
 use quorate_std::client::Client;
 use serde::Serialize;
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// The commands of `quorate group`.
@@ -24,6 +26,8 @@ pub(crate) enum GroupCommand {
         groups: Range,
         #[command(flatten)]
         nodes: Nodes,
+        #[command(flatten)]
+        operator: AsOperator,
     },
     /// Remove groups with their data. Their numbers are never used again.
     Remove {
@@ -32,6 +36,8 @@ pub(crate) enum GroupCommand {
         groups: Range,
         #[command(flatten)]
         nodes: Nodes,
+        #[command(flatten)]
+        operator: AsOperator,
     },
     /// Replace a node that has lost its data. Start it with an empty data folder; it gets everything from the others.
     Replace {
@@ -74,6 +80,24 @@ pub(crate) struct Nodes {
     identity: Option<Identity>,
 }
 
+/// The options for a cluster whose nodes may lie.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct AsOperator {
+    /// Where nodes may lie, use this instead of --nodes: the configuration file of any node.
+    #[arg(long, value_name = "FILE", requires = "key")]
+    config: Option<PathBuf>,
+    /// With --config: the private key file of the operator, made by `quorate council key`.
+    #[arg(long, value_name = "FILE", requires = "config")]
+    key: Option<PathBuf>,
+}
+
+impl AsOperator {
+    fn signed(&self, nodes: &Nodes) -> Option<Signed> {
+        let (config, key) = self.config.clone().zip(self.key.clone())?;
+        Some(Signed { config, key, identity: nodes.identity.clone(), timeout: nodes.timeout })
+    }
+}
+
 /// The first and the last number of some groups.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Range(GroupId, GroupId);
@@ -95,11 +119,17 @@ struct GroupObject {
 
 pub(crate) fn run(command: &GroupCommand) -> Verdict {
     match command {
-        GroupCommand::Create { groups: Range(first, last), nodes } => {
-            change(nodes, Command::Create { first: *first, last: *last }, "created")
+        &GroupCommand::Create { groups: Range(first, last), ref nodes, ref operator } => {
+            match operator.signed(nodes) {
+                Some(it) => count(it.operate(true, |it| it.create(first, last))?, "created"),
+                None => change(nodes, Command::Create { first, last }, "created"),
+            }
         }
-        GroupCommand::Remove { groups: Range(first, last), nodes } => {
-            change(nodes, Command::Remove { first: *first, last: *last }, "removed")
+        &GroupCommand::Remove { groups: Range(first, last), ref nodes, ref operator } => {
+            match operator.signed(nodes) {
+                Some(it) => count(it.operate(true, |it| it.remove(first, last))?, "removed"),
+                None => change(nodes, Command::Remove { first, last }, "removed"),
+            }
         }
         GroupCommand::Replace { node, nodes } => replace(*node, nodes),
         GroupCommand::Replicas { count, nodes } => {
@@ -125,13 +155,16 @@ fn connect(nodes: &Nodes) -> Result<Client<Directory>, Failure> {
     Ok(client.with_identity(nodes.identity.clone()))
 }
 
+fn count(changed: u32, done: &str) -> Verdict {
+    show(&format!("{changed} {} {done}", if changed == 1 { "group" } else { "groups" }))
+}
+
 fn change(nodes: &Nodes, command: Command, done: &str) -> Verdict {
     let waiting = Waiting::show("waiting for an answer");
     let response = connect(nodes)?.command(command)?;
     drop(waiting);
     match response {
-        Response::Done { changed: 1 } => show(&format!("1 group {done}")),
-        Response::Done { changed } => show(&format!("{changed} groups {done}")),
+        Response::Done { changed } => count(changed, done),
         Response::WasRemoved(group) => Err(Failure::Refused(format!(
             "group {group} was removed, and its number is never used again; choose other numbers"
         ))),

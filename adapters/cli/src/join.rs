@@ -63,6 +63,10 @@ fn open(config: &Config) -> Result<Option<Joining>, Ended> {
 pub(crate) fn replace(file: &Path, nodes: &[String], timeout: Duration) -> Verdict {
     let loaded = settings::load(file).map_err(|error| Failure::Usage(error.to_string()));
     let (config, settings) = loaded?;
+    crate::council::members::refuse_cluster(
+        file,
+        "`quorate cluster add` with a new id and a new key, and then `quorate cluster remove`",
+    )?;
     if quorate_host::config::hybrid::Config::load(file)
         .map_err(|error| Failure::Usage(error.to_string()))?
         .is_some()

@@ -69,23 +69,34 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
             to,
             duration,
             council,
+            group,
             key,
             identity,
             timeout,
             json,
         } => {
-            let config = quorate_host::config::hybrid::Config::load(&council);
-            let config = config.map_err(|error| Failure::Usage(error.to_string()))?;
-            let Some(config) = config else {
-                let line = format!(
-                    "{}: leases migrate only in a group with `tolerates = \"byzantine\"`",
-                    council.display()
-                );
-                return Err(Failure::Usage(line));
+            let mut client = match asking::in_cluster(
+                (&council, group),
+                identity.as_ref(),
+                &key,
+                timeout,
+            )? {
+                Some(client) => client,
+                None => {
+                    let config = quorate_host::config::hybrid::Config::load(&council);
+                    let config = config.map_err(|error| Failure::Usage(error.to_string()))?;
+                    let Some(config) = config else {
+                        let line = format!(
+                            "{}: leases migrate only in a group with `tolerates = \"byzantine\"`",
+                            council.display()
+                        );
+                        return Err(Failure::Usage(line));
+                    };
+                    let asker = Asker::new(identity);
+                    let members = members::council(&config, &asker, timeout)?;
+                    asking::connect(&members, asker.identity(), &key, timeout)?
+                }
             };
-            let asker = Asker::new(identity);
-            let members = members::council(&config, &asker, timeout)?;
-            let mut client = asking::connect(&members, asker.identity(), &key, timeout)?;
             let duration = Span::from(duration);
             let waiting = Waiting::show("waiting for an answer");
             let token = token.map(Index::new).map(Token::new);
@@ -128,18 +139,26 @@ enum LeaseClient {
     /// Of a Byzantine group.
     Byzantine(Box<council::client::Client>),
     /// Of a group that tolerates lying members: PBFT orders the commands, and members sign the answers to queries.
-    Hybrid(Box<council::client::Client>, Box<Unsigned>),
+    Hybrid(Box<council::client::Client>, Option<Box<Unsigned>>),
 }
 
 impl LeaseClient {
     fn connect(group: &LeaseGroup) -> Result<Self, Failure> {
         if let (Some(file), Some(key)) = (&group.council, &group.key) {
+            if let Some(client) = asking::in_cluster(
+                (file, group.number),
+                group.identity.as_ref(),
+                key,
+                group.timeout,
+            )? {
+                return Ok(Self::Hybrid(Box::new(client), None));
+            }
             if let Ok(Some(config)) = quorate_host::config::hybrid::Config::load(file) {
                 let asker = Asker::new(group.identity.clone());
                 let council = members::council(&config, &asker, group.timeout)?;
                 let client = asking::connect(&council, asker.identity(), key, group.timeout)?;
                 let unsigned = Unsigned::new(&config, asker, group.timeout)?;
-                return Ok(Self::Hybrid(Box::new(client), Box::new(unsigned)));
+                return Ok(Self::Hybrid(Box::new(client), Some(Box::new(unsigned))));
             }
             let config = Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?;
             let client = asking::connect(&config, group.identity.as_ref(), key, group.timeout);
@@ -182,7 +201,8 @@ impl LeaseClient {
     fn read(&mut self, query: Query) -> Result<Answer, Failure> {
         match self {
             Self::Raft(client) => client.query(query).map_err(Failure::from),
-            Self::Hybrid(client, unsigned) => match unsigned.if_needed() {
+            Self::Hybrid(client, unsigned) => match unsigned.as_mut().and_then(|it| it.if_needed())
+            {
                 Some(client) => client.query(query).map_err(Failure::from),
                 None => Ok(asking::read(client, &query, true)?.answer),
             },
@@ -250,7 +270,7 @@ fn holder_of(
     };
     let query = Query::One { scope: scope.name };
     if let LeaseClient::Hybrid(client, unsigned) = client
-        && unsigned.if_needed().is_none()
+        && unsigned.as_mut().is_none_or(|it| it.if_needed().is_none())
         && let Some(holder) = holder_in(asking::read(client, &query, false)?.answer)
     {
         return Ok(Some(holder));
@@ -305,7 +325,7 @@ fn list(
             answer
         }
         LeaseClient::Hybrid(client, unsigned) if certified => {
-            if unsigned.if_needed().is_some() {
+            if unsigned.as_mut().is_some_and(|it| it.if_needed().is_some()) {
                 return Err(Failure::Refused(
                     "the members cannot sign the read; leave out --certified".to_owned(),
                 ));

@@ -4,6 +4,7 @@
 mod addresses;
 mod age;
 mod arguments;
+mod cluster;
 mod council;
 mod data;
 mod demo;
@@ -97,11 +98,13 @@ fn main() -> ExitCode {
         Command::Lease(command) => conclude(lease::run(command)),
         Command::Data(command) => conclude(data::run(command)),
         Command::Group(command) => conclude(groups::run(&command)),
+        Command::Cluster(command) => conclude(cluster::run(&command)),
         Command::Status { group, json } => conclude(status::run(&group, json)),
         Command::Top { group, every } => conclude(status::top(&group, every)),
         Command::Council(command) => council::run(command),
         Command::Evidence(command) => conclude(council::evidence::run(command)),
         Command::Demo { cluster: true, .. } => demo::cluster::run(),
+        Command::Demo { groups: Some(groups), hybrid: true, .. } => demo::mission::run(groups),
         Command::Demo { groups: Some(groups), .. } => demo::many::run(groups),
         Command::Demo { clients: Some(clients), .. } => demo::requests::run(clients),
         Command::Demo { kills, hybrid: true, .. } => demo::hybrid::run(kills),

@@ -9,10 +9,11 @@ use quorate::id::GroupId;
 use quorate::lease::Table;
 use quorate_host::config::{Config, cluster, settings};
 use quorate_host::logging::tell;
+use quorate_host::service::Service;
 use quorate_host::service::data::Beside;
 use quorate_host::service::either::Extended;
 use quorate_host::service::lease;
-use quorate_host::start::unmerged::in_cluster;
+use quorate_host::start::unmerged::{in_cluster, in_hybrid_cluster};
 use quorate_host::storage::unmerged::{Changes, Unmerged};
 use quorate_host::tls::Identity;
 use quorate_std::client::Client;
@@ -27,6 +28,20 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Merges the changes of the node with this configuration file.
 pub(crate) fn run(file: &Path, group: &Group) -> Verdict {
     let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
+    if let Some(config) = crate::cluster::load(file)? {
+        let empty = Beside::new(lease::custody([]).map_err(|error| usage(&error))?);
+        let identity = group
+            .identity
+            .clone()
+            .or(settings::load(file).map_err(|error| usage(&error))?.1.identity);
+        let all = in_hybrid_cluster(&config, &empty)?;
+        return merge_all(
+            (file, &config.directory.node),
+            &all,
+            &Group { identity, ..group.clone() },
+            &empty,
+        );
+    }
     if quorate_host::config::hybrid::Config::load(file).map_err(|error| usage(&error))?.is_some() {
         return Err(Failure::Usage(format!(
             "{}: a group with `tolerates = \"byzantine\"` merges only the changes of its members; start the node while it is one",
@@ -40,7 +55,16 @@ pub(crate) fn run(file: &Path, group: &Group) -> Verdict {
             "the node's changes belong to group {own}; add --group {own}"
         )));
     }
-    let (all, identity) = (open(file, &config)?, group.identity.clone().or(settings.identity));
+    let group = Group { identity: group.identity.clone().or(settings.identity), ..group.clone() };
+    merge_all((file, &config), &open(file, &config)?, &group, &Beside::new(lease::table()))
+}
+
+fn merge_all<S: Service + Clone>(
+    (file, config): (&Path, &Config),
+    all: &[Unmerged<Beside<S>>],
+    group: &Group,
+    empty: &Beside<S>,
+) -> Verdict {
     if all.is_empty() {
         return show(&format!(
             "{} has no changes that wait to be merged",
@@ -48,9 +72,8 @@ pub(crate) fn run(file: &Path, group: &Group) -> Verdict {
         ));
     }
     // One group that has no quorum, or was removed, must not keep the changes of the others.
-    let merge_one = |it: &Unmerged<State>| {
-        let merged =
-            merge(it, &Group { identity: identity.clone(), number: it.group(), ..group.clone() });
+    let merge_one = |it: &Unmerged<_>| {
+        let merged = merge(it, &Group { number: it.group(), ..group.clone() }, empty.clone());
         show(&(name(file, it) + &words(merged?)))
     };
     let mut failures = Vec::from_iter(all.iter().filter_map(|it| merge_one(it).err()));
@@ -70,7 +93,11 @@ pub(crate) fn after_leaving(file: &Path, identity: Option<&Identity>) {
     let config = Config::load(file).map_err(|it| Failure::Usage(it.to_string()));
     for it in config.and_then(|it| open(file, &it)).map_err(failed).unwrap_or_default() {
         let (nodes, number) = (it.members(), it.group());
-        match merge(&it, &Group { nodes, number, timeout: PATIENCE, identity: identity.cloned() }) {
+        match merge(
+            &it,
+            &Group { nodes, number, timeout: PATIENCE, identity: identity.cloned() },
+            Beside::new(lease::table()),
+        ) {
             Ok(changes) => log::info(name(file, &it) + &words(changes)),
             Err(why) => failed(why),
         }
@@ -78,7 +105,8 @@ pub(crate) fn after_leaving(file: &Path, identity: Option<&Identity>) {
 }
 
 fn is_of_cluster(file: &Path) -> bool {
-    cluster::Config::load(file).is_ok_and(|it| it.is_some())
+    matches!(crate::cluster::load(file), Ok(Some(_)))
+        || cluster::Config::load(file).is_ok_and(|it| it.is_some())
 }
 
 /// The changes of each group that has some.
@@ -90,7 +118,7 @@ fn open(file: &Path, config: &Config) -> Result<Vec<Unmerged<State>>, Failure> {
 }
 
 /// What a line about these changes begins with.
-fn name(file: &Path, changes: &Unmerged<State>) -> String {
+fn name<S: Service + Clone>(file: &Path, changes: &Unmerged<Beside<S>>) -> String {
     if is_of_cluster(file) { format!("group {}: ", changes.group()) } else { String::new() }
 }
 
@@ -102,10 +130,14 @@ fn words(merged: Option<Changes>) -> String {
 }
 
 /// Returns what the group lacked. It has all of it then.
-fn merge(unmerged: &Unmerged<State>, group: &Group) -> Result<Option<Changes>, Failure> {
+fn merge<S: Service + Clone>(
+    unmerged: &Unmerged<Beside<S>>,
+    group: &Group,
+    empty: Beside<S>,
+) -> Result<Option<Changes>, Failure> {
     let number = GroupId::new(group.number);
     let backup = || group.asker().backup(&group.nodes, number, group.timeout);
-    let (before, empty) = (backup()?, Beside::new(lease::table()));
+    let before = backup()?;
     let Some((changes, commands)) = unmerged.commands(&before, empty.clone())? else {
         return Ok(None);
     };
@@ -116,7 +148,7 @@ fn merge(unmerged: &Unmerged<State>, group: &Group) -> Result<Option<Changes>, F
             path.display()
         ))
     };
-    let client = Client::<State>::new(&group.nodes, number, group.timeout)?;
+    let client = Client::<Beside<S>>::new(&group.nodes, number, group.timeout)?;
     let mut client = client.with_identity(group.identity.clone());
     for command in commands {
         if let Extended::Second(Response::Refused(error)) = client.command(command)? {

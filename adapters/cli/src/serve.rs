@@ -11,7 +11,7 @@ use quorate::id::GroupId;
 use quorate::lease::Custody;
 use quorate_host::clock::Pulse;
 use quorate_host::config::settings::{self, Settings};
-use quorate_host::config::{self, Config};
+use quorate_host::config::{self, Config, ServerConfig};
 use quorate_host::disk::folder::StateLimits;
 use quorate_host::group::cluster::directory::DIRECTORY;
 use quorate_host::group::{Stopped, cluster, hybrid};
@@ -61,7 +61,7 @@ pub(crate) fn run(file: &Path, flags: Flags<'_>) -> Result<(), Ended> {
     };
     let (id, group) = (node.config.node.id, node.config.group.id);
     let farewell = match (end, &node.kind) {
-        (End::Signal, _) | (_, Kind::Hybrid(_)) => {
+        (End::Signal, _) | (_, Kind::Hybrid(_) | Kind::HybridCluster(_)) => {
             log::info(format!("{} has ended", node.name()));
             return Ok(());
         }
@@ -88,6 +88,7 @@ enum Kind {
     Raft,
     Hybrid(Box<config::hybrid::Config>),
     Cluster(Box<config::cluster::Config>),
+    HybridCluster(Box<config::hybrid_cluster::Config>),
 }
 
 fn usage(error: impl Display) -> Failure {
@@ -104,15 +105,15 @@ impl<'a> Node<'a> {
                 "a group with `sessions` or `leases` in its configuration keeps rules 1, because of its boards; leave out --force-rules",
             ));
         }
-        let kind = match config::cluster::Config::load(file).map_err(usage)? {
-            Some(it) => Kind::Cluster(Box::new(it)),
-            None => config::hybrid::Config::load(file)
-                .map_err(usage)?
-                .map_or(Kind::Raft, |it| Kind::Hybrid(Box::new(it))),
+        let kind = match ServerConfig::load(file).map_err(usage)? {
+            ServerConfig::Cluster(it) => Kind::Cluster(Box::new(it)),
+            ServerConfig::HybridCluster(it, _) => Kind::HybridCluster(it),
+            ServerConfig::Hybrid(it, _) => Kind::Hybrid(it),
+            _ => Kind::Raft,
         };
         match (&kind, flags.record) {
             (Kind::Raft, _) | (_, None) => Ok(Self { config, settings, kind, flags }),
-            (Kind::Cluster(_), _) => {
+            (Kind::Cluster(_) | Kind::HybridCluster(_), _) => {
                 Err(usage("a node with [groups] cannot be recorded; leave out --record"))
             }
             (Kind::Hybrid(_), _) => Err(usage(
@@ -123,7 +124,7 @@ impl<'a> Node<'a> {
 
     fn name(&self) -> String {
         match self.kind {
-            Kind::Cluster(_) => format!("node {}", self.config.node.id),
+            Kind::Cluster(_) | Kind::HybridCluster(_) => format!("node {}", self.config.node.id),
             _ => format!("node {} of group {}", self.config.node.id, self.config.group.id),
         }
     }
@@ -131,7 +132,7 @@ impl<'a> Node<'a> {
     fn answer_http(&mut self) -> Result<Option<http::Server>, Failure> {
         let Some(address) = self.flags.http else { return Ok(None) };
         let group = match self.kind {
-            Kind::Cluster(_) => DIRECTORY,
+            Kind::Cluster(_) | Kind::HybridCluster(_) => DIRECTORY,
             _ => GroupId::new(self.config.group.id),
         };
         let pulse = self.settings.pulse.insert(Pulse::default());
@@ -179,6 +180,23 @@ impl<'a> Node<'a> {
                         .lying_in_hybrid(liar),
                 )
             }
+            Kind::HybridCluster(config) => {
+                let liar = self
+                    .flags
+                    .lie_after
+                    .map(|after| hybrid_liar::in_all_groups(&config.directory, after))
+                    .transpose()?;
+                // The holders come from the log of each group.
+                let state = || -> State {
+                    Beside::new(lease::custody([]).expect("a table without holders is valid"))
+                };
+                let builder = Builder::hybrid_cluster(*config.clone(), settings, state)
+                    .mergeable()
+                    .lying_in_all_groups(liar);
+                self.run_built(
+                    self.flags.join.first().into_iter().fold(builder, |it, node| it.joining(node)),
+                )
+            }
             Kind::Cluster(config) => {
                 let mut config = *config.clone();
                 (config.rules, config.accept_copy) = (settings.rules, settings.accept_copy);
@@ -202,7 +220,9 @@ impl<'a> Node<'a> {
                 let data = &config.council.data;
                 return Failure::Refused(in_folder(error, data.parent().unwrap_or(data)));
             }
-            (Kind::Hybrid(_), _) => return Failure::Refused(error.to_string()),
+            (Kind::Hybrid(_) | Kind::HybridCluster(_), _) => {
+                return Failure::Refused(error.to_string());
+            }
             // The node was perhaps meant to be of another kind.
             (Kind::Raft, _) => lines.extend(self.settings.unused.iter().cloned()),
             (Kind::Cluster(_), _) => {}

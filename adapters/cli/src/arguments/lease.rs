@@ -144,6 +144,9 @@ pub(crate) enum Lease {
         /// The configuration file of any member.
         #[arg(long, value_name = "FILE")]
         council: PathBuf,
+        /// The group, if the file is that of a cluster.
+        #[arg(long, value_name = "N", default_value = "1", value_parser = super::number)]
+        group: u64,
         /// The private key file of a client, made by `quorate council key`.
         #[arg(long, value_name = "FILE")]
         key: PathBuf,

@@ -6,6 +6,8 @@ use quorate::group::{self, Decree};
 use quorate::id::{ClientId, GroupId};
 use quorate::lease::custody::{Command, Response};
 use quorate::lease::{Custody, Table};
+use quorate_host::client::{hybrid_cluster, session};
+use quorate_host::clock::random;
 use quorate_host::config::council::Config;
 use quorate_host::group::council::{Answered, Asked};
 use quorate_host::group::hybrid::{Certified, Decided, Rules};
@@ -19,13 +21,43 @@ use std::fmt::Display;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-/// The client that the private key file `key` belongs to.
-pub(super) fn client_of(config: &Config, key: &Path) -> Result<(Keys, ClientId), Failure> {
-    let refused = |error: &dyn Display| Failure::Refused(format!("{}: {error}", key.display()));
-    if !key.is_file() {
+/// Reads a private key file.
+pub(crate) fn keys_in(file: &Path) -> Result<Keys, Failure> {
+    let refused = |error: &dyn Display| Failure::Refused(format!("{}: {error}", file.display()));
+    if !file.is_file() {
         return Err(refused(&"there is no such file; make it with `quorate council key`"));
     }
-    let keys = Keys::load(key).map_err(|error| refused(&error))?;
+    Keys::load(file).map_err(|error| refused(&error))
+}
+
+/// Connects to one group of a cluster, if the file is that of a cluster whose nodes may lie.
+pub(crate) fn in_cluster(
+    (file, group): (&Path, u64),
+    identity: Option<&Identity>,
+    key: &Path,
+    timeout: Duration,
+) -> Result<Option<Client>, Failure> {
+    let Some(config) = crate::cluster::load(file)? else {
+        let line = format!(
+            "{} is the file of a single group, and says which; leave out --group",
+            file.display()
+        );
+        return if group == 1 { Ok(None) } else { Err(Failure::Usage(line)) };
+    };
+    let client = hybrid_cluster::Client::<Custody>::new(
+        &config,
+        identity.cloned(),
+        keys_in(key)?,
+        random(),
+    )?;
+    Ok(Some(Client::in_cluster((&config, identity), client, GroupId::new(group), timeout)))
+}
+
+/// The client that the private key file `key` belongs to.
+pub(super) fn client_of(config: &Config, key: &Path) -> Result<(Keys, ClientId), Failure> {
+    let (keys, refused) = (keys_in(key)?, |error: &dyn Display| {
+        Failure::Refused(format!("{}: {error}", key.display()))
+    });
     let is_mine = |text: &str| text.parse::<PublicKey>().is_ok_and(|it| it == keys.public());
     let client = config.clients.iter().find(|it| is_mine(&it.key)).ok_or_else(|| {
         refused(&format!(
@@ -78,6 +110,7 @@ pub(crate) fn read(
     let read =
         if is_newest { Client::read_newest::<Custody> } else { Client::read_certified::<Custody> };
     read(client, query).map_err(|failure| match failure {
+        client::Failure::Unknown if matches!(client.cause(), Some(session::Failure::Refused(_))) => failed(client, &failure),
         client::Failure::Unknown => no_answer(
             "not enough members gave the same answer in time; `quorate status` shows which nodes run",
             client.tls_mismatch(),
@@ -87,7 +120,7 @@ pub(crate) fn read(
 }
 
 /// The failure of a request without an answer, with its cause if that is a mismatch of TLS.
-pub(super) fn no_answer(line: &str, mismatch: Option<String>) -> Failure {
+pub(crate) fn no_answer(line: &str, mismatch: Option<String>) -> Failure {
     let cause = mismatch.map(|it| format!(". Also, {}", plain(&it)));
     Failure::NoAnswer(format!("{line}{}", cause.unwrap_or_default()))
 }
@@ -104,6 +137,11 @@ pub(super) fn no_answer_from<'a>(
 }
 
 pub(super) fn failed(client: &Client, failure: &client::Failure) -> Failure {
+    match client.cause().cloned().map(Failure::from) {
+        Some(Failure::NoAnswer(line)) => return no_answer(&line, client.tls_mismatch()),
+        Some(other) => return other,
+        None => {}
+    }
     match failure {
         client::Failure::Unknown => no_answer(&failure.to_string(), client.tls_mismatch()),
         client::Failure::Meaningless => Failure::Refused(failure.to_string()),

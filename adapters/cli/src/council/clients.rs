@@ -35,6 +35,9 @@ pub(crate) struct Change {
     /// The configuration file of any node.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
+    /// The group, if the file is that of a cluster. Each of its groups has its own list.
+    #[arg(long, value_name = "N", default_value = "1", value_parser = crate::arguments::number)]
+    group: u64,
     /// The private key file of the operator, made by `quorate council key`.
     #[arg(long, value_name = "FILE")]
     key: PathBuf,
@@ -54,10 +57,13 @@ fn public_key(text: &str) -> Result<PublicKey, String> {
 }
 
 pub(crate) fn run(change: Change) -> Verdict {
-    let Change { id, public_key, holder, remove, config, key, identity, timeout } = change;
-    let config = load(&config, "clients")?;
+    let Change { id, public_key, holder, remove, config, group, key, identity, timeout } = change;
     let _waiting = Waiting::show("waiting for an answer");
-    let mut operator = as_operator(&config, &Asker::new(identity), &key, timeout)?;
+    let mut operator =
+        match super::asking::in_cluster((&config, group), identity.as_ref(), &key, timeout)? {
+            Some(client) => client,
+            None => as_operator(&load(&config, "clients")?, &Asker::new(identity), &key, timeout)?,
+        };
     let client = ClientId::new(id.into());
     let listing = Listing::new(
         client,

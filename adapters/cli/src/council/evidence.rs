@@ -32,7 +32,7 @@ pub(crate) fn run(command: Evidence) -> Verdict {
     let nothing =
         |why: &str| Failure::Refused(format!("{} proves nothing: {}", file.display(), plain(why)));
     let proof = Proof::read(&text).map_err(|why| nothing(&why.0))?;
-    let (member, node) = (format!("member {}", proof.by()), keys.node(proof.by()));
+    let (member, node) = (format!("member {}", proof.by()), keys.accused_in(&proof));
     let name = node.map_or_else(|| member.clone(), |node| format!("node {node}"));
     proof.check(&keys).map_err(|why| nothing(&why.0.replace(&member, &name)))?;
     show(&proof.claim().replace(&member, &name))?;

@@ -7,14 +7,16 @@ use super::liar::other_than;
 use crate::serve::State;
 use crate::verdict::Failure;
 use quorate::StateMachine;
-use quorate::id::{GroupId, Members, Slot};
+use quorate::id::{GroupId, Members};
 use quorate::raft::Message;
 use quorate::replica::Body;
 use quorate_host::config::hybrid::Config;
 use quorate_host::group::hybrid::{Packet, PacketRewriter};
+use quorate_host::server::Liar;
 use quorate_host::signing::{Keys, Signer};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::MemberMessage;
+use std::collections::BTreeMap;
 
 type Command = <State as StateMachine>::Command;
 
@@ -23,28 +25,72 @@ const SOMETIMES: u32 = 5;
 
 /// What the member sends in place of each packet, once it has sent `after` others.
 pub(crate) fn start(config: &Config, after: u32) -> Result<PacketRewriter<Command>, Failure> {
-    let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
-    let council = &config.council;
-    let keys = Keys::load(&council.data.join("key")).map_err(|error| usage(&error))?;
-    let roll = council.roll().map_err(|error| usage(&error))?;
-    let scope = council.scope(&roll);
-    let signer = Signer::new(keys, &roll, scope, council.me).map_err(|error| usage(&error))?;
-    let (group, mut sent) = (council.group, 0_u32);
+    let (signer, mut sent) = (signer(config, keys(config)?)?, 0_u32);
+    let group = GroupId::new(config.node.group.id);
     Ok(Box::new(move |to, packet| {
         sent = sent.saturating_add(1);
-        if sent < after || !sent.is_multiple_of(SOMETIMES) || to.len() < 2 {
-            return vec![(to, packet)];
+        if sent < after || !sent.is_multiple_of(SOMETIMES) {
+            vec![(to, packet)]
+        } else {
+            lies((group, &signer), to, packet, false)
         }
-        let lie = match &packet {
-            Packet::Log(frame) => emptied(group, frame).map(Packet::Log),
-            Packet::Council(packet) => other_than(packet, &signer).map(Packet::Council),
-            _ => None,
-        };
-        let Some(lie) = lie else { return vec![(to, packet)] };
-        let first: Members = to.iter().take(1).collect();
-        let rest: Vec<Slot> = to.iter().skip(1).collect();
-        vec![(first, packet), (rest.into_iter().collect(), lie)]
     }))
+}
+
+/// The same for a node with many groups. In each group it begins with two votes for all members, who so have the proof.
+pub(crate) fn in_all_groups(config: &Config, after: u32) -> Result<Liar, Failure> {
+    // For each council: its signer, how many packets it has sent, and whether it has given itself away.
+    let (keys, mut councils) = (keys(config)?, BTreeMap::new());
+    Ok(Box::new(move |config, to, bytes| {
+        let (group, truth) = (GroupId::new(config.node.group.id), || vec![(to, bytes.to_vec())]);
+        let (signer, sent, is_known) = councils
+            .entry(config.council.group)
+            .or_insert_with(|| (signer(config, keys.clone()).ok(), 0_u32, false));
+        *sent = sent.saturating_add(1);
+        let is_due = group != GroupId::ZERO
+            && *sent >= after
+            && (!*is_known || sent.is_multiple_of(SOMETIMES));
+        let Some((signer, packet)) =
+            signer.as_ref().filter(|_| is_due).zip(Packet::from_bytes(bytes))
+        else {
+            return truth();
+        };
+        let is_council = matches!(packet, Packet::Council(_));
+        if !(*is_known || is_council) {
+            return truth();
+        }
+        let told = lies((group, signer), to, packet, !*is_known);
+        *is_known |= told.len() > 1;
+        told.iter().map(|(to, it)| (*to, it.to_bytes())).collect()
+    }))
+}
+
+fn keys(config: &Config) -> Result<Keys, Failure> {
+    Keys::load(&config.council.data.join("key")).map_err(|error| Failure::Usage(error.to_string()))
+}
+
+fn signer(Config { council, .. }: &Config, keys: Keys) -> Result<Signer, Failure> {
+    let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
+    let roll = council.roll().map_err(|error| usage(&error))?;
+    Signer::new(keys, &roll, council.scope(&roll), council.me).map_err(|error| usage(&error))
+}
+
+/// The truth for the first member and a lie for the others, or `both` for all.
+fn lies(
+    (group, signer): (GroupId, &Signer),
+    to: Members,
+    packet: Packet<Command>,
+    both: bool,
+) -> Vec<(Members, Packet<Command>)> {
+    let lie = match &packet {
+        _ if to.len() < 2 => None,
+        Packet::Log(frame) => emptied(group, frame).map(Packet::Log),
+        Packet::Council(packet) => other_than(packet, signer).map(Packet::Council),
+        _ => None,
+    };
+    let Some(lie) = lie else { return vec![(to, packet)] };
+    let first: Members = to.iter().take(1).collect();
+    if both { vec![(to, packet), (to, lie)] } else { vec![(first, packet), (to.minus(first), lie)] }
 }
 
 /// The same message of a leader, with no-op entries, which it calls committed.

@@ -77,8 +77,17 @@ fn members_of(council: &CouncilConfig) -> Members {
     council.members.iter().map(|it| Slot::new(it.slot)).collect()
 }
 
+/// Refuses the file of a cluster whose nodes may lie, and names the commands for it.
+pub(crate) fn refuse_cluster(file: &Path, commands: &str) -> Result<(), Failure> {
+    let refusal = |_| {
+        Err(Failure::Usage(format!("{} is the file of a cluster; use {commands}", file.display())))
+    };
+    crate::cluster::load(file)?.map_or(Ok(()), refusal)
+}
+
 /// Reads the file of a group whose members or clients are to change.
 pub(super) fn load(file: &Path, what: &str) -> Result<Config, Failure> {
+    refuse_cluster(file, "`quorate cluster add` and `quorate cluster remove`")?;
     let config = Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?;
     config.ok_or_else(|| {
         let line = "change in this way only in a group with `tolerates = \"byzantine\"`";

@@ -54,6 +54,7 @@ pub(super) fn run(
     timeout: Duration,
     json: bool,
 ) -> Verdict {
+    members::refuse_cluster(file, "`quorate cluster show`, or `quorate status --group N`")?;
     let (config, ids) = match quorate_host::config::hybrid::Config::load(file) {
         Ok(Some(config)) => (members::council(&config, asker, timeout)?, config.node.member_ids()),
         _ => (Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?, Vec::new()),

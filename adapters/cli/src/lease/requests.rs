@@ -26,7 +26,11 @@ impl Requests {
             .and_then(|it| quorate_host::config::hybrid::Config::load(it).ok()?);
         let unsigned = both.map(|quorate_host::config::hybrid::Config { node, .. }| {
             let nodes = node.members.iter().map(|it| it.address.clone()).collect();
-            let number = node.group.id;
+            let is_cluster = group
+                .council
+                .as_ref()
+                .is_some_and(|it| matches!(crate::cluster::load(it), Ok(Some(_))));
+            let number = if is_cluster { group.number } else { node.group.id };
             Box::new(Self::to(&LeaseGroup {
                 nodes,
                 number,

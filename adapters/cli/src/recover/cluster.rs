@@ -26,6 +26,9 @@ const NAMED: usize = 20;
 const OR_EMPTY: &str = "or let them begin empty with --accept-missing";
 
 pub(super) fn load(file: &Path) -> Result<Option<Config>, Failure> {
+    if crate::cluster::load(file)?.is_some() {
+        return Ok(None);
+    }
     Config::load(file).map_err(|error| Failure::Usage(error.to_string()))
 }
 

@@ -7,6 +7,8 @@ pub mod degraded;
 #[doc(hidden)]
 pub mod group;
 pub mod guarantee;
+#[doc(hidden)]
+pub mod hybrid_cluster;
 pub(crate) mod identities;
 pub mod join;
 pub mod lease;

@@ -26,7 +26,6 @@
 //!
 //! Which nodes and groups there are later is not configured: see [`directory`](crate::group::cluster::directory).
 
-use super::values::word;
 use super::{
     Error, File, GroupsTable, NodeConfig, Wrong, identity_in, parse_file, read_election_timeout,
     read_file, read_timeout, unused, wrong,
@@ -130,6 +129,11 @@ impl Config {
 pub(super) fn read(config: config::Config, tables: &File) -> Result<Option<Config>, Wrong> {
     let Some(groups) = &tables.groups else { return Ok(None) };
     let timeout = read_shared(tables, groups.get_ref())?;
+    if super::hybrid_cluster::is_meant(tables, &config.node.data)? {
+        let why = "the nodes of this cluster may lie, and this program expects one that tolerates only crashes; it must read the file \
+                   with `ServerConfig::load`";
+        return Err(wrong(groups, why));
+    }
     if config.members.len() > NODES {
         let what = format!(
             "a cluster has at most {NODES} founders; remove some, and let them join with `quorate serve --join`"
@@ -183,7 +187,7 @@ pub(super) fn read(config: config::Config, tables: &File) -> Result<Option<Confi
 }
 
 /// Letter case and spaces around the name make no other zone.
-fn read_zone(zone: &Spanned<String>) -> Result<String, Wrong> {
+pub(super) fn read_zone(zone: &Spanned<String>) -> Result<String, Wrong> {
     let name = zone.get_ref().trim().to_lowercase();
     match name.len() {
         1..=ZONE_BYTES => Ok(name),
@@ -194,7 +198,7 @@ fn read_zone(zone: &Spanned<String>) -> Result<String, Wrong> {
     }
 }
 
-fn read_factor(tables: &File) -> Result<Option<u8>, Wrong> {
+pub(super) fn read_factor(tables: &File) -> Result<Option<u8>, Wrong> {
     let factor =
         tables.consensus_group.as_ref().and_then(|it| it.get_ref().replication_factor.as_ref());
     let read = |it: &Spanned<usize>| {
@@ -207,7 +211,7 @@ fn read_factor(tables: &File) -> Result<Option<u8>, Wrong> {
 }
 
 /// Checks `[consensus_group]` beside `[groups]`. Returns the election timeout in milliseconds, if one of them has it.
-fn read_shared(tables: &File, groups: &GroupsTable) -> Result<Option<u64>, Wrong> {
+pub(super) fn read_shared(tables: &File, groups: &GroupsTable) -> Result<Option<u64>, Wrong> {
     let own = groups.election_timeout_ms.as_ref().map(read_timeout).transpose()?;
     let Some(table) = &tables.consensus_group else { return Ok(own) };
     let (group, shared) = (table.get_ref(), read_election_timeout(table.get_ref())?);
@@ -216,10 +220,6 @@ fn read_shared(tables: &File, groups: &GroupsTable) -> Result<Option<u64>, Wrong
             id,
             "a node with [groups] has many ids, which `quorate group create` gives; remove `id`",
         ));
-    }
-    if let Some(what) = group.tolerates.as_ref().filter(|it| word(it.get_ref()) != "crash") {
-        let why = "the groups of a node with [groups] tolerate only crashes; remove `tolerates`, or [groups]";
-        return Err(wrong(what, why));
     }
     if let Some(drift) = &group.read_lease_drift_ppm {
         return Err(wrong(
@@ -290,7 +290,7 @@ mod tests {
         let (timeout, size) = ("election_timeout_ms = 900", "max_command_bytes = 2048");
         for (own, shared, why) in [
             ("", "id = 1", "n.toml:8: a node with [groups] has many ids"),
-            ("", "tolerates = 'byzantine'", "tolerate only crashes"),
+            ("", "tolerates = 'byzantine'", "`ServerConfig::load`"),
             (timeout, "preset = 'wan'", "keep one of them"),
             (size, size, "keep one of them"),
         ] {

@@ -14,6 +14,7 @@ use toml::Spanned;
 #[derive(Deserialize)]
 struct File {
     group: Option<GroupTable>,
+    groups: Option<serde::de::IgnoredAny>,
     consensus_group: Option<GroupTable>,
     #[serde(default)]
     member: Vec<Spanned<MemberTable>>,
@@ -76,7 +77,7 @@ pub(crate) fn read(text: &str) -> Result<MemberKeys, crate::config::Wrong> {
     })?;
     let id = file.group.or(file.consensus_group).and_then(|it| it.id);
     let group = GroupId::new(id.map_or(1, Spanned::into_inner));
-    Ok(MemberKeys { group, roll, nodes: ids })
+    Ok(MemberKeys { group, roll, nodes: ids, is_cluster: file.groups.is_some() })
 }
 
 impl MemberKeys {

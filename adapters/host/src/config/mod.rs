@@ -56,6 +56,7 @@ pub mod cluster;
 mod command_bytes;
 pub mod council;
 pub mod hybrid;
+pub mod hybrid_cluster;
 mod kind;
 pub(crate) mod member_keys;
 pub(crate) mod read_lease;
@@ -312,6 +313,9 @@ pub(crate) struct GroupsTable {
     pub(crate) election_timeout_ms: Option<Spanned<u64>>,
     #[serde(default, deserialize_with = "values::optional")]
     max_command_bytes: Option<Spanned<usize>>,
+    /// [`parse_file`] moves these two into `[consensus_group]`.
+    tolerates: Option<Spanned<String>>,
+    operator: Option<Spanned<String>>,
 }
 
 #[derive(Deserialize)]
@@ -338,6 +342,8 @@ pub(crate) struct MemberTable {
     /// Whether the member has left such a group. Its table keeps its place.
     #[serde(default)]
     pub(crate) removed: bool,
+    /// The zone of a node in a cluster that tolerates lying members.
+    zone: Option<Spanned<String>>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -402,10 +408,11 @@ struct LeaseTable {
 }
 
 pub(crate) fn parse_file(text: &str) -> Result<File, Wrong> {
-    toml::from_str(text).map_err(|error| match refused(text, &error) {
+    let file = toml::from_str(text).map_err(|error| match refused(text, &error) {
         wrong if kind::names_a_slot(text) => Wrong { what: kind::OF_COUNCIL.to_owned(), ..wrong },
         wrong => wrong,
-    })
+    });
+    file.and_then(hybrid_cluster::with_shared_keys)
 }
 
 fn read(file: &File, folder: &Path) -> Result<Config, Wrong> {

@@ -2,7 +2,7 @@
 
 use super::council::ConfigError;
 use super::settings::{self, Settings};
-use super::{Config, Error, cluster, council, hybrid, is_of_council};
+use super::{Config, Error, cluster, council, hybrid, hybrid_cluster, is_of_council};
 use std::path::Path;
 
 /// The checked configuration of a node of any kind, from a file or from a [`GroupSetup`](super::GroupSetup). Pass it to
@@ -29,6 +29,8 @@ pub enum ServerConfig {
     Council(council::Config, Settings),
     /// A node with many groups.
     Cluster(cluster::Config),
+    /// A node with many groups, each with Raft and PBFT.
+    HybridCluster(Box<hybrid_cluster::Config>, Settings),
 }
 
 impl ServerConfig {
@@ -45,6 +47,9 @@ impl ServerConfig {
 
     fn of_node(path: &Path) -> Result<Self, Error> {
         let (config, settings) = settings::load(path)?;
+        if let Some(config) = hybrid_cluster::Config::load(path)? {
+            return Ok(Self::HybridCluster(Box::new(config), settings));
+        }
         if let Some(config) = cluster::Config::load(path)? {
             return Ok(Self::Cluster(config));
         }

@@ -87,8 +87,13 @@ pub(crate) fn not_merging(is_given: bool) -> Option<String> {
 
 /// For a node with one group.
 fn for_clusters(file: &File) -> Option<String> {
-    let has_zone = file.node.get_ref().zone.is_some() && file.groups.is_none();
+    let has_zone =
+        (file.node.get_ref().zone.is_some() || lists_zones(file)) && file.groups.is_none();
     line([("zone", has_zone)], "only a node with [groups] places replicas; remove it")
+}
+
+fn lists_zones(file: &File) -> bool {
+    file.member.iter().any(|it| it.get_ref().zone.is_some())
 }
 
 /// For a node of any kind.
@@ -138,11 +143,35 @@ pub(crate) fn in_many_groups(file: &File) -> Vec<String> {
     ];
     let lines = [
         line(of_liars.into_iter().chain(for_liars(file)), FOR_LIARS),
-        line(limits(file), "only a node with a single group uses such keys; remove them"),
+        line(limits(file), OF_SINGLE_GROUPS),
+        line(
+            [("zone", lists_zones(file))],
+            "in a cluster that tolerates only crashes, each node names its own; move it to [node]",
+        ),
         for_holders(file),
     ];
     lines.into_iter().flatten().collect()
 }
+
+/// For a node with many groups whose members may lie.
+pub(crate) fn in_hybrid_cluster(file: &File) -> Vec<String> {
+    let evicts = group_of(file).is_some_and(|it| it.evict_after_ms.is_some());
+    let lines = [
+        line(
+            [("evict_after_ms", evicts)],
+            "nodes may lie, so only the operator removes one, with `quorate cluster remove`; remove it",
+        ),
+        line(
+            [("zone", file.node.get_ref().zone.is_some())],
+            "a node may lie, so the operator's file names its zone; move it to its [[member]]",
+        ),
+        line(limits(file), OF_SINGLE_GROUPS),
+        for_holders(file),
+    ];
+    lines.into_iter().flatten().collect()
+}
+
+const OF_SINGLE_GROUPS: &str = "only a node with a single group uses such keys; remove them";
 
 const FOR_LIARS: &str =
     "only a group with `tolerates = \"byzantine\"` uses such keys; remove them from this file";

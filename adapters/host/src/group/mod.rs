@@ -5,6 +5,8 @@ pub mod cluster;
 pub mod council;
 pub(crate) mod degraded;
 pub mod hybrid;
+#[doc(hidden)]
+pub mod hybrid_cluster;
 pub mod raft;
 pub(crate) mod stopped;
 pub(crate) mod trial;

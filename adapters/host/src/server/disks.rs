@@ -10,12 +10,12 @@ use crate::disk::{self, Disk};
 use crate::logging::{Level, Line};
 use crate::observer::Durations;
 use crate::observer::health::{Probed, probe};
-use crate::storage::council;
 use crate::storage::divergence::{self, Outcome};
 use crate::storage::platform::Platform;
 use crate::storage::records::{Record, Records};
 use crate::storage::shared_log::{self, SharedLog};
 use crate::storage::store::{self, DiskFailed, Store};
+use crate::storage::{asides, council};
 use quorate::id::GroupId;
 use quorate::time::{Instant, Span};
 use std::mem;
@@ -146,6 +146,8 @@ pub(crate) struct Shared {
     pub(super) known: u64,
     /// How many were records beside the groups.
     pub(super) asides: usize,
+    /// Those of the groups that have asked for them.
+    pub(super) recalled: Vec<(GroupId, asides::Records)>,
     pub(super) lines: Vec<Line>,
 }
 
@@ -284,14 +286,27 @@ impl Disks {
                     lines.push(Line::new(Level::Warn, format!("group {group}: {line}")));
                 }
             }
+            let asked = Vec::from_iter(tasks.iter().filter_map(|it| match it {
+                shared_log::Task::Recall(group) => Some(*group),
+                _ => None,
+            }));
             let done = log.perform(tasks.into_iter())?;
+            let recalled = asked.into_iter().map(|it| (it, log.recall(it))).collect();
             for task in accepted {
                 if let shared_log::Task::AcceptCopy(data) = task {
                     platform.accept_copy(&data);
                 }
             }
             let (last, stale) = (log.last(), if takes_part { log.stale()? } else { Vec::new() });
-            log.idle().map(|()| Shared { done, last, stale, known: known as u64, asides, lines })
+            log.idle().map(|()| Shared {
+                done,
+                last,
+                stale,
+                known: known as u64,
+                asides,
+                recalled,
+                lines,
+            })
         });
     }
 

@@ -28,6 +28,8 @@ pub use crate::start::StartError;
 pub use builder::Builder;
 pub use io::{ConnectionId, Dial, Input, Job, Listener, Order, Output};
 pub use joining::Applicant;
+#[doc(hidden)]
+pub use kind::hybrid_cluster::Liar;
 
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]
@@ -234,6 +236,13 @@ impl Server {
     #[must_use]
     pub fn raft_in(&self, group: quorate::id::GroupId) -> Option<&quorate::raft::Raft> {
         self.node.raft_in(group)
+    }
+
+    /// The state that a node with many hybrid groups has in one of them, for simulators and tests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn state_in<S: 'static>(&self, group: quorate::id::GroupId) -> Option<&S> {
+        self.node.state_in(group)?.downcast_ref()
     }
 
     /// The replica of a Raft node whose state is an `S`, for simulators and tests.

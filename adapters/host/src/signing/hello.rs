@@ -1,9 +1,11 @@
 //! The hello with which a peer proves its identity on a new connection, before anything else is read from it.
 
 use super::hash::signed_bytes;
-use super::keys::Keys;
+use super::keys::{Keys, PublicKey};
+use super::roll::usable;
+use super::validity::is_valid;
 use super::wire::Signature;
-use quorate::id::{ClientId, Slot};
+use quorate::id::{ClientId, Digest, GroupId, Slot};
 use quorate::pbft::statement::CLIENT;
 use quorate::pbft::{Scope, Statement};
 use serde::{Deserialize, Serialize};
@@ -46,10 +48,27 @@ impl Hello {
         Self { who, signature: keys.sign(&signed_bytes(&said, scope, who.slot())) }
     }
 
+    /// Signs the nonce that the node with the key `to` has sent, for all groups of its cluster.
+    pub(crate) fn sign_for_node(keys: &Keys, who: Speaker, to: &PublicKey, nonce: u64) -> Self {
+        Self::sign(keys, &scope_of_node(to), who, CLIENT, nonce)
+    }
+
+    /// Whether this is such a hello, of the key `from`.
+    pub(crate) fn is_for_node(&self, from: PublicKey, to: &PublicKey, nonce: u64) -> bool {
+        let bytes =
+            signed_bytes(&self.statement(CLIENT, nonce), &scope_of_node(to), self.who.slot());
+        usable(from).is_ok_and(|key| is_valid(&key, &bytes, &self.signature))
+    }
+
     /// The signed statement.
     pub(super) const fn statement(&self, to: Slot, nonce: u64) -> Statement<'static> {
         statement(self.who, to, nonce)
     }
+}
+
+/// No council has this scope, because theirs have epoch 1.
+const fn scope_of_node(key: &PublicKey) -> Scope {
+    Scope { group: GroupId::ZERO, configuration: Digest::new(*key.bytes()), epoch: 0, attempt: 0 }
 }
 
 const fn statement(who: Speaker, to: Slot, nonce: u64) -> Statement<'static> {

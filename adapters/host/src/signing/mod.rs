@@ -94,6 +94,7 @@ pub(crate) use signer::Unsigned;
 pub use signer::{NotMine, Signer};
 pub use vault::{Kept, Vault};
 pub use verifier::Verifier;
+pub(crate) use verifier::{Single, Verdict};
 pub use wire::{
     Begun, Certificate, MOST_COMMAND, Proofs, Reply, Request, Signature, Signed, SignedNewView,
     SignedPrepared, SignedStable, SignedViewChange,

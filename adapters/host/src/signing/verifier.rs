@@ -28,6 +28,18 @@ use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
 /// A signature to check. `None` if it is known to be valid.
 type Open = Result<Option<Claim>, Rejected>;
 
+/// The part of a packet whose signature is checked in a batch with others.
+#[derive(Clone, Copy)]
+pub(crate) enum Single<'a> {
+    Message(&'a Signed<Message>),
+    Request(&'a Request),
+    /// The packet has none.
+    Other,
+}
+
+/// Whether that signature is valid, with the message if it is one.
+pub(crate) type Verdict = Result<Option<Checked<Signed<Message>>>, Rejected>;
+
 /// Checks signatures, on any thread. It remembers the valid ones, up to a limit.
 ///
 /// The caller says for each message whether the machine wants it, and unwanted messages cost nothing. Then
@@ -620,21 +632,42 @@ impl Verifier {
         claims: &'a [Open],
     ) -> impl Iterator<Item = Result<(), Rejected>> + 'a {
         claims.chunks(BATCH).flat_map(move |some| {
-            let open: Vec<_> = some.iter().flatten().flatten().collect();
-            self.made.fetch_add(open.len() as u64, Ordering::Relaxed);
-            let are_valid = validity::are_valid(&open);
-            some.iter().map(move |claim| match claim {
-                Ok(Some(it)) if are_valid || it.is_valid() => {
-                    it.name.into_iter().for_each(|(by, name)| self.known().insert(by, name));
-                    Ok(())
-                }
-                // Not remembered, because the signature counts only in certificates.
-                Ok(Some(it)) if it.was_valid() => Ok(()),
-                Ok(Some(it)) => Err(Rejected::Forged(it.from)),
-                Ok(None) => Ok(()),
-                Err(rejected) => Err(*rejected),
-            })
+            let are_valid = validity::are_valid(&Vec::from_iter(some.iter().flatten().flatten()));
+            some.iter().map(move |claim| self.verdict(claim, are_valid))
         })
+    }
+
+    /// The same for messages and requests of any councils, each with the verifier of its own. A valid message is returned.
+    pub(crate) fn verdicts_across<'a>(
+        all: impl Iterator<Item = (&'a Self, Single<'a>)>,
+    ) -> Vec<Verdict> {
+        let all = Vec::from_iter(all.map(|(verifier, single)| match single {
+            Single::Message(it) => {
+                (verifier, Some(it), verifier.claim_of(&it.what.into(), it.from, &it.signature))
+            }
+            Single::Request(it) => (verifier, None, verifier.claim_of_client(it)),
+            Single::Other => (verifier, None, Ok(None)),
+        }));
+        let verdicts = all.chunks(BATCH).flat_map(|some| {
+            let are_valid = validity::are_valid(&Vec::from_iter(
+                some.iter().flat_map(|it| it.2.iter().flatten()),
+            ));
+            some.iter().map(move |(verifier, message, claim)| {
+                verifier.verdict(claim, are_valid).map(|()| message.map(|it| Checked(*it)))
+            })
+        });
+        verdicts.collect()
+    }
+
+    fn verdict(&self, claim: &Open, is_batch_valid: bool) -> Result<(), Rejected> {
+        let Some(it) = claim.as_ref().map_err(|rejected| *rejected)? else { return Ok(()) };
+        self.made.fetch_add(1, Ordering::Relaxed);
+        if is_batch_valid || it.is_valid() {
+            it.name.into_iter().for_each(|(by, name)| self.known().insert(by, name));
+            return Ok(());
+        }
+        // Not remembered, because the signature counts only in certificates.
+        if it.was_valid() { Ok(()) } else { Err(Rejected::Forged(it.from)) }
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {

@@ -15,7 +15,7 @@ use crate::signing::{
     FormerKeys, Keys, PublicKey, Rejected, SignedPrepared, SignedStable, Signer, Vault, Verifier,
     payload_digest, state_digest,
 };
-use crate::storage::council::{Entry, OpenError, Proof, Store};
+use crate::storage::council::{Entry, OpenError, Proof, Store, Stored};
 use crate::storage::evidence;
 use crate::storage::platform::{Os, Platform, read_file};
 use crate::storage::records::{Outbox, SEEN};
@@ -143,8 +143,7 @@ fn recover<S: Service, D: Disk>(
     options: Options,
     state: S,
 ) -> Result<(Member<S>, Store<D>), OpenError> {
-    let roll = config.roll().map_err(OpenError::Roll)?;
-    let scope = config.scope(&roll);
+    config.roll().map_err(OpenError::Roll)?;
     let states = Snapshots::open(states).map_err(OpenError::State)?;
     let mut entries: Result<Vec<Entry>, postcard::Error> = Ok(Vec::new());
     let (log, _) = Log::open(log, options, |record| {
@@ -159,8 +158,30 @@ fn recover<S: Service, D: Disk>(
     .map_err(OpenError::Log)?;
 
     let entries = entries.map_err(|_| OpenError::Record)?;
+    let (stored, syncs) =
+        (Stored { boot: log.boots(), entries, states: read_states(&states)? }, Arc::default());
+    let member = recover_from(
+        config,
+        beginning,
+        keys,
+        (stored, Arc::clone(&syncs)),
+        rules::at_first(state),
+    )?;
+    Ok((member, Store { log, states, syncs, _lock: None }))
+}
+
+/// Recovers a member from what its disk holds. `state` has the rules number with which the council has begun.
+pub(super) fn recover_from<S: Service>(
+    config: &Config,
+    beginning: Beginning,
+    keys: Keys,
+    (Stored { boot, entries, states }, syncs): (Stored, Arc<Durations>),
+    state: S,
+) -> Result<Member<S>, OpenError> {
+    let roll = config.roll().map_err(OpenError::Roll)?;
+    let scope = config.scope(&roll);
     let is_log_empty = entries.is_empty();
-    let mut pbft = config.machine(log.boots());
+    let mut pbft = config.machine(boot);
     if let Some((floor, _)) = &beginning.floor {
         pbft.floor = *floor;
     }
@@ -175,7 +196,7 @@ fn recover<S: Service, D: Disk>(
         OpenError::Config(ConfigError(format!("request_timeout_ms is too short: {error}")))
     })?;
     let setup = council::Config { pbft, clock, epoch: scope.epoch, depth: config.depth };
-    let mut council = Council::new(setup, rules::at_first(state)).map_err(OpenError::Machine)?;
+    let mut council = Council::new(setup, state).map_err(OpenError::Machine)?;
     let mut payloads = BTreeMap::new();
     let mut executed = Executed::default();
     for entry in entries {
@@ -220,7 +241,7 @@ fn recover<S: Service, D: Disk>(
     }
     let mut known: BTreeMap<_, _> =
         beginning.floor.into_iter().map(|it| (it.0.index, it)).collect();
-    for (checkpoint, bytes) in read_states(&states)? {
+    for (checkpoint, bytes) in states {
         // Skip a state at the stable checkpoint's position with another digest: it is wrong, and may have
         // been saved before the right one was fetched.
         let stable = council.pbft().stable().checkpoint;
@@ -231,17 +252,8 @@ fn recover<S: Service, D: Disk>(
     if let Some((checkpoint, bytes)) = known.values().next_back() {
         council.recover(*checkpoint, bytes).map_err(|_| OpenError::Record)?;
     }
-    let syncs = Arc::<Durations>::default();
-    let recovered = Recovered {
-        vault,
-        payloads,
-        states: known,
-        executed,
-        is_log_empty,
-        syncs: Arc::clone(&syncs),
-    };
-    let member = Member::new(council, detector, Arc::new(signer), verifier, recovered);
-    Ok((member, Store { log, states, syncs, _lock: None }))
+    let recovered = Recovered { vault, payloads, states: known, executed, is_log_empty, syncs };
+    Ok(Member::new(council, detector, Arc::new(signer), verifier, recovered))
 }
 
 /// The keys from before replacements of members that still count in certificates.

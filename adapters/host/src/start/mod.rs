@@ -5,6 +5,7 @@ pub mod cluster;
 pub mod council;
 mod error;
 pub mod hybrid;
+pub(crate) mod hybrid_cluster;
 pub mod lasting;
 pub(crate) mod raft;
 pub mod unmerged;

@@ -1,6 +1,7 @@
-//! Records in the [shared log](super::shared_log) that belong to no replica's log, such as changes that were taken without a quorum.
+//! Records in the [shared log](super::shared_log) that belong to no replica's log, such as changes that were taken without a quorum, and all that a
+//! [hybrid replica](super::hybrid_replica) stores.
 //!
-//! The records under one key are a list that is appended to, or replaced as a whole. They are few, so all of them stay in memory, and
+//! The records under one key are a list that is appended to, or replaced as a whole. All of them stay in memory, and
 //! the log writes them anew by itself.
 
 use quorate::id::GroupId;
@@ -30,6 +31,14 @@ impl Asides {
         if !records.is_empty() {
             self.lists.entry(key).or_insert((segment, Vec::new())).1.extend(records);
         }
+    }
+
+    /// The lists of one group.
+    pub(super) fn of(&self, group: GroupId) -> Records {
+        self.lists
+            .range((group, 0)..=(group, u64::MAX))
+            .map(|(key, it)| (*key, it.1.clone()))
+            .collect()
     }
 
     /// The first segment that is needed.

@@ -48,6 +48,15 @@ pub(crate) enum Proof {
     NewView(Box<SignedNewView>),
 }
 
+/// What the disk of a member holds.
+pub(crate) struct Stored {
+    /// A number that no earlier run has had.
+    pub(crate) boot: u64,
+    pub(crate) entries: Vec<Entry>,
+    /// The oldest first.
+    pub(crate) states: Vec<(Checkpoint, Vec<u8>)>,
+}
+
 /// Work for the disk.
 #[derive(Debug)]
 pub enum Task {

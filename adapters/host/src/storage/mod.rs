@@ -9,6 +9,7 @@ pub mod divergence;
 pub(crate) mod evidence;
 pub mod files;
 pub(crate) mod group_file;
+pub(crate) mod hybrid_replica;
 #[doc(hidden)]
 pub mod open_files;
 pub mod platform;

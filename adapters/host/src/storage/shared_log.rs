@@ -64,6 +64,9 @@ pub enum Task {
     /// A document with so many values that this group can no longer merge. A server stores it in a file.
     #[doc(hidden)]
     Keep(GroupId, usize, Vec<u8>),
+    /// A server returns the records beside the logs that this group has once all tasks of the job are durable.
+    #[doc(hidden)]
+    Recall(GroupId),
 }
 
 /// Everything that a group needs to be recovered.
@@ -267,7 +270,7 @@ impl<D: Disk> SharedLog<D> {
                         Vec::from_iter(Some(record).filter(|it| !it.is_empty())),
                     )?;
                 }
-                Task::Keep(..) => {}
+                Task::Keep(..) | Task::Recall(_) => {}
             }
         }
         self.log.sync().map_err(failed)?;
@@ -300,6 +303,11 @@ impl<D: Disk> SharedLog<D> {
         self.asked.remove(&group);
         let gone = self.needs.remove(&group).unwrap_or_default();
         self.needed = self.needed.saturating_sub(gone.bytes());
+    }
+
+    /// See [`Task::Recall`].
+    pub(crate) fn recall(&self, group: GroupId) -> asides::Records {
+        self.asides.of(group)
     }
 
     /// The number of the last durable record.

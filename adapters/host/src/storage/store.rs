@@ -402,7 +402,7 @@ pub(crate) fn open_among_liars<S: Service, P: Platform>(
 }
 
 /// The snapshot after which a log continues, from the record that began it.
-fn base_of(record: &[u8]) -> Option<Snapshot> {
+pub(super) fn base_of(record: &[u8]) -> Option<Snapshot> {
     // A record is a list of writes with their entries. The first is the rebase.
     match postcard::take_from_bytes::<(usize, Write)>(record).ok()?.0.1 {
         Write::Rebase { base, .. } => Some(base.snapshot),

@@ -115,7 +115,7 @@ impl Guest {
     }
 
     /// The groups whose names the certificate seems to contain. Its bytes are searched, so this proves nothing.
-    pub(super) fn groups(&self) -> Vec<GroupId> {
+    pub(crate) fn groups(&self) -> Vec<GroupId> {
         let Self::Holder(certificate) = self else { return Vec::new() };
         let text = String::from_utf8_lossy(certificate);
         let number = |rest: &str| rest.split_once(".quorate.internal")?.0.parse().ok();

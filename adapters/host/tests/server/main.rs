@@ -14,6 +14,7 @@ mod founding;
 mod groups;
 mod harness;
 mod hybrid;
+mod hybrid_cluster;
 mod joins;
 mod lanes;
 mod leaders;

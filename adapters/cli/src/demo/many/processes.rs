@@ -1,5 +1,6 @@
 //! The processes of `quorate demo --groups`, and what they cost.
 
+use crate::demo::usage::{busy, memory};
 use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::io;
@@ -86,22 +87,4 @@ impl Drop for Processes {
         (0..COUNT).for_each(|node| drop(self.kill(node)));
         let _ = fs::remove_dir_all(&self.folder);
     }
-}
-
-/// The sum over all threads of the process, in nanoseconds, as Linux counts it.
-fn busy(process: u32) -> Option<Duration> {
-    let threads = fs::read_dir(format!("/proc/{process}/task")).ok()?;
-    let time = |thread: io::Result<fs::DirEntry>| {
-        let text = fs::read_to_string(thread.ok()?.path().join("schedstat")).ok()?;
-        text.split_whitespace().next()?.parse::<u64>().ok()
-    };
-    // A thread that ends meanwhile does not count.
-    Some(Duration::from_nanos(threads.filter_map(time).sum()))
-}
-
-fn memory(process: u32) -> Option<u64> {
-    let text = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-    let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    let kilobytes: u64 = line.split_whitespace().next()?.parse().ok()?;
-    Some(kilobytes * 1_024)
 }

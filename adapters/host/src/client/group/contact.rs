@@ -24,6 +24,8 @@ pub struct Contact {
     pub hybrid: Option<config::hybrid::Config>,
     /// The configuration, if the group has PBFT alone.
     pub council: Option<config::council::Config>,
+    /// The configuration, if the node has many groups with Raft and PBFT.
+    pub hybrid_cluster: Option<config::hybrid_cluster::Config>,
     /// Whether the node has many groups.
     pub is_cluster: bool,
     /// Whether the first of the nodes runs in this process.
@@ -33,8 +35,18 @@ pub struct Contact {
 impl Contact {
     pub(crate) fn new(nodes: Vec<String>, group: GroupId, identity: Option<Identity>) -> Self {
         let known = KnownGroup::default();
-        let (hybrid, council) = (None, None);
-        Self { nodes, group, identity, known, hybrid, council, is_cluster: false, has_node: true }
+        let (hybrid, council, hybrid_cluster) = (None, None, None);
+        Self {
+            nodes,
+            group,
+            identity,
+            known,
+            hybrid,
+            council,
+            hybrid_cluster,
+            is_cluster: false,
+            has_node: true,
+        }
     }
 
     /// What a client needs that runs in no node.
@@ -49,6 +61,9 @@ impl Contact {
             ServerConfig::Hybrid(config, _) => Self { hybrid: Some(*config), ..it },
             ServerConfig::Council(config, _) => Self { council: Some(config), ..it },
             ServerConfig::Cluster(_) => Self { is_cluster: true, ..it },
+            ServerConfig::HybridCluster(config, _) => {
+                Self { is_cluster: true, hybrid_cluster: Some(*config), ..it }
+            }
         })
     }
 

@@ -59,6 +59,13 @@ impl Links {
         }
     }
 
+    /// Sends whole frames to all members.
+    #[doc(hidden)]
+    pub fn send_frames(&self, frames: Vec<u8>) {
+        let frames = Arc::new(frames);
+        self.links.values().for_each(|(queue, _)| queue.send(&frames));
+    }
+
     /// Sends each packet to its members. Consecutive packets for the same members are written together, so that the receivers
     /// check their signatures in one batch.
     pub fn send_all<T: Serialize>(&self, packets: &[(Members, Arc<T>)]) {

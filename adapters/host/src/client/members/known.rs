@@ -172,7 +172,7 @@ impl KnownMembers {
     }
 
     /// Whether this member has said in the last round that these are the members.
-    pub(super) fn has_confirmed(&self, member: &Member) -> bool {
+    pub(crate) fn has_confirmed(&self, member: &Member) -> bool {
         self.said.get(&member.address)
             == Some(&Said { members: slots_of(self.config()), other_ids: None })
     }

@@ -58,7 +58,9 @@ impl NewMember {
                 })
             }
             ServerConfig::Council(..) => Err(refused(FIXED_COUNCIL)),
-            ServerConfig::Cluster(_) => Err(refused(FIXED_CLUSTER)),
+            ServerConfig::Cluster(_) | ServerConfig::HybridCluster(..) => {
+                Err(refused(FIXED_CLUSTER))
+            }
         }
     }
 

@@ -84,7 +84,14 @@ impl GroupSetup {
     /// Adds a founder of a group that tolerates crashes. Members and clients reach it at `address`, which is `HOST:PORT`.
     pub fn member(mut self, id: u64, address: impl Into<String>) -> Self {
         let (id, address) = (given(id), given(address.into()));
-        self.members.push(MemberTable { id, address, council: None, key: None, removed: false });
+        self.members.push(MemberTable {
+            id,
+            address,
+            council: None,
+            key: None,
+            removed: false,
+            zone: None,
+        });
         self
     }
 
@@ -99,7 +106,7 @@ impl GroupSetup {
     ) -> Self {
         let (id, address) = (given(id), given(address.into()));
         let (council, key) = (Some(given(council.into())), Some(given(key.to_string())));
-        self.members.push(MemberTable { id, address, council, key, removed: false });
+        self.members.push(MemberTable { id, address, council, key, removed: false, zone: None });
         self.group.tolerates = Some(given("byzantine".to_owned()));
         self
     }
@@ -188,6 +195,8 @@ impl GroupSetup {
 
     /// Makes the members nodes with many groups. Of the other settings they have only the election timeout,
     /// `max_command_bytes`, `replication_factor` and `evict_after`. Their certificates name group 0.
+    ///
+    /// With [signing members](Self::signing_member) and an operator, each group has Raft and PBFT, and the settings of such a group.
     pub const fn many_groups(mut self) -> Self {
         self.has_many = true;
         self
@@ -283,8 +292,15 @@ impl NodeSetup {
         }
         let (file, mut settings) = (self.tables()?, self.settings);
         let config = read(&file, Path::new(""))?;
+        if let Some(longest) = &self.group.group.max_divergence_duration_ms {
+            settings.degraded.longest = Span::millis(*longest.get_ref());
+        }
+        if let Some(config) = super::hybrid_cluster::read(config.clone(), &file, Source::none())? {
+            settings.max_command_bytes = super::command_bytes::read(&file)?;
+            return Ok(ServerConfig::HybridCluster(Box::new(config), settings));
+        }
         if self.group.has_many {
-            let what = "a node with many groups signs nothing; leave out its keys";
+            let what = "a node with many groups signs nothing; leave out its keys, or add the members with `signing_member`";
             if settings.keys.is_some() {
                 return Err(Wrong::at_start(what));
             }
@@ -300,9 +316,6 @@ impl NodeSetup {
         settings.state = read_state_limits(&file)?;
         settings.read_lease_drift_ppm = super::read_lease::read(&file)?;
         settings.max_command_bytes = super::command_bytes::read(&file)?;
-        if let Some(longest) = &self.group.group.max_divergence_duration_ms {
-            settings.degraded.longest = Span::millis(*longest.get_ref());
-        }
         if let Some(hybrid) = hybrid::read(config.clone(), &file, Source::none())? {
             return Ok(ServerConfig::Hybrid(Box::new(hybrid), settings));
         }
@@ -330,6 +343,8 @@ impl NodeSetup {
         let timeout = || GroupsTable {
             election_timeout_ms: group.election_timeout_ms.take(),
             max_command_bytes: group.max_command_bytes.take(),
+            tolerates: None,
+            operator: None,
         };
         let groups = has_many.then(timeout).map(given);
         Ok(File {

@@ -28,6 +28,35 @@ impl Permit {
         Some(Self { role: guest.role(group)?, is_node: guest.is_node(group) })
     }
 
+    /// The permit of a peer in one group of a cluster. A role in group 0 counts in all groups. A peer with any role may read the
+    /// directory, and only an administrator may change it.
+    pub(crate) fn in_cluster(guest: &Guest, group: GroupId) -> Option<Self> {
+        let (in_all, is_node) = (guest.role(GroupId::ZERO), guest.is_node(GroupId::ZERO));
+        let role = match in_all {
+            Some(Role::Administer) => in_all,
+            _ if group == GroupId::ZERO => {
+                guest.groups().into_iter().find_map(|it| guest.role(it)).map(|_| Role::Read)
+            }
+            _ => in_all.max(guest.role(group)),
+        };
+        role.map(|role| Self { role, is_node })
+    }
+
+    /// As [`check_commands`](Self::check_commands), for one group of a cluster.
+    pub(crate) fn check_in_cluster(
+        identity: Option<&Identity>,
+        group: GroupId,
+        client: ClientId,
+    ) -> Result<(), String> {
+        let needed = role_for_commands(client);
+        match identity.map(|it| Self::in_cluster(&it.as_guest(), group)) {
+            Some(permit) if permit.is_none_or(|it| it.role < needed) => {
+                Err(needed.is_missing_in(group))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Tells a client beforehand whether the members accept its commands. They close the connection without an answer if not.
     ///
     /// # Errors

@@ -4,8 +4,8 @@ use super::member::{Part, QUESTION, RULES};
 use super::{Asked, status};
 use crate::service::Service;
 use crate::signing::{
-    Checked, Rejected, Request, Signed, SignedNewView, SignedStable, SignedViewChange, Verifier,
-    payload_digest, state_digest,
+    Checked, Rejected, Request, Signed, SignedNewView, SignedStable, SignedViewChange, Single,
+    Verdict, Verifier, payload_digest, state_digest,
 };
 use crate::wire::bytes;
 use quorate::council::{self, Work};
@@ -52,6 +52,14 @@ impl Packet {
     #[must_use]
     pub const fn is_small(&self) -> bool {
         matches!(self, Self::Message(_, None) | Self::Request(_) | Self::Sign(_))
+    }
+
+    pub(crate) fn single(&self) -> Single<'_> {
+        match self {
+            Self::Message(signed, _) => Single::Message(signed),
+            Self::Request(signed) => Single::Request(signed),
+            _ => Single::Other,
+        }
     }
 
     /// Whether the packet may be long and is useful only to a member that has asked for it.
@@ -119,26 +127,28 @@ pub fn check<S: Service>(
     verifier: &Verifier,
     packets: Vec<Packet>,
 ) -> impl Iterator<Item = Result<Heard<S>, Rejected>> {
-    let (mut messages, mut requests) = (Vec::new(), Vec::new());
-    for packet in &packets {
-        match packet {
-            Packet::Message(signed, _) => messages.push(*signed),
-            Packet::Request(signed) => requests.push(&**signed),
-            _ => {}
-        }
-    }
-    let mut messages = verifier.messages(messages).into_iter();
-    let mut requests = verifier.verdicts_on(requests.into_iter()).into_iter();
-    let heard = packets.into_iter().map(move |packet| {
+    let verdicts = Verifier::verdicts_across(packets.iter().map(|it| (verifier, it.single())));
+    packets
+        .into_iter()
+        .zip(verdicts)
+        .map(move |(packet, verdict)| check_rest(verifier, packet, verdict))
+}
+
+/// Checks and decodes a packet, after the signature of its [single](Packet::single) part.
+pub(crate) fn check_rest<S: Service>(
+    verifier: &Verifier,
+    packet: Packet,
+    verdict: Verdict,
+) -> Result<Heard<S>, Rejected> {
+    let heard = verdict.and_then(|message| {
         Ok(match packet {
             Packet::Message(_, payload) => {
-                let message = messages.next().ok_or(Rejected::Unsound)??;
+                let message = message.ok_or(Rejected::Unsound)?;
                 let payload = payload.zip(proposed_by(&message.what));
                 let payload = payload.and_then(|(bytes, it)| understand(verifier, it, bytes).ok());
                 Heard::Message(message, payload.filter(|it| it.is_signed))
             }
             Packet::Request(signed) => {
-                requests.next().ok_or(Rejected::Unsound)??;
                 let signed = *signed;
                 let is_question = signed.command.is_empty() || status::is_question(&signed);
                 let read =
@@ -163,7 +173,7 @@ pub fn check<S: Service>(
             }
         })
     });
-    heard.inspect(|it| it.as_ref().err().into_iter().for_each(|why| verifier.note_refused(*why)))
+    heard.inspect_err(|why| verifier.note_refused(*why))
 }
 
 /// A client asks for its last number, with an empty request, or for the status of the member. Neither is valid in a payload.

@@ -100,6 +100,11 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
         Self { group, errands: Vec::new(), generation, nodes, council: None, is_left_out: false }
     }
 
+    /// The same machine, which calls the node at each slot by another id than its seat has.
+    pub(crate) fn calling(self, nodes: Vec<u64>) -> Self {
+        Self { nodes, ..self }
+    }
+
     /// Answers others with a newer generation from now on.
     pub(super) fn tell(&mut self, generation: &Generation) {
         self.generation.replace(generation);

@@ -73,6 +73,11 @@ impl<S: Service<Command: Codec>> Rules<S> {
         Self(Charter::with_rules(members, limits, RulesNumber::FIRST))
     }
 
+    /// The same with another first number.
+    pub(crate) fn beginning_with(members: Members, limits: &Limits, rules: RulesNumber) -> Self {
+        Self(Charter::with_rules(members, limits, rules))
+    }
+
     /// The charter.
     #[must_use]
     pub const fn charter(&self) -> &Charter<S::Command, LogHash> {

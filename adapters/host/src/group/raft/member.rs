@@ -95,8 +95,12 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
     }
 
     /// Tells clients the keys of the members as the identity of a group that tolerates lying members.
-    pub(crate) fn identified_by_keys(mut self, config: &hybrid::Config) -> Self {
-        let ids = config.node.member_ids();
+    pub(crate) fn identified_by_keys(self, config: &hybrid::Config) -> Self {
+        self.identified_as(config, &config.node.member_ids())
+    }
+
+    /// The same with the id of the node at each slot.
+    pub(crate) fn identified_as(mut self, config: &hybrid::Config, ids: &[u64]) -> Self {
         for member in &config.council.members {
             let hash = digest(member.key.trim().to_lowercase().as_bytes());
             self.keys.extend(ids.get(usize::from(member.slot)).map(|id| (NodeId::new(*id), hash)));

@@ -7,7 +7,8 @@ use crate::logging::Line;
 use crate::observer::refusals::Refusals;
 use crate::storage::store::Task;
 use crate::wire::address_book::Book;
-use quorate::id::{NodeId, Slot};
+use quorate::id::{Members, NodeId, Slot};
+use std::iter::Peekable;
 use std::ops::DerefMut;
 use std::sync::Arc;
 
@@ -23,6 +24,24 @@ pub(crate) enum Output {
     Disconnect,
 }
 
+impl Output {
+    /// All members that get a frame. A member outputs it once for each, and these are the outputs after the first.
+    pub(crate) fn receivers(
+        first: Slot,
+        frame: &Arc<[u8]>,
+        outputs: &mut Peekable<impl Iterator<Item = Self>>,
+    ) -> Members {
+        let (mut to, is_same) = (
+            Members::only(first),
+            |it: &Self| matches!(it, Self::Send(_, other) if Arc::ptr_eq(other, frame)),
+        );
+        while let Some(Self::Send(next, _)) = outputs.next_if(is_same) {
+            to = to.with(next);
+        }
+        to
+    }
+}
+
 /// What a member has output since the server last looked.
 pub(crate) struct Outputs {
     pub(crate) record: GroupRecord,
@@ -30,11 +49,19 @@ pub(crate) struct Outputs {
     pub(crate) tasks: Vec<Task>,
     /// For the figures: the connections that were refused, how many are open, and how many may be.
     pub(crate) connections: (Refusals, usize, usize),
+    /// The figures of a node with many groups.
+    pub(crate) of_node: Vec<(&'static str, u64)>,
 }
 
 impl Outputs {
     pub(crate) fn new(record: GroupRecord) -> Self {
-        Self { record, network: Vec::new(), tasks: Vec::new(), connections: Default::default() }
+        Self {
+            record,
+            network: Vec::new(),
+            tasks: Vec::new(),
+            connections: Default::default(),
+            of_node: Vec::new(),
+        }
     }
 }
 
@@ -73,7 +100,9 @@ impl Io for Outputs {
 
     fn figures(&self) -> Vec<(String, u64)> {
         let (refusals, open, most) = self.connections;
-        refusals.figures(open, most)
+        let mut figures = refusals.figures(open, most);
+        figures.extend(self.of_node.iter().map(|(name, value)| ((*name).to_owned(), *value)));
+        figures
     }
 }
 

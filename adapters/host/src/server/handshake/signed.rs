@@ -7,7 +7,7 @@ use crate::group::council::{Packet, Permit};
 use crate::server::Io;
 use crate::server::connections::{OF_ONE_CLIENT, Peer};
 use crate::server::io::{Bytes, ConnectionId, Lane, Told};
-use crate::server::verification::Verification;
+use crate::server::verification::{OneCouncil, Verification};
 use crate::service::Service;
 use crate::signing::{Hello, Reply, Request, Speaker, Verifier};
 use crate::tls::Identity;
@@ -19,7 +19,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// How often a peer that is refused is reported. Anybody can claim to be a member.
-const REPORTED: Span = Span::secs(60);
+pub(in crate::server) const REPORTED: Span = Span::secs(60);
+
+/// The key of the hash that makes the nonces.
+pub(in crate::server) struct Nonces([u8; 32]);
+
+impl Nonces {
+    /// `secret` must be random.
+    pub(in crate::server) fn new(secret: [u64; 4]) -> Self {
+        Self(*blake3::hash(secret.map(u64::to_le_bytes).as_flattened()).as_bytes())
+    }
+
+    /// No other connection of any run has this nonce, so a hello cannot be replayed.
+    pub(in crate::server) fn of(&self, id: ConnectionId) -> u64 {
+        let hash = blake3::keyed_hash(&self.0, &id.number().to_le_bytes());
+        hash.as_bytes().first_chunk().map_or(0, |it| u64::from_le_bytes(*it))
+    }
+}
 
 /// Who is connected to the port, and what they have sent.
 pub(in crate::server) struct Signed<S: Service> {
@@ -28,8 +44,7 @@ pub(in crate::server) struct Signed<S: Service> {
     group: GroupId,
     identity: Option<Identity>,
     verifier: Arc<Verifier>,
-    /// The key of the hash that makes the nonces.
-    secret: [u8; 32],
+    nonces: Nonces,
     /// For each member and client of the file: from when on the log may say again that it was refused.
     report_at: BTreeMap<Speaker, Instant>,
     /// The connections on which each client gets replies, and the clients on each connection.
@@ -37,7 +52,7 @@ pub(in crate::server) struct Signed<S: Service> {
     sharers: BTreeMap<ConnectionId, Vec<ClientId>>,
     /// The packets of this step, with their lengths.
     arrived: Vec<((ConnectionId, Speaker), Packet, usize)>,
-    pub(in crate::server) verification: Verification<S>,
+    pub(in crate::server) verification: Verification<OneCouncil<S>>,
     /// For the log. They call members by their slots.
     pub(in crate::server) lines: Vec<String>,
 }
@@ -59,24 +74,18 @@ impl<S: Service> Signed<S> {
             group: config.group,
             identity,
             verification: Verification::new(
-                Arc::clone(&verifier),
+                OneCouncil::new(Arc::clone(&verifier)),
                 config.group,
                 config.members.len(),
             ),
             verifier,
-            secret: *blake3::hash(secret.map(u64::to_le_bytes).as_flattened()).as_bytes(),
+            nonces: Nonces::new(secret),
             report_at: listed.map(|it| (it, Instant::ORIGIN)).collect(),
             connections: BTreeSet::new(),
             sharers: BTreeMap::new(),
             arrived: Vec::new(),
             lines: Vec::new(),
         }
-    }
-
-    /// No other connection of any run has this nonce, so a hello cannot be replayed.
-    fn nonce(&self, id: ConnectionId) -> u64 {
-        let hash = blake3::keyed_hash(&self.secret, &id.number().to_le_bytes());
-        hash.as_bytes().first_chunk().map_or(0, |it| u64::from_le_bytes(*it))
     }
 
     /// What the peer's certificate allows. With TLS it needs one of the group.
@@ -87,7 +96,7 @@ impl<S: Service> Signed<S> {
     /// Sends the nonce on a new connection.
     pub(in crate::server) fn opened(&self, io: &mut Io, id: ConnectionId) {
         match self.permit(io, id) {
-            Some(_) => io.answer(id, self.group, &self.nonce(id)),
+            Some(_) => io.answer(id, self.group, &self.nonces.of(id)),
             None => io.close(id),
         }
     }
@@ -123,7 +132,7 @@ impl<S: Service> Signed<S> {
 
     /// Checks the peer's answer to the nonce.
     fn identify(&mut self, io: &mut Io, id: ConnectionId, hello: &Hello) -> Option<()> {
-        let (permit, nonce) = (self.permit(io, id)?, self.nonce(id));
+        let (permit, nonce) = (self.permit(io, id)?, self.nonces.of(id));
         match (self.verifier.hello(hello, self.me, nonce).is_ok(), hello.who) {
             (true, Speaker::Client(client)) => {
                 io.identify(id, Peer::Signed(hello.who, permit)).then_some(())?;

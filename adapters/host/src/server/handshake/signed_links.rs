@@ -7,13 +7,14 @@ use crate::config::council::Config;
 use crate::server::Io;
 use crate::server::dialer::{Attempt, Failure, Greeting, LinkId, Miss, Target, Verdict};
 use crate::server::io::{Bytes, Lane};
-use crate::signing::Signer;
+use crate::signing::{Hello, Signer};
+use crate::tls::rustls::pki_types::ServerName;
 use crate::tls::{Identity, any_member, is_of_tls};
 use crate::wire::frame::{self, Kind};
 use quorate::id::{GroupId, Members, Slot};
 use quorate::time::{Instant, Span};
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Arc;
 
 /// How long a member has for its nonce.
@@ -42,10 +43,13 @@ struct Health {
     reported_at: Option<Instant>,
 }
 
+/// Signs the nonce of a member.
+type Greet = Box<dyn Fn(Slot, u64) -> Option<Hello> + Send>;
+
 /// The links to the other members.
 pub(in crate::server) struct SignedLinks {
     group: GroupId,
-    signer: Arc<Signer>,
+    pub(in crate::server) hello: Greet,
     members: BTreeMap<Slot, Health>,
     /// The lines for the log, until the node takes them.
     pub(in crate::server) lines: Vec<String>,
@@ -58,17 +62,40 @@ impl SignedLinks {
         identity: Option<&Identity>,
         signer: Arc<Signer>,
     ) -> Self {
-        let (group, mut members) = (config.group, BTreeMap::new());
+        let mut it =
+            Self::new(config.group, Box::new(move |to, nonce| Some(signer.hello(to, nonce))));
+        it.connect(io, config, &any_member(identity, config.group));
+        it
+    }
+
+    /// No links yet. Their frames will name this group.
+    pub(in crate::server) fn new(group: GroupId, hello: Greet) -> Self {
+        Self { group, hello, members: BTreeMap::new(), lines: Vec::new() }
+    }
+
+    /// Keeps a link to each other member of this council, and to no others. Their certificates have this name.
+    pub(in crate::server) fn connect(
+        &mut self,
+        io: &mut Io,
+        config: &Config,
+        name: &ServerName<'static>,
+    ) {
+        for (to, _) in
+            self.members.extract_if(.., |to, it| config.address(*to) != Some(&it.address))
+        {
+            io.close_link(LinkId::Member(to));
+        }
         for member in config.members.iter().filter(|it| Slot::new(it.slot) != config.me) {
             let (to, address, name) =
-                (Slot::new(member.slot), member.address.clone(), any_member(identity, group));
-            members.insert(to, Health { address: address.clone(), ..Health::default() });
-            io.open_link(
-                LinkId::Member(to),
-                Target { address, name, group, patience: PATIENCE, pause: PAUSE },
-            );
+                (Slot::new(member.slot), member.address.clone(), name.clone());
+            if let Entry::Vacant(free) = self.members.entry(to) {
+                free.insert(Health { address: address.clone(), ..Health::default() });
+                io.open_link(
+                    LinkId::Member(to),
+                    Target { address, name, group: self.group, patience: PATIENCE, pause: PAUSE },
+                );
+            }
         }
-        Self { group, signer, members, lines: Vec::new() }
     }
 
     /// Sends a packet to each of these members.
@@ -106,7 +133,9 @@ impl SignedLinks {
             Greeting::Broke(error) => Err(error),
         };
         match nonce {
-            Ok(nonce) => io.answer(attempt.connection, self.group, &self.signer.hello(to, nonce)),
+            Ok(nonce) => (self.hello)(to, nonce)
+                .iter()
+                .for_each(|it| io.answer(attempt.connection, self.group, it)),
             Err(error) => return Verdict::Next(Failure::Broke(error)),
         }
         if let Some(it) = self.members.get_mut(&to) {

@@ -250,6 +250,7 @@ impl<S: Service> Node for ClusterNode<S> {
                 known,
                 asides,
                 lines,
+                ..
             }))) => {
                 io.outputs.extend(lines.into_iter().map(Output::Log));
                 self.nodes.finish(io, &mut self.driver.view, known);

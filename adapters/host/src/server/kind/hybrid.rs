@@ -26,7 +26,6 @@ use quorate::id::{GroupId, Members};
 use quorate::raft::Raft;
 use quorate::time::Instant;
 use std::mem;
-use std::sync::Arc;
 
 /// The place of the council's listener.
 pub(super) const COUNCIL: Option<usize> = Some(1);
@@ -102,12 +101,7 @@ impl<S: Service<Command: Codec>> HybridNode<S> {
             match output {
                 Output::Reply(to, frame) => io.reply(ConnectionId::new(to), frame),
                 Output::Send(first, frame) if speaks => {
-                    // The member outputs a frame for several members once for each.
-                    let mut to = Members::only(first);
-                    let is_same = |it: &Output| matches!(it, Output::Send(_, other) if Arc::ptr_eq(other, &frame));
-                    while let Some(Output::Send(next, _)) = outputs.next_if(is_same) {
-                        to = to.with(next);
-                    }
+                    let to = Output::receivers(first, &frame, &mut outputs);
                     self.send(io, to, Packet::Log(frame.to_vec()));
                 }
                 // The charter says who the members are.

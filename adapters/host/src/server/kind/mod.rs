@@ -3,6 +3,7 @@
 pub(super) mod cluster;
 pub(super) mod council;
 pub(super) mod hybrid;
+pub(super) mod hybrid_cluster;
 pub(super) mod newcomer;
 pub(super) mod raft;
 mod search;
@@ -69,6 +70,11 @@ pub(super) trait Node: Send {
 
     /// As [`Server::raft_in`](super::Server::raft_in).
     fn raft_in(&self, _: GroupId) -> Option<&Raft> {
+        None
+    }
+
+    /// As [`Server::state_in`](super::Server::state_in).
+    fn state_in(&self, _: GroupId) -> Option<&dyn Any> {
         None
     }
 

@@ -24,9 +24,9 @@ use quorate::raft::Raft;
 use quorate::time::{Instant, Span};
 
 /// The pause between two questions.
-const BETWEEN: Span = Span::millis(100);
+pub(super) const BETWEEN: Span = Span::millis(100);
 /// How often the log says that the node waits.
-const TELLS: Span = Span::secs(30);
+pub(super) const TELLS: Span = Span::secs(30);
 
 pub(in crate::server) struct Newcomer<S: Service> {
     id: u64,
@@ -40,6 +40,13 @@ pub(in crate::server) struct Newcomer<S: Service> {
     left: Option<Left<S>>,
 }
 
+/// The id of a node, its key, and the keys that it trusts.
+pub(super) fn name_of(config: &Config) -> String {
+    let mut members = Vec::from_iter(&config.council.members);
+    members.sort_by_key(|it| it.slot != config.council.me.number());
+    members.iter().fold(config.node.node.id.to_string(), |all, it| format!("{all} {}", it.key))
+}
+
 impl<S: Service<Command: Codec>> Newcomer<S> {
     pub(in crate::server) fn new(
         now: Instant,
@@ -48,9 +55,7 @@ impl<S: Service<Command: Codec>> Newcomer<S> {
         left: Left<S>,
     ) -> Self {
         let (id, group) = (config.node.node.id, GroupId::new(config.node.group.id));
-        let mut members = Vec::from_iter(&config.council.members);
-        members.sort_by_key(|it| it.slot != config.council.me.number());
-        let name = members.iter().fold(id.to_string(), |all, it| format!("{all} {}", it.key));
+        let name = name_of(&config);
         let searching = Searching::every(BETWEEN, now, config, search);
         Self {
             id,

@@ -223,7 +223,7 @@ impl Evidence {
                 keys.group()
             )));
         }
-        let Some(key) = keys.roll().member(from) else {
+        let Some(key) = keys.slot_of(self).and_then(|it| keys.roll().member(it)) else {
             return Err(NotProved(format!("the group has no member {from}")));
         };
         if PublicKey::new((*key).into()) != self.key {

@@ -24,6 +24,8 @@ use quorate::codec::Codec;
 use quorate::group::Group;
 use quorate::id::{EntryId, Index, Members, NodeId, Slot};
 use quorate::limits::Limits;
+use quorate::membership::Address;
+use quorate::membership::roster::MemberId;
 use quorate::time::Now;
 use quorate::time::Span;
 use std::collections::BTreeMap;
@@ -95,20 +97,24 @@ pub(crate) fn held_back(platform: &impl Platform, data: &Path) -> Result<Span, S
 
 /// The address book of a node, with these members. The log of such a group has no roster, and the book on the disk names
 /// only the nodes that founded the group, so the others come from the configuration file.
-fn book_with(members: Members, config: &Config, stored: &Book) -> Book {
+pub(super) fn book_with(
+    (members, names): (Members, &Names),
+    config: &Config,
+    (me, address): (MemberId, Address),
+    applied: EntryId,
+) -> Book {
     let ids = config.node.member_ids();
     let entry = |slot: Slot| {
         let id = ids.get(slot.position())?;
         let member = config.node.members.iter().find(|it| it.id == *id)?;
-        let (node, address) = (NodeId::new(*id), member.address.clone());
+        let (node, address) = (NodeId::new(*names.0.get(slot.position())?), member.address.clone());
         let entry = Entry { node, incarnation: None, since: Index::ZERO, address, leaves: false };
         Some((slot, entry))
     };
     let entries = members.iter().filter_map(entry).collect();
     let page = Page { as_of: Index::ZERO, belong: members, members: entries };
-    let me = (stored.me(), stored.slot(), Index::ZERO);
-    let mut book = Book::new(me, stored.address(), BTreeMap::new(), page);
-    book.applied = stored.applied;
+    let mut book = Book::new((me, config.council.me, Index::ZERO), address, BTreeMap::new(), page);
+    book.applied = applied;
     book
 }
 
@@ -203,7 +209,9 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     if is_empty || is_new {
         council.0.doubt_node(is_new).map_err(|it| StartError::Council(OpenError::Folder(it.0)))?;
     }
-    let book = book_with(generation.members(), &config, store.book());
+    let (stored, members) =
+        (store.book(), (generation.members(), &Names(config.node.member_ids())));
+    let book = book_with(members, &config, (stored.me(), stored.address()), stored.applied);
     let core = GroupCore::new(group, &generation, config.node.member_ids());
     let (generation, present) = (generation.number(), generation);
     Ok(Opened { core, store, book, council, config, generation, held_back, present })

@@ -2,13 +2,16 @@
 //! reply the same.
 
 use super::StartError;
+use super::cluster::{Connections, InGroup, OneGroup};
 use super::sender::Sender;
 use quorate::client::broadcast::{Answer, Kind};
 use quorate::codec::Codec;
 use quorate::id::{ClientId, GroupId};
 use quorate::state_machine::{Position, StateMachine};
+use quorate_host::client::hybrid_cluster::Client as ClusterClient;
 use quorate_host::client::signed::Caller;
 use quorate_host::config::council::Config;
+use quorate_host::config::hybrid_cluster;
 use quorate_host::group::council::{Answered, Asked, Permit};
 use quorate_host::group::hybrid::{Certified, Rules};
 use quorate_host::service::Service;
@@ -57,11 +60,16 @@ pub type Said<S> = PositionedAnswer<S>;
 
 /// A client, connected to all members that can be reached.
 pub struct Client {
-    sender: Sender,
+    way: Way,
     client: ClientId,
     may_command: Result<(), String>,
     /// The addresses of the members, and how the client connects.
     peers: (Vec<String>, GroupId, Option<Identity>),
+}
+
+enum Way {
+    Council(Box<Sender>),
+    Cluster(Box<dyn OneGroup>),
 }
 
 impl fmt::Debug for Client {
@@ -108,7 +116,7 @@ impl Client {
         let seed = nonce().unwrap_or(first);
         let caller = Caller::new(config, Arc::new(keys), client, first, timeout.into(), seed);
         Ok(Self {
-            sender: Sender::start(config, identity, caller.map_err(wrong)?)?,
+            way: Way::Council(Box::new(Sender::start(config, identity, caller.map_err(wrong)?)?)),
             client,
             may_command: Permit::check_commands(identity, group, client),
             peers: (
@@ -117,6 +125,31 @@ impl Client {
                 identity.cloned(),
             ),
         })
+    }
+
+    /// A client of one group of a cluster whose nodes may lie. Its groups have the state `S`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_cluster<S: Service<Command: Codec>>(
+        (config, identity): (&hybrid_cluster::Config, Option<&Identity>),
+        client: ClusterClient<S>,
+        group: GroupId,
+        timeout: Duration,
+    ) -> Self {
+        let addresses =
+            config.directory.council.members.iter().map(|it| it.address.clone()).collect();
+        let (id, may_command, connections) =
+            (client.id(), client.may_command(group), Connections::new(identity.cloned()));
+        let way =
+            Way::Cluster(Box::new(InGroup { client, connections, group, timeout, failure: None }));
+        Self { way, client: id, may_command, peers: (addresses, GroupId::ZERO, identity.cloned()) }
+    }
+
+    /// Why the last request to a cluster has failed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn cause(&self) -> Option<&quorate_host::client::session::Failure> {
+        if let Way::Cluster(it) = &self.way { it.failure() } else { None }
     }
 
     /// After a request without an answer: how this client and a member disagree about TLS, if they do.
@@ -193,9 +226,12 @@ impl Client {
         kind: Kind,
         asked: Option<Vec<u8>>,
     ) -> Result<Answer<Vec<u8>>, Failure> {
-        if !asked.is_some_and(|it| self.sender.begin(kind, &it)) {
-            return Err(Failure::Meaningless);
-        }
-        self.sender.finish::<S>().ok_or(Failure::Unknown)
+        let ended = match (&mut self.way, asked.ok_or(Failure::Meaningless)?) {
+            (Way::Cluster(it), asked) => it.ask(kind, asked),
+            (Way::Council(it), asked) => {
+                it.begin(kind, &asked).then(|| it.finish::<S>()).ok_or(Failure::Meaningless)?
+            }
+        };
+        ended.ok_or(Failure::Unknown)
     }
 }

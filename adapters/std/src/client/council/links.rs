@@ -47,14 +47,25 @@ impl Links {
         greet: &Greet,
         opened: &Opened,
     ) -> Result<Self, StartError> {
+        let members = to.iter().filter_map(|to| Some((to, config.address(to)?.to_owned())));
+        Self::to(config.group, identity, members, greet, opened)
+    }
+
+    /// The links to these addresses, whose frames name this group.
+    pub(super) fn to(
+        group: GroupId,
+        identity: Option<&Identity>,
+        members: impl Iterator<Item = (Slot, String)>,
+        greet: &Greet,
+        opened: &Opened,
+    ) -> Result<Self, StartError> {
         let mut it = Self {
-            queues: quorate_host::client::links::Links::new(Kind::Request, config.group),
+            queues: quorate_host::client::links::Links::new(Kind::Request, group),
             threads: Threads::default(),
         };
-        for to in to.iter() {
-            let Some(address) = config.address(to).map(str::to_owned) else { continue };
+        for (to, address) in members {
             let (frames, waiting) = outlet::<Waiting>(FRAMES, |frame| &frame.0);
-            let (group, is_over) = (config.group, Arc::clone(&it.threads.is_over));
+            let is_over = Arc::clone(&it.threads.is_over);
             let (greet, opened) = (Arc::clone(greet), Arc::clone(opened));
             let (identity, stream) = (identity.cloned(), None);
             let link = Link { address, group, identity, to, greet, opened, is_over, stream };

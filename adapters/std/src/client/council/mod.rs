@@ -1,6 +1,8 @@
 //! Clients of a Byzantine group, which sign their requests.
 
 pub mod client;
+#[doc(hidden)]
+pub mod cluster;
 mod handshake;
 mod links;
 pub(super) mod sender;

@@ -13,6 +13,7 @@ use quorate_host::service::Service;
 use quorate_host::signing::Reply;
 use quorate_host::tls::Identity;
 use quorate_host::wire::frame::{self, Kind as Frame};
+use serde::de::DeserializeOwned;
 use std::net::Shutdown;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -106,19 +107,24 @@ fn connect(
     caller: &Caller,
 ) -> Result<(Receiver<Reply>, Links), StartError> {
     let ((sender, replies), group) = (sync_channel(REPLIES), config.group);
-    let opened: Opened = Arc::new(move |stream| read(stream, group, &sender));
+    let opened: Opened = Arc::new(move |stream| read(stream, group, &sender, |it| it));
     let greet: Greet = Arc::new(caller.greeter());
     Ok((replies, Links::start(config, identity, config.machine(0).members, &greet, &opened)?))
 }
 
 /// Starts a thread that reads a member's replies until the connection ends, and then closes it for writing
 /// too.
-fn read(stream: &Arc<Stream>, group: GroupId, replies: &SyncSender<Reply>) {
+pub(super) fn read<T: DeserializeOwned, U: Send + 'static>(
+    stream: &Arc<Stream>,
+    group: GroupId,
+    replies: &SyncSender<U>,
+    wrap: impl Fn(T) -> U + Send + 'static,
+) {
     let (stream, replies) = (Arc::clone(stream), replies.clone());
     let reading = thread::Builder::new().name("replies".to_owned()).spawn(boxed(move || {
         let mut bytes = Vec::new();
         while let Ok(reply) = frame::read(&mut &*stream, &mut bytes, Frame::Reply, group) {
-            if replies.send(reply).is_err() {
+            if replies.send(wrap(reply)).is_err() {
                 break;
             }
         }

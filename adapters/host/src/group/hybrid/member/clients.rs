@@ -30,6 +30,12 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         self
     }
 
+    /// Whether critical commands find the holders of all clients in the state.
+    pub(crate) fn has_all_clients(&self) -> bool {
+        self.clients.tables.is_none()
+            || self.council.council().state().charter().clients().is_complete()
+    }
+
     /// Whether a request with a signature that was valid may go to the council now. Otherwise its client sends it again.
     pub(super) fn admits(&self, request: &Understood<Rules<S>>) -> bool {
         let listed = self.council.council().state().charter().clients();

@@ -62,6 +62,23 @@ impl<C> Packet<C> {
     }
 }
 
+impl<C: Serialize + serde::de::DeserializeOwned> Packet<C> {
+    /// Its bytes in an item between the nodes of a cluster.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn to_bytes(&self) -> Vec<u8> {
+        // Encoding into memory cannot fail.
+        postcard::to_stdvec(self).unwrap_or_default()
+    }
+
+    /// The packet in these bytes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        crate::wire::frame::decode(bytes).ok()
+    }
+}
+
 /// What the runtime must do for the council, in any order except that the tasks for the disk keep theirs.
 #[derive(Debug)]
 pub enum Effect<C> {
@@ -366,6 +383,14 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         let Some(place) = self.chunks.admit(now.mono, to, place) else { return };
         let state = self.group().state_at(&place.checkpoint);
         effects.extend(send_state(to, state.and_then(|it| chunks::chunk(place, it))));
+    }
+
+    /// Wakes the member, if the group is quiesced.
+    pub(crate) fn unquiesce(&mut self, now: Now) {
+        let raft = self.group().replica().raft();
+        if let Some(leader) = raft.leader().filter(|_| raft.is_quiesced()) {
+            self.feed(now, Input::Replica(quorate::replica::Input::Suspect(leader)));
+        }
     }
 
     /// Reports what the council's disk has made durable.

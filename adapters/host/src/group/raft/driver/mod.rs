@@ -1201,6 +1201,22 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         }
     }
 
+    /// Ends the wait of all clients, also of those in these events, because the driver takes no further turn.
+    pub(crate) fn end_waits(&mut self, now: Now, events: Vec<Event<S>>, io: &mut impl Io) {
+        let errands =
+            self.core.errands(now).into_iter().filter(|it| matches!(it, Errand::Reply { .. }));
+        self.run_errands(now, errands.collect(), io);
+        self.follow(None, io);
+        let asked = events.into_iter().filter_map(|it| {
+            if let Event::Request(from, it) = it { Some((from, it.number)) } else { None }
+        });
+        for (connection, number) in
+            std::mem::take(&mut self.held).into_iter().map(|it| it.1).chain(asked)
+        {
+            self.reply(connection, number, ReplyBody::NotLeader { leader: None }, io);
+        }
+    }
+
     /// Ends the wait of all clients, because this node does not lead. They ask the leader instead.
     fn follow(&mut self, leader: Option<Slot>, io: &mut impl Io) {
         self.introducing = Index::ZERO;

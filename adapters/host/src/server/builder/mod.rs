@@ -1,5 +1,7 @@
 //! Recovers a node of any kind from its data folder, and makes its server.
 
+mod hybrid_cluster;
+
 use super::connections::{Connections, Port};
 use super::dialer::Links;
 use super::disks::Disks;
@@ -87,6 +89,7 @@ struct Choices<S: Service, P> {
     logger: Option<Logger>,
     council_liar: Option<council::PacketRewriter>,
     hybrid_liar: Option<hybrid::PacketRewriter<S::Command>>,
+    cluster_liar: Option<super::Liar>,
     /// What the run before has left to a hybrid node.
     accepted: hybrid::AllAccepted,
     /// The address of a member, if the node is no founder.
@@ -135,6 +138,9 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
                 })
                 .mergeable()
             }
+            ServerConfig::HybridCluster(it, settings) => {
+                Self::hybrid_cluster(*it, settings, || Hosted::new(true)).mergeable()
+            }
             ServerConfig::Council(it, settings) => Self::council(it, settings, Hosted::new(false)),
             ServerConfig::Cluster(mut it) => Self::renewing(move |choices, platform, now| {
                 let opened = cluster(choices, platform, now, &it, || Hosted::new(false));
@@ -144,20 +150,20 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
             .mergeable(),
         }
     }
+}
 
+impl<S: Service, P: Platform> Builder<S, P> {
     /// Says that a hybrid node founds no group. Until it is a member it serves no client, and asks the node at this address and those in
     /// its configuration whether the operator has added it. From then on this has no effect.
     ///
     /// The configuration lists the node itself, and the founders or the present members. The node trusts their keys, and not the
-    /// node that it asks.
+    /// node that it asks. This is for an [application](Self::application), and for a [node with many such groups](Self::hybrid_cluster).
     #[must_use]
     pub fn joining(mut self, member: &str) -> Self {
         self.choices.member = Some(member.to_owned());
         self
     }
-}
 
-impl<S: Service, P: Platform> Builder<S, P> {
     fn new(open: impl FnOnce(Choices<S, P>, &P, Now) -> Opened + Send + 'static) -> Self {
         let choices = Choices {
             merge: None,
@@ -165,6 +171,7 @@ impl<S: Service, P: Platform> Builder<S, P> {
             logger: None,
             council_liar: None,
             hybrid_liar: None,
+            cluster_liar: None,
             accepted: hybrid::AllAccepted::new(),
             member: None,
         };
@@ -214,6 +221,30 @@ impl<S: Service, P: Platform> Builder<S, P> {
         state: impl Fn() -> S + Send + 'static,
     ) -> Self {
         Self::new(move |choices, platform, now| cluster(choices, platform, now, &config, state))
+    }
+
+    /// A node with many groups, each with Raft and PBFT. `state` makes the state of each new group, and must be the same on all nodes.
+    /// When the members of a group change, the node goes on by itself.
+    #[must_use]
+    pub fn hybrid_cluster(
+        config: config::hybrid_cluster::Config,
+        settings: Settings,
+        state: impl Fn() -> S + Send + Sync + 'static,
+    ) -> Self
+    where
+        S::Command: Codec,
+    {
+        Self::new(move |choices, platform, now| {
+            hybrid_cluster::open(choices, platform, now, (config, settings), Box::new(state))
+        })
+    }
+
+    /// Makes a node with many hybrid groups lie, for demonstrations and tests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lying_in_all_groups(mut self, liar: Option<super::Liar>) -> Self {
+        self.choices.cluster_liar = liar;
+        self
     }
 
     /// Without a quorum the node answers clients that accept old states, and takes changes that the group
@@ -300,6 +331,7 @@ fn renewing<S: Service, P: Platform>(
         logger: None,
         council_liar: None,
         hybrid_liar: None,
+        cluster_liar: None,
         accepted: hybrid::AllAccepted::new(),
         member: None,
         ..choices

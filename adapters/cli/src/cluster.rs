@@ -1,0 +1,204 @@
+//! `quorate cluster`: what the operator of a cluster does whose nodes may lie.
+
+use crate::arguments::{duration, identity, number};
+use crate::council::asking::keys_in;
+use crate::output::{Waiting, plain, show, show_json, table};
+use crate::verdict::{Failure, Verdict};
+use clap::{Args, Subcommand};
+use quorate::id::{Members, NodeId};
+use quorate::lease::Custody;
+use quorate_host::client::hybrid_cluster::Client;
+use quorate_host::client::hybrid_cluster::operator::Operator;
+use quorate_host::client::session;
+use quorate_host::clock::random;
+use quorate_host::config::hybrid_cluster::Config;
+use quorate_host::tls::Identity;
+use quorate_std::council::cluster::Connections;
+use serde::Serialize;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// The commands of `quorate cluster`.
+#[derive(Subcommand, Debug)]
+pub(crate) enum ClusterCommand {
+    /// Add a node, and move its share of the replicas to it. Start it first, with --join. The file must list it.
+    Add {
+        /// The id of the new node, which is above those of all others.
+        #[arg(value_name = "ID", value_parser = number)]
+        node: u64,
+        #[command(flatten)]
+        signed: Signed,
+    },
+    /// Move all replicas of a node to others, and remove it. It need not run.
+    Remove {
+        /// The id of the node.
+        #[arg(value_name = "ID", value_parser = number)]
+        node: u64,
+        #[command(flatten)]
+        signed: Signed,
+    },
+    /// Move replicas until each node has its share, and each group the `replication_factor` of the file. This also finishes the moves of
+    /// a command that was interrupted.
+    Balance {
+        #[command(flatten)]
+        signed: Signed,
+    },
+    /// Show the nodes that the directory lists, how many replicas each has, and in how many groups it is said to lie. The key of any
+    /// client is enough.
+    Show {
+        #[command(flatten)]
+        signed: Signed,
+        /// Print one JSON object a line for each node, instead of a table.
+        #[arg(long)]
+        json: bool,
+    },
+}
+
+/// The options of these commands.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Signed {
+    /// The configuration file of any node.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: PathBuf,
+    /// The private key file of the operator, made by `quorate council key`.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) key: PathBuf,
+    /// Reach the nodes over TLS: a PEM file with your certificate for group 0 and its key, made by `quorate keys` [default: no TLS].
+    #[arg(long, value_name = "FILE", value_parser = identity)]
+    pub(crate) identity: Option<Identity>,
+    /// How long each step may take, such as 10s or 2m.
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration)]
+    pub(crate) timeout: Duration,
+}
+
+/// Reads a file. `None` if it is that of another kind of node.
+pub(crate) fn load(file: &Path) -> Result<Option<Config>, Failure> {
+    if quorate_host::config::is_of_council(file) {
+        return Ok(None);
+    }
+    Config::load(file).map_err(|error| Failure::Usage(error.to_string()))
+}
+
+impl Signed {
+    /// Runs a procedure, with the key of the operator if it `changes` the cluster.
+    pub(crate) fn operate<T>(
+        &self,
+        changes: bool,
+        procedure: impl FnOnce(&mut Operator<'_, Custody, Connections>) -> Result<T, session::Failure>,
+    ) -> Result<T, Failure> {
+        let config = load(&self.config)?.ok_or_else(|| {
+            Failure::Usage(format!(
+                "{}: this is no cluster whose nodes may lie, whose file has [groups] with `operator`; in any other cluster, use --nodes \
+                 with `quorate group`, `quorate members` and `quorate leave`",
+                self.config.display()
+            ))
+        })?;
+        let connect = if changes { Client::of_operator } else { Client::new };
+        let mut client = connect(&config, self.identity.clone(), keys_in(&self.key)?, random())?;
+        let (mut connections, _waiting) =
+            (Connections::new(self.identity.clone()), Waiting::show("waiting for the nodes"));
+        procedure(&mut Operator::new(&mut client, &mut connections, self.timeout.into())).map_err(
+            |failure| {
+                let addresses = Vec::from_iter(
+                    config.directory.council.members.iter().map(|it| it.address.clone()),
+                );
+                match Failure::from(failure) {
+                    Failure::NoAnswer(line) => crate::council::asking::no_answer(
+                        &line,
+                        quorate_std::tls_mismatch(
+                            &addresses,
+                            config.directory.council.group,
+                            self.identity.as_ref(),
+                        ),
+                    ),
+                    other => other,
+                }
+            },
+        )
+    }
+}
+
+pub(crate) fn run(command: &ClusterCommand) -> Verdict {
+    let tell = &mut |moved| crate::output::tell(&format!("{moved} replicas have moved so far"));
+    let (moved, what) = match *command {
+        ClusterCommand::Add { node, ref signed } => (
+            signed.operate(true, |it| it.add_node(NodeId::new(node), tell))?,
+            format!("node {node} is added"),
+        ),
+        ClusterCommand::Remove { node, ref signed } => (
+            signed.operate(true, |it| it.remove_node(NodeId::new(node), tell))?,
+            format!("node {node} is removed, and may be stopped"),
+        ),
+        ClusterCommand::Balance { ref signed } => (
+            signed.operate(true, |it| it.balance(tell))?,
+            "no further move is possible or needed".to_owned(),
+        ),
+        ClusterCommand::Show { ref signed, json } => return show_nodes(signed, json),
+    };
+    show(&format!(
+        "{what}; {moved} {} moved",
+        if moved == 1 { "replica has" } else { "replicas have" }
+    ))
+}
+
+/// A node, as `--json` prints it.
+#[derive(Serialize)]
+struct NodeObject {
+    node: u64,
+    address: String,
+    zone: Option<String>,
+    replicas: usize,
+    /// How many of them it says that it runs, and in how many groups a member says that it is proved to lie.
+    ready: usize,
+    accused: usize,
+}
+
+fn show_nodes(signed: &Signed, json: bool) -> Verdict {
+    let (directory, said) = signed.operate(false, |operator| {
+        let directory = operator.directory()?;
+        let said = operator.standings(
+            &directory,
+            directory.groups.keys().copied(),
+            Members::first(Members::MOST),
+        );
+        Ok((directory, said))
+    })?;
+    let mut rows = Vec::new();
+    for (slot, node) in &directory.nodes {
+        let own = || {
+            directory
+                .groups
+                .iter()
+                .filter_map(|(group, it)| Some((it.slot_of(*slot)?, said.get(group))))
+        };
+        let it = NodeObject {
+            node: node.id.number(),
+            address: node.addresses[0].clone(),
+            zone: Some(node.zone.clone()).filter(|it| !it.is_empty()),
+            replicas: own().count(),
+            ready: own()
+                .filter(|it| it.1.and_then(|it| it.get(slot)).is_some_and(|it| it.is_ready))
+                .count(),
+            accused: own()
+                .filter(|(seat, said)| {
+                    said.is_some_and(|it| it.values().any(|it| it.accused.contains(*seat)))
+                })
+                .count(),
+        };
+        if json {
+            show_json(&it)?;
+        }
+        let texts =
+            [it.node.to_string(), plain(&it.address), plain(it.zone.as_deref().unwrap_or("-"))];
+        rows.push(
+            texts
+                .into_iter()
+                .chain([it.replicas, it.ready, it.accused].map(|it| it.to_string()))
+                .collect(),
+        );
+    }
+    table(&["node", "address", "zone", "replicas", "ready", "accused"], &rows)
+        .iter()
+        .filter(|_| !json)
+        .try_for_each(|it| show(it))
+}

@@ -1,0 +1,168 @@
+//! The requests of one client to one group: they wait in a queue, and one is under way.
+
+use super::{Endpoint, Outcome, Ticket};
+use crate::client::session::Failure;
+use crate::client::signed::{Call, Caller};
+use crate::config::council::Config;
+use crate::group::hybrid_cluster::wire::ToNode;
+use crate::service::Service;
+use crate::signing::{Keys, PublicKey, Reply};
+use quorate::client::broadcast::{self, Kind};
+use quorate::id::{ClientId, GroupId, Slot};
+use quorate::time::{Instant, Now, Span};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+pub(super) struct Waiting {
+    pub(super) ticket: Ticket,
+    pub(super) kind: Kind,
+    pub(super) asked: Vec<u8>,
+    pub(super) since: Instant,
+    pub(super) within: Span,
+}
+
+#[derive(Default)]
+pub(super) struct Lane {
+    pub(super) queue: VecDeque<Waiting>,
+    /// The request that is under way, since when, and its timeout.
+    current: Option<(Ticket, Instant, Span)>,
+    /// `None` until the members are known.
+    caller: Option<Caller>,
+    pub(super) generation: Option<u32>,
+    council: GroupId,
+    members: BTreeMap<Slot, Endpoint>,
+    /// The generation in which each node has said that it takes part.
+    pub(super) said: BTreeMap<PublicKey, Option<u32>>,
+    calls: Vec<Call>,
+    pub(super) sends: Vec<(Endpoint, ToNode)>,
+    pub(super) ended: Vec<(Ticket, Outcome)>,
+}
+
+pub(super) fn endpoints(council: &Config) -> BTreeMap<Slot, Endpoint> {
+    let all = council.members.iter();
+    all.filter_map(|it| {
+        Some((
+            Slot::new(it.slot),
+            Endpoint { address: it.address.clone(), key: it.key.parse().ok()? },
+        ))
+    })
+    .collect()
+}
+
+impl Lane {
+    pub(super) fn is_busy(&self) -> bool {
+        self.current.is_some() || !self.queue.is_empty()
+    }
+
+    /// Since when the request has been under way.
+    pub(super) fn since(&self) -> Option<Instant> {
+        self.current.map(|it| it.1)
+    }
+
+    /// Whether this is another council than the present one.
+    pub(super) fn differs(&self, council: &Config) -> bool {
+        self.caller.is_none()
+            || (council.group, council.members.len()) != (self.council, self.members.len())
+    }
+
+    /// Goes on with the council of this generation. A request that is under way keeps its number, so it takes effect once.
+    pub(super) fn follow(
+        &mut self,
+        now: Now,
+        (generation, mut council): (u32, Config),
+        (keys, client): (&Arc<Keys>, ClientId),
+        seed: u64,
+    ) {
+        // The keys of the clients take long to read, and no reply needs them.
+        council.clients.clear();
+        self.calls.retain(|it| matches!(it, Call::Done(_)));
+        let followed = match &mut self.caller {
+            Some(caller) => caller.follow(now, &council, &mut self.calls),
+            None => {
+                // The time is above all numbers that earlier processes with this key have used, unless a clock was wrong.
+                let first = now.wall.map_or(0, |it| it.as_micros());
+                let caller =
+                    Caller::new(&council, Arc::clone(keys), client, first, Span::ZERO, seed);
+                caller.map(|it| self.caller = Some(it.of_changing_members()))
+            }
+        };
+        match followed {
+            Ok(()) => {
+                (self.generation, self.council, self.members) =
+                    (Some(generation), council.group, endpoints(&council))
+            }
+            Err(error) => self.refuse(&error.to_string(), now.mono),
+        }
+    }
+
+    /// Ends the requests that have waited since this time or before, and were not sent.
+    pub(super) fn refuse(&mut self, why: &str, until: Instant) {
+        while let Some(it) = self.queue.pop_front_if(|it| it.since <= until) {
+            self.ended.push((it.ticket, Err(Failure::Refused(why.to_owned()))));
+        }
+    }
+
+    pub(super) fn hear<S: Service>(&mut self, now: Now, from: &Endpoint, reply: Reply) {
+        // A node answers only in its own name.
+        if let Some(caller) =
+            self.caller.as_mut().filter(|_| self.members.get(&reply.from) == Some(from))
+        {
+            caller.hear::<S>(now, reply, &mut self.calls);
+        }
+    }
+
+    /// Returns whether a request has been under way for this long.
+    pub(super) fn tick(&mut self, now: Now, long: Span) -> bool {
+        self.caller.iter_mut().for_each(|it| it.tick(now, &mut self.calls));
+        let (late, rest): (VecDeque<_>, _) =
+            self.queue.drain(..).partition(|it| it.since.after(it.within) <= now.mono);
+        self.queue = rest;
+        let (what, why) = match self.caller {
+            Some(_) => {
+                ("the group", "was not asked, because it has not answered an earlier request")
+            }
+            None => ("the directory", "has not said which nodes have the group"),
+        };
+        let failure = |within: Span| Failure::NoAnswer {
+            within: within.into(),
+            nodes: vec![(what.to_owned(), why.to_owned())],
+        };
+        self.ended.extend(late.into_iter().map(|it| (it.ticket, Err(failure(it.within)))));
+        self.since().is_some_and(|it| now.mono.since(it) >= long)
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        let caller = self.caller.as_ref().and_then(Caller::deadline);
+        self.queue.iter().map(|it| it.since.after(it.within)).chain(caller).min()
+    }
+
+    /// Outputs what the caller wants, and begins the next request.
+    pub(super) fn advance(&mut self, now: Now) {
+        let (Some(caller), Some(generation)) = (&mut self.caller, self.generation) else { return };
+        loop {
+            for call in self.calls.drain(..) {
+                match call {
+                    Call::Send(to, request) => {
+                        let what = || ToNode::Request(generation, Box::new((*request).clone()));
+                        self.sends.extend(
+                            to.iter()
+                                .filter_map(|it| Some((self.members.get(&it)?.clone(), what()))),
+                        );
+                    }
+                    Call::Done(outcome) => {
+                        self.ended.extend(self.current.take().map(|(ticket, _, within)| {
+                            match outcome {
+                                broadcast::Outcome::Done(answer) => (ticket, Ok(answer)),
+                                _ => (ticket, Err(Failure::Unknown { within: within.into() })),
+                            }
+                        }))
+                    }
+                }
+            }
+            let Some(next) = self.queue.pop_front_if(|_| self.current.is_none()) else { return };
+            caller.within(next.since.after(next.within).since(now.mono));
+            self.current = Some((next.ticket, now.mono, next.within));
+            caller.ask(now, next.kind, &next.asked, &mut self.calls);
+        }
+    }
+}

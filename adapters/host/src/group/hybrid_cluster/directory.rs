@@ -1,0 +1,299 @@
+//! The directory of a cluster whose nodes may lie: its nodes, its groups, and the seats of each group.
+//!
+//! A replica moves in three critical commands of the operator. [`Command::Move`] lets the new node wait for the group. Then the group's own
+//! charter changes its members. [`Command::Finish`] lets the former node drop its replica.
+
+pub use crate::group::cluster::directory::{DIRECTORY, Response};
+
+use crate::config::cluster::NODES;
+use crate::config::hybrid_cluster::{CLERK, LEAST};
+use crate::group::cluster::directory::RANGES;
+use crate::service::Service;
+use crate::service::codec::{Serde, encode};
+use crate::signing::PublicKey;
+use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
+use quorate::id::{ClientId, GroupId, Members, NodeId, Slot};
+use quorate::{Position, StateMachine};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most groups beside the directory.
+pub const MOST: usize = 4_096;
+/// The highest number of a group. The groups share the keys of their nodes, and up to this number no two of their councils sign under
+/// the same number (K3).
+pub const HIGHEST: u64 = 65_535;
+
+/// A node, as the operator has listed it.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Node {
+    /// Its id.
+    pub id: NodeId,
+    /// Its key.
+    pub key: PublicKey,
+    /// Its address for normal commands, and that for nodes and for critical commands.
+    pub addresses: [String; 2],
+    /// Its zone. Empty if it has none.
+    pub zone: String,
+}
+
+/// The seats of a group.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Placement {
+    /// The node at each slot of the group. The list only grows.
+    pub seats: Vec<Slot>,
+    /// How many of them have founded it.
+    pub founders: u8,
+    /// How many moves are finished.
+    pub generation: u32,
+    /// The slots of the members in that generation.
+    pub members: Members,
+    /// Those in the next one, while a move is under way.
+    pub next: Option<Members>,
+}
+
+impl Placement {
+    /// The node at a slot of the group.
+    #[must_use]
+    pub fn node_at(&self, slot: Slot) -> Option<Slot> {
+        self.seats.get(slot.position()).copied()
+    }
+
+    /// The nodes at these slots.
+    #[must_use]
+    pub fn nodes_at(&self, slots: Members) -> Members {
+        slots.iter().filter_map(|it| self.node_at(it)).collect()
+    }
+
+    /// The slots that have a replica.
+    #[must_use]
+    pub fn seated(&self) -> Members {
+        self.members.and(self.next.unwrap_or(Members::NONE))
+    }
+
+    /// The slot at which a node has a replica.
+    #[must_use]
+    pub fn slot_of(&self, node: Slot) -> Option<Slot> {
+        self.seated().iter().find(|it| self.node_at(*it) == Some(node))
+    }
+
+    /// The same placement with this move under way, if that is possible.
+    pub(crate) fn moving(&self, Move { generation, from, to, .. }: Move) -> Option<Self> {
+        let (mut it, mut next) = (self.clone(), self.members);
+        if let Some(from) = from {
+            next = next.without(self.slot_of(from)?);
+        }
+        if let Some(to) = to {
+            let is_free = self.slot_of(to).is_none() && self.seats.len() < Members::MOST;
+            next = next.with(is_free.then_some(Slot::new(self.seats.len() as u8))?);
+            it.seats.push(to);
+        }
+        let is_due = generation == self.generation && self.next.is_none();
+        (is_due && next != self.members && (LEAST..=NODES).contains(&next.len()))
+            .then_some(Self { next: Some(next), ..it })
+    }
+}
+
+/// One node gives up its replica of a group, or one gets a replica, or both.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct Move {
+    /// The group.
+    pub group: GroupId,
+    /// Its present generation. So a command that is repeated changes nothing.
+    pub generation: u32,
+    /// The node that gives one up.
+    pub from: Option<Slot>,
+    /// The node that gets one.
+    pub to: Option<Slot>,
+}
+
+/// A change of the directory.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Command {
+    /// List these nodes. A slot keeps its id and its key.
+    List(Vec<(Slot, Node)>),
+    /// Create these groups, each with its founders. Those that exist stay as they are.
+    Create(Vec<(GroupId, Members)>),
+    /// Remove the groups from the first to the last number, with their data.
+    Remove(GroupId, GroupId),
+    /// Begin those of these moves that are possible.
+    Move(Vec<Move>),
+    /// The moves have ended that began in these generations of these groups.
+    Finish(Vec<(GroupId, u32)>),
+}
+
+impl Codec for Command {
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        encode(self, sink)
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        Serde::decode(bytes).map(|it| it.0)
+    }
+}
+
+/// A question about the directory. The first one is that of every cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Query {
+    /// The groups after this number, as ranges.
+    After(GroupId),
+    /// Everything.
+    All,
+}
+
+/// The answer to a [`Query`].
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Answer {
+    /// The first and the last number of each range.
+    Groups(Vec<(GroupId, GroupId)>),
+    /// Everything.
+    All(Directory),
+}
+
+/// The state of group 0.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Directory {
+    /// How many commands it has taken. Of two copies, the one with the higher number is the newer.
+    pub version: u64,
+    /// The nodes that are or were in the cluster.
+    pub nodes: BTreeMap<Slot, Node>,
+    /// The groups.
+    pub groups: BTreeMap<GroupId, Placement>,
+    /// The numbers of the groups that were removed. None is used again, because its old signatures would count.
+    pub removed: BTreeSet<GroupId>,
+}
+
+fn done(changed: usize) -> Response {
+    Response::Done { changed: changed as u32 }
+}
+
+impl Directory {
+    fn list(&mut self, nodes: &[(Slot, Node)]) -> Response {
+        let mut next = self.nodes.clone();
+        for (slot, node) in nodes {
+            let fits = next
+                .iter()
+                .all(|(at, it)| [it.id == node.id, it.key == node.key] == [at == slot; 2]);
+            if !fits || slot.position() >= Members::MOST {
+                return Response::Invalid;
+            }
+            next.insert(*slot, node.clone());
+        }
+        self.nodes = next;
+        done(nodes.len())
+    }
+
+    fn create(&mut self, groups: &[(GroupId, Members)]) -> Response {
+        let new: BTreeMap<_, _> =
+            groups.iter().copied().filter(|it| !self.groups.contains_key(&it.0)).collect();
+        let is_valid = |(group, founders): (&GroupId, &Members)| {
+            (1..=HIGHEST).contains(&group.number())
+                && (LEAST..=NODES).contains(&founders.len())
+                && founders.iter().all(|it| self.nodes.contains_key(&it))
+        };
+        if let Some(group) = new.keys().find(|it| self.removed.contains(it)) {
+            return Response::WasRemoved(*group);
+        } else if !new.iter().all(is_valid) {
+            return Response::Invalid;
+        } else if self.groups.len() + new.len() > MOST {
+            return Response::TooMany;
+        }
+        for (group, founders) in &new {
+            let (mut seats, count) = (Vec::from_iter(founders.iter()), founders.len());
+            // Primaries and leaders follow from the slots, so each node gets its share.
+            seats.rotate_left(group.number() as usize % count);
+            let placement = Placement {
+                seats,
+                founders: count as u8,
+                generation: 0,
+                members: Members::first(count),
+                next: None,
+            };
+            self.groups.insert(*group, placement);
+        }
+        done(new.len())
+    }
+
+    fn remove(&mut self, first: GroupId, last: GroupId) -> Response {
+        if first > last {
+            return Response::Invalid;
+        }
+        let before = self.removed.len();
+        self.removed.extend(self.groups.extract_if(first..=last, |_, _| true).map(|it| it.0));
+        done(self.removed.len() - before)
+    }
+
+    fn begin(&mut self, step: Move) -> Option<()> {
+        let it = self
+            .groups
+            .get_mut(&step.group)
+            .filter(|_| step.to.is_none_or(|to| self.nodes.contains_key(&to)))?;
+        it.moving(step).map(|next| *it = next)
+    }
+
+    fn finish(&mut self, (group, generation): (GroupId, u32)) -> Option<()> {
+        let it = self.groups.get_mut(&group).filter(|it| it.generation == generation)?;
+        it.next
+            .take()
+            .map(|next| (it.members, it.generation) = (next, generation.saturating_add(1)))
+    }
+}
+
+impl StateMachine for Directory {
+    type Command = Command;
+    type Response = Response;
+
+    const IGNORES_TIME: bool = true;
+
+    fn apply(&mut self, _: Position, _: &Command) -> Response {
+        Response::Invalid
+    }
+
+    /// Otherwise one lying leader could remove every group (K1).
+    fn apply_for(&mut self, client: ClientId, at: Position, command: &Command) -> Response {
+        if client != CLERK || !at.is_certified() {
+            return Response::Invalid;
+        }
+        self.version += 1;
+        match command {
+            Command::List(nodes) => self.list(nodes),
+            Command::Create(groups) => self.create(groups),
+            Command::Remove(first, last) => self.remove(*first, *last),
+            Command::Move(moves) => done(moves.iter().filter_map(|it| self.begin(*it)).count()),
+            Command::Finish(moves) => done(moves.iter().filter_map(|it| self.finish(*it)).count()),
+        }
+    }
+
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        encode(self, sink)
+    }
+
+    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+        decode_all(bytes).map(|Serde(it)| *self = it)
+    }
+}
+
+impl Service for Directory {
+    type Query = Query;
+    type Answer = Answer;
+
+    const KIND: &'static str = "directory among liars";
+
+    fn answer(&self, query: &Query) -> Answer {
+        let Query::After(after) = query else { return Answer::All(self.clone()) };
+        let groups = Vec::from_iter(self.groups.keys().copied().filter(|it| it > after));
+        let ranges = groups.chunk_by(|one, next| one.number() + 1 == next.number());
+        Answer::Groups(
+            ranges.filter_map(|it| Some((*it.first()?, *it.last()?))).take(RANGES).collect(),
+        )
+    }
+
+    fn duplicate(&self) -> Option<Self> {
+        Some(Self::default())
+    }
+}

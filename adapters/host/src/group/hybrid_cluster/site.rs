@@ -1,0 +1,91 @@
+//! A group of a cluster as a hybrid group: its configuration follows from the directory and from the file.
+
+use super::directory::{Directory, Node, Placement};
+use crate::config::{hybrid, hybrid_cluster};
+use crate::group::hybrid::council_of;
+use crate::signing::words::Names;
+use quorate::id::{GroupId, Members, Slot};
+
+/// One group, with all its seats.
+#[derive(Clone, Debug)]
+pub(crate) struct Site {
+    /// It lists every seat as a member.
+    pub(crate) config: hybrid::Config,
+    pub(crate) placement: Placement,
+    /// The id of the node at each slot.
+    pub(crate) names: Names,
+}
+
+/// The addresses of a node. Those in the file count first, because an address may work only on some machines.
+pub(crate) fn addresses<'a>(file: &'a hybrid_cluster::Config, node: &'a Node) -> [&'a str; 2] {
+    let (file, key) = (&file.directory, node.key.to_string());
+    let council = file.council.members.iter().find(|it| it.key.eq_ignore_ascii_case(&key));
+    let own = file.node.members.iter().find(|it| it.id == node.id.number()).zip(council);
+    own.map_or(node.addresses.each_ref().map(String::as_str), |(own, council)| {
+        [&own.address, &council.address]
+    })
+}
+
+impl Site {
+    /// That of the member at `me`. `None` if the directory lacks the group.
+    pub(crate) fn of(
+        file: &hybrid_cluster::Config,
+        directory: &Directory,
+        group: GroupId,
+        me: Slot,
+    ) -> Option<Self> {
+        let placement = directory.groups.get(&group)?.clone();
+        let nodes =
+            placement.seats.iter().map(|it| directory.nodes.get(it)).collect::<Option<Vec<_>>>()?;
+        let config = file.of_group(group, nodes.iter().map(|it| (addresses(file, it), it.key)), me);
+        Some(Self {
+            config,
+            placement,
+            names: Names(nodes.iter().map(|it| it.id.number()).collect()),
+        })
+    }
+
+    /// The configuration with these members of this generation.
+    pub(crate) fn with(&self, generation: u32, members: Members) -> hybrid::Config {
+        let mut config = self.config.clone();
+        // This fails only for a slot without a seat, and a placement has none.
+        config.council = council_of(&config, generation, members).unwrap_or(config.council);
+        config
+    }
+
+    /// The members of the first generation (K5).
+    pub(crate) const fn founders(&self) -> Members {
+        Members::first(self.placement.founders as usize)
+    }
+
+    /// The configuration whose keys prove a generation (K2). Each move changes one member, so `f + 1` of the present ones have signed
+    /// both the present generation and the next one. The keys of former members count no longer.
+    pub(crate) fn trusted(&self) -> hybrid::Config {
+        self.with(self.placement.generation, self.placement.members)
+    }
+
+    /// The configuration for a search: only the seats that have a replica have an address.
+    pub(crate) fn asked(&self) -> hybrid::Config {
+        let mut config = self.trusted();
+        for (_, seat) in (0..)
+            .zip(&mut config.node.members)
+            .filter(|it| !self.placement.seated().contains(Slot::new(it.0)))
+        {
+            seat.address.clear();
+        }
+        config
+    }
+
+    /// The node that has a replica at this address.
+    pub(crate) fn node_with(&self, address: &str) -> Option<Slot> {
+        let has_it = |it: &Slot| {
+            self.config.node.members.get(it.position()).is_some_and(|it| it.address == address)
+        };
+        self.placement.node_at(self.placement.seated().iter().find(has_it)?)
+    }
+
+    /// The last generation that the directory has planned.
+    pub(crate) fn newest(&self) -> u32 {
+        self.placement.generation.saturating_add(self.placement.next.is_some().into())
+    }
+}

@@ -1,0 +1,242 @@
+//! What a node does with the frames of its clients: it finds the group, or says why it cannot.
+
+use super::HybridClusterNode;
+use super::member::Member;
+use super::port::Port;
+use super::replica::Replica;
+use crate::config::hybrid_cluster::CLERK;
+use crate::group::cluster::directory::Command as AmongCrashes;
+use crate::group::council::Packet;
+use crate::group::hybrid_cluster::directory::{DIRECTORY, Query};
+use crate::group::hybrid_cluster::site::addresses;
+use crate::group::hybrid_cluster::wire::{FromNode, Standing, ToNode};
+use crate::server::Io;
+use crate::server::connections::Peer;
+use crate::server::io::ConnectionId;
+use crate::signing::Speaker;
+use crate::tls::Role;
+use crate::wire::diagnostics::{IDENTITY, WAITING};
+use crate::wire::frame::{self, Kind};
+use crate::wire::introduction::FirstFrame;
+use crate::wire::protocol::{Ask, Reply, ReplyBody, Request, Welcome};
+use quorate::group::OPERATOR;
+use quorate::id::{ClientId, GroupId, Index};
+use quorate::pbft::statement::CLIENT;
+
+const ONLY_SIGNED: &str = "nodes of this cluster may lie, so only its operator changes it; use `quorate group` or `quorate cluster`, with \
+                           --config and --key";
+
+impl HybridClusterNode {
+    /// Answers the first frame on the port for normal commands.
+    pub(super) fn welcome(
+        &self,
+        io: &mut Io,
+        id: ConnectionId,
+        group: GroupId,
+        first: &FirstFrame,
+    ) -> Result<(), frame::Error> {
+        let guest = io.connections.guest(id);
+        // The role in all groups. One in a single group is looked up for each request.
+        let role = guest.role(DIRECTORY);
+        match first {
+            FirstFrame::Client if role.is_none() && guest.role(group).is_none() => {
+                return Err(frame::Error::Forbidden(format!(
+                    "its certificate gives it no role in group {group}, nor in group 0"
+                )));
+            }
+            FirstFrame::Client if io.identify(id, Peer::Client(role)) => {
+                io.answer(id, group, &Welcome::Here { node: self.out.own.id.node });
+                return Ok(());
+            }
+            FirstFrame::Client => io.answer(id, group, &Welcome::Full),
+            _ => io.answer(id, group, &Welcome::NotAMember),
+        }
+        io.close(id);
+        Ok(())
+    }
+
+    /// Takes a request on that port.
+    pub(super) fn request(
+        &mut self,
+        io: &mut Io,
+        (id, role): (ConnectionId, Option<Role>),
+        (group, body): (GroupId, &[u8]),
+    ) -> Result<(), frame::Error> {
+        let (number, _) =
+            postcard::take_from_bytes::<u64>(body).map_err(|_| frame::Error::Malformed)?;
+        let role = if role == Some(Role::Administer) {
+            role
+        } else {
+            role.max(io.connections.guest(id).role(group))
+        };
+        let mut answer = match group {
+            _ if number == IDENTITY => Some(self.identity(group).ok_or(frame::Error::Closed)?),
+            DIRECTORY => self.before_directory(io, body),
+            _ => None,
+        };
+        if answer.is_none() {
+            match self.started(io, group).and_then(Replica::member_mut) {
+                Some(member) => return member.request(io, (id, role), body),
+                None => answer = Some(self.elsewhere(group)),
+            }
+        }
+        answer
+            .into_iter()
+            .filter_map(|body| frame::encode(Kind::Reply, group, &Reply { number, body }).ok())
+            .for_each(|it| io.reply(id, it));
+        Ok(())
+    }
+
+    /// The replica of a group for which a client has a request. It starts without waiting in line.
+    fn started(&mut self, io: &Io, group: GroupId) -> Option<&mut Replica> {
+        let replica = self.groups.get_mut(group)?;
+        replica.start(io, &mut self.out);
+        Some(replica)
+    }
+
+    /// All groups have the identity of the directory, so a client learns of all nodes. `None` until the node is a member.
+    fn identity(&mut self, group: GroupId) -> Option<ReplyBody<(), ()>> {
+        let last = self.groups.member(group).map_or(Index::ZERO, |it| it.raft().log().last().index);
+        let mut report = self.groups.of_directory()?.member_mut()?.report()?;
+        report.last = last;
+        Some(report.answer())
+    }
+
+    /// Refuses a change of the directory, and prepares the node's figures for a question.
+    fn before_directory(&mut self, io: &Io, body: &[u8]) -> Option<ReplyBody<(), ()>> {
+        match frame::decode::<Request<AmongCrashes, Query>>(body).map(|it| it.ask) {
+            Ok(Ask::Query(_) | Ask::Members) => None,
+            Ok(Ask::Status) => {
+                let figures = self.figures();
+                self.groups.of_directory()?.member_mut()?.show(io, figures);
+                None
+            }
+            _ => Some(ReplyBody::Rejected(ONLY_SIGNED.to_owned())),
+        }
+    }
+
+    fn figures(&self) -> Vec<(&'static str, u64)> {
+        let (directory, own) =
+            (&self.groups.directory, self.groups.iter().filter(|it| it.0 != DIRECTORY));
+        let count = |is_meant: fn(&dyn Member) -> bool| {
+            own.clone().filter_map(|it| it.1.member()).filter(|it| is_meant(*it)).count()
+        };
+        let figures = [
+            ("groups", directory.groups.len()),
+            ("replicas", own.clone().count()),
+            ("groups_led", count(|it| it.raft().leads())),
+            (
+                "groups_without_leader",
+                own.clone().count() - count(|it| it.raft().leader().is_some()),
+            ),
+            ("groups_idle", count(|it| it.raft().is_quiesced())),
+            ("groups_moving", directory.groups.values().filter(|it| it.next.is_some()).count()),
+            ("groups_with_liar", count(|it| !it.standing().accused.is_empty())),
+            ("groups_unmerged", own.clone().filter(|it| it.1.standing().has_unmerged).count()),
+            (
+                "leads_directory",
+                self.groups.member(DIRECTORY).is_some_and(|it| it.raft().leads()).into(),
+            ),
+            ("replication_factor", self.config.replication_factor.into()),
+            ("nodes", self.nodes.len() + 1),
+            ("nodes_silent", self.liveness.silent.len()),
+            ("nodes_accused", self.out.accused.len()),
+        ];
+        figures.map(|(name, value)| (name, value as u64)).into()
+    }
+
+    /// The answer for a group whose member does not run here.
+    fn elsewhere(&self, group: GroupId) -> ReplyBody<(), ()> {
+        let directory = &self.groups.directory;
+        let is_current = self
+            .groups
+            .member(DIRECTORY)
+            .is_some_and(|it| !it.is_busy() && it.raft().leader().is_some());
+        if directory.removed.contains(&group) {
+            return ReplyBody::Rejected(format!(
+                "group {group} was removed; create one with another number"
+            ));
+        }
+        let Some(placement) = directory.groups.get(&group) else {
+            let why = format!(
+                "group {group} does not exist; create it first (quorate group create {group} --config FILE --key FILE)"
+            );
+            return if is_current {
+                ReplyBody::Rejected(why)
+            } else {
+                ReplyBody::NotLeader { leader: None }
+            };
+        };
+        let running =
+            placement.nodes_at(placement.members).shared(self.nodes).minus(self.liveness.silent);
+        let node = running
+            .iter()
+            .nth(group.number() as usize % running.len().max(1))
+            .and_then(|it| directory.nodes.get(&it));
+        ReplyBody::NotLeader {
+            leader: node.map(|it| (it.id, addresses(&self.config, it)[0].to_owned())),
+        }
+    }
+
+    /// Takes a frame of a client with a key. `None` ends the connection.
+    pub(super) fn signed(
+        &mut self,
+        io: &mut Io,
+        (id, proved): (ConnectionId, ClientId),
+        body: &[u8],
+    ) -> Option<()> {
+        let (group, message) = frame::decode::<(GroupId, ToNode)>(body).ok()?;
+        let who = Speaker::Client(proved);
+        let Some(permit) = Port::permit(io, id, group) else {
+            self.port.refuse(
+                io,
+                who,
+                &format!("its certificate gives it no role in group {group}, nor in group 0"),
+            );
+            return None;
+        };
+        let answer = match message {
+            ToNode::Request(generation, request) => {
+                (request.client == proved
+                    || (request.client, proved, group) == (CLERK, OPERATOR, DIRECTORY))
+                    .then_some(())?;
+                if let Some(needed) = permit.lacks(&request) {
+                    self.port.refuse(
+                        io,
+                        who,
+                        &format!(
+                            "its command needs a certificate with the role `{}`",
+                            needed.word()
+                        ),
+                    );
+                    return None;
+                }
+                if let Some(member) =
+                    self.started(io, group).and_then(|it| it.member_in(generation))
+                {
+                    let wanted = member.sift(CLIENT, Packet::Request(request));
+                    wanted
+                        .into_iter()
+                        .for_each(|it| self.port.verification.offer(io, (id, who), it, body.len()));
+                    return Some(());
+                }
+                FromNode::Standing(self.standing(group))
+            }
+            ToNode::Question(WAITING) => FromNode::Answer(WAITING, self.waiting()),
+            ToNode::Question(number) => {
+                let member = self.groups.member(group).filter(|_| !io.connections.is_full(id));
+                FromNode::Answer(number, member.and_then(|it| it.answer(number)))
+            }
+            ToNode::Standing => FromNode::Standing(self.standing(group)),
+        };
+        Port::tell(io, [id], group, &answer);
+        Some(())
+    }
+
+    fn standing(&self, group: GroupId) -> Standing {
+        Standing {
+            version: self.groups.directory.version,
+            ..self.groups.get(group).map(Replica::standing).unwrap_or_default()
+        }
+    }
+}

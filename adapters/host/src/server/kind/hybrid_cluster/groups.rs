@@ -1,0 +1,290 @@
+//! The replicas of a node: which of them it has, and which of them need a turn.
+
+use super::gate::Gate;
+use super::member::{Member, Recipe};
+use super::outlet::Outlet;
+use super::replica::{Origin, Replica};
+use crate::config::hybrid_cluster::Config;
+use crate::group::Stopped;
+use crate::group::hybrid::StartError;
+use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
+use crate::group::hybrid_cluster::site::Site;
+use crate::server::Io;
+use crate::storage::asides::Records;
+use crate::storage::hybrid_replica::{self, Store};
+use quorate::id::{GroupId, Members, Slot};
+use quorate::time::{Instant, Now, Span};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// How often each group takes a turn although it is idle. It then saves what it has applied, and looks at the clocks.
+const SWEEP: Span = Span::secs(5);
+/// A step of the civil clock by so much gives each group a turn at once, because a group with a lease must write it down (C19).
+const STEP: Span = Span::millis(10);
+
+struct Entry {
+    replica: Replica,
+    /// Its places in the two queues.
+    timer: Option<Instant>,
+    awaits: Option<u64>,
+}
+
+pub(super) struct Groups {
+    config: Config,
+    recipe: Arc<dyn Recipe>,
+    /// The newest state that the node's replica of the directory has had. That replica goes back to older ones after a restart.
+    pub(super) directory: Directory,
+    all: BTreeMap<GroupId, Entry>,
+    stirred: BTreeSet<GroupId>,
+    timers: BTreeSet<(Instant, GroupId)>,
+    /// By the number of the record that each group waits for.
+    awaited: BTreeSet<(u64, GroupId)>,
+    gate: Gate,
+    sweep_at: Instant,
+    /// How far the civil clock was ahead of the monotonic one then, in microseconds.
+    offset: Option<i128>,
+}
+
+fn kept_line(group: GroupId) -> String {
+    format!(
+        "this node no longer has group {group}, and keeps changes that it has taken there without a quorum; unless that is done, stop \
+         the node and run `quorate data merge --config FILE`"
+    )
+}
+
+impl Groups {
+    /// The replicas that the node's copy of the directory has on this node, with their records. None of them has started.
+    pub(super) fn open(
+        (io, out): (&mut Io, &mut Outlet),
+        (config, joins): (Config, bool),
+        [of_directory, recipe]: [Arc<dyn Recipe>; 2],
+        (directory, records): (Directory, Records),
+    ) -> Result<Self, StartError> {
+        let mut records = hybrid_replica::by_replica(records);
+        let mut open = |group, slot| {
+            Store::open(group, slot, records.remove(&(group, slot)).unwrap_or_default())
+                .ok_or(StartError::Record)
+        };
+        let origin = Origin::File { config: Box::new(config.directory.clone()), joins };
+        let first = Replica::new(DIRECTORY, of_directory, origin, open(DIRECTORY, Slot::new(0))?);
+        let gate = Gate::new(config.directory.council.timeout.divided(2));
+        let (all, stirred, timers, awaited) = Default::default();
+        let mut it = Self {
+            config,
+            recipe,
+            directory,
+            all,
+            stirred,
+            timers,
+            awaited,
+            gate,
+            sweep_at: Instant::ORIGIN,
+            offset: None,
+        };
+        it.add(DIRECTORY, first);
+        for (group, slot) in it.seats(out) {
+            it.found(group, slot, open(group, slot)?);
+        }
+        for ((group, slot), records) in records {
+            let (store, _) = Store::open(group, slot, records).ok_or(StartError::Record)?;
+            if store.has_unmerged && !it.directory.removed.contains(&group) {
+                io.warn(kept_line(group));
+            }
+            store.erase(&mut out.journal);
+        }
+        it.get_mut(DIRECTORY).map_or(Ok(()), |it| it.try_start(io, out))?;
+        Ok(it)
+    }
+
+    /// The slot of this node in each group that has it.
+    fn seats(&self, out: &Outlet) -> BTreeMap<GroupId, Slot> {
+        let key = out.own.keys.public();
+        let me = self
+            .directory
+            .nodes
+            .iter()
+            .find(|it| it.1.id == out.own.id.node && it.1.key == key)
+            .map(|it| *it.0);
+        self.directory
+            .groups
+            .iter()
+            .filter_map(|(group, it)| Some((*group, it.slot_of(me?)?)))
+            .collect()
+    }
+
+    fn found(&mut self, group: GroupId, slot: Slot, stored: (Store, hybrid_replica::Stored)) {
+        if let Some(site) = Site::of(&self.config, &self.directory, group, slot) {
+            self.add(
+                group,
+                Replica::new(
+                    group,
+                    Arc::clone(&self.recipe),
+                    Origin::Directory(Box::new(site)),
+                    stored,
+                ),
+            );
+        }
+    }
+
+    fn add(&mut self, group: GroupId, replica: Replica) {
+        self.all.insert(group, Entry { replica, timer: None, awaits: None });
+        self.stirred.insert(group);
+    }
+
+    /// Follows a newer state of the node's replica of the directory. No other word makes the node take or drop a replica (K2).
+    fn follow_directory(&mut self, io: &mut Io, out: &mut Outlet) {
+        let state = self.member(DIRECTORY).and_then(|it| it.state().downcast_ref::<Directory>());
+        let Some(newer) = state.filter(|it| it.version > self.directory.version).cloned() else {
+            return;
+        };
+        let before = std::mem::replace(&mut self.directory, newer);
+        // Before the records of the replicas, so that no crash leaves these without it. Encoding into memory cannot fail.
+        out.journal.write(
+            hybrid_replica::DIRECTORY,
+            true,
+            postcard::to_stdvec(&self.directory).unwrap_or_default(),
+        );
+        let seats = self.seats(out);
+        for (group, mut it) in self.all.extract_if(.., |group, it| {
+            *group != DIRECTORY && seats.get(group) != Some(&it.replica.slot())
+        }) {
+            self.gate.leave(group);
+            requeue(&mut self.timers, group, &mut it.timer, None);
+            requeue(&mut self.awaited, group, &mut it.awaits, None);
+            if it.replica.remove(io, out) && !self.directory.removed.contains(&group) {
+                io.warn(kept_line(group));
+            }
+        }
+        for (group, slot) in seats {
+            match self.all.get_mut(&group) {
+                Some(_) if before.groups.get(&group) == self.directory.groups.get(&group) => {}
+                Some(it) => {
+                    Site::of(&self.config, &self.directory, group, slot)
+                        .into_iter()
+                        .for_each(|site| it.replica.relocate(site));
+                    self.stirred.insert(group);
+                }
+                None => Store::open(group, slot, Records::new())
+                    .into_iter()
+                    .for_each(|it| self.found(group, slot, it)),
+            }
+        }
+    }
+
+    pub(super) fn get(&self, group: GroupId) -> Option<&Replica> {
+        self.all.get(&group).map(|it| &it.replica)
+    }
+
+    /// The replica, which takes a turn afterwards.
+    pub(super) fn get_mut(&mut self, group: GroupId) -> Option<&mut Replica> {
+        let it = self.all.get_mut(&group)?;
+        self.stirred.insert(group);
+        Some(&mut it.replica)
+    }
+
+    /// The replica of the directory, for what needs no turn.
+    pub(super) fn of_directory(&mut self) -> Option<&mut Replica> {
+        self.all.get_mut(&DIRECTORY).map(|it| &mut it.replica)
+    }
+
+    pub(super) fn member(&self, group: GroupId) -> Option<&dyn Member> {
+        self.get(group)?.member()
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (GroupId, &Replica)> + Clone {
+        self.all.iter().map(|(group, it)| (*group, &it.replica))
+    }
+
+    pub(super) fn for_each(&mut self, change: impl Fn(&mut Replica)) {
+        self.all.values_mut().for_each(|it| change(&mut it.replica));
+        self.stirred.extend(self.all.keys());
+    }
+
+    fn sweep(&mut self, now: Now) {
+        let offset =
+            now.wall.map(|it| i128::from(it.as_micros()) - i128::from(now.mono.as_micros()));
+        let has_stepped = offset
+            .zip(self.offset)
+            .is_some_and(|(now, then)| now.abs_diff(then) >= STEP.as_micros().into());
+        if has_stepped || now.mono >= self.sweep_at {
+            (self.sweep_at, self.offset) = (now.mono.after(SWEEP), offset);
+            self.for_each(|it| it.member_mut().into_iter().for_each(|it| it.tick()));
+        }
+    }
+
+    /// Gives a turn to each group that has a reason. The `silent` nodes are not heard.
+    pub(super) fn turn(
+        &mut self,
+        io: &mut Io,
+        out: &mut Outlet,
+        silent: Members,
+    ) -> Result<(), Stopped> {
+        let now = io.now.mono;
+        self.sweep(io.now);
+        self.stirred.extend(self.timers.iter().take_while(|it| it.0 <= now).map(|it| it.1));
+        self.stirred.extend(
+            self.awaited.iter().take_while(|it| it.0 <= out.journal.durable).map(|it| it.1),
+        );
+        while let Some(group) = self.stirred.pop_first() {
+            self.turn_of(group, (io, out), (group == DIRECTORY, silent))?;
+            if group == DIRECTORY {
+                self.follow_directory(io, out);
+            }
+        }
+        // A start takes about a millisecond, so the messages of the others get their turn in between.
+        for _ in 0..8 {
+            let Some(group) = self.gate.admit(now) else { break };
+            self.turn_of(group, (io, out), (true, silent))?;
+        }
+        Ok(())
+    }
+
+    fn turn_of(
+        &mut self,
+        group: GroupId,
+        (io, out): (&mut Io, &mut Outlet),
+        how: (bool, Members),
+    ) -> Result<(), Stopped> {
+        let Some(Entry { replica, timer, awaits }) = self.all.get_mut(&group) else {
+            self.gate.leave(group);
+            return Ok(());
+        };
+        replica.turn(io, out, how)?;
+        requeue(&mut self.timers, group, timer, replica.deadline());
+        requeue(&mut self.awaited, group, awaits, replica.awaits(out.journal.durable));
+        if replica.member().is_none_or(|it| !it.is_busy()) {
+            self.gate.leave(group);
+        }
+        if replica.may_start() || replica.member().is_some_and(Member::holds_commands) {
+            self.gate.join(group);
+        }
+        Ok(())
+    }
+
+    /// When a group needs a turn, if nothing arrives. `durable` counts the durable records.
+    pub(super) fn deadline(&self, durable: u64) -> Instant {
+        let is_due =
+            !self.stirred.is_empty() || self.awaited.first().is_some_and(|it| it.0 <= durable);
+        let times = [
+            is_due.then_some(Instant::ORIGIN),
+            self.timers.first().map(|it| it.0),
+            self.gate.deadline(),
+        ];
+        times.into_iter().flatten().fold(self.sweep_at, Instant::min)
+    }
+}
+
+/// Moves a group from its present place in a queue to the next one.
+fn requeue<T: Ord + Copy>(
+    queue: &mut BTreeSet<(T, GroupId)>,
+    group: GroupId,
+    present: &mut Option<T>,
+    next: Option<T>,
+) {
+    if *present != next {
+        if let Some(before) = std::mem::replace(present, next) {
+            queue.remove(&(before, group));
+        }
+        queue.extend(next.map(|it| (it, group)));
+    }
+}

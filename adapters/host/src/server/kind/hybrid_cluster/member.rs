@@ -1,0 +1,427 @@
+//! The member of one group, without the type of its state: the directory and the other groups then run side by side.
+
+use super::port::{Checked, Unchecked};
+use crate::config::hybrid::Config;
+use crate::group::Stopped;
+use crate::group::council::{self, Heard, wire::check_rest};
+use crate::group::degraded::Merges;
+use crate::group::hybrid::{
+    AllAccepted, Effect, Generation, GroupHolder as _, Lifecycle, Packet, Rules, Search, StartError,
+};
+use crate::group::hybrid_cluster::wire::Standing;
+use crate::group::raft::driver::{self, Core as _};
+use crate::group::raft::member::Inbox;
+use crate::group::raft::outputs::Output;
+use crate::logging::{Level, Line};
+use crate::observer::health::DiskProbe;
+use crate::server::Io;
+use crate::server::io::ConnectionId;
+use crate::service::Service;
+use crate::service::size::command_in;
+use crate::signing::Reply;
+use crate::signing::evidence::Evidence;
+use crate::start::hybrid_cluster::{Own, Seat, Served, recover};
+use crate::storage::hybrid_replica::Stored;
+use crate::storage::records::Record;
+use crate::storage::{self, divergence, store};
+use crate::tls::Role;
+use crate::wire::protocol::{Ask, Request};
+use crate::wire::report::Report;
+use crate::wire::{diagnostics, frame};
+use quorate::codec::Codec;
+use quorate::council::Work;
+use quorate::group::{Decree, Mode};
+use quorate::id::{ClientId, GroupId, Members, Slot};
+use quorate::quorum;
+use quorate::raft::Raft;
+use quorate::time::{Instant, Now};
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::mem::take;
+use std::sync::Arc;
+
+/// What a member wants done.
+pub(super) enum Want {
+    Say(Said),
+    Log(store::Task),
+    Council(storage::council::Task),
+    Divergence(divergence::Task),
+    Record(Record),
+    Line(Line),
+    Accuse(Slot, Option<Box<Evidence>>),
+}
+
+/// What it tells others.
+pub(super) enum Said {
+    /// A packet for these members, and whether it is bulk data.
+    Packet(Members, Vec<u8>, bool),
+    /// A frame for the client of normal commands on this connection.
+    Frame(u64, Vec<u8>),
+    Reply(Arc<Reply>),
+}
+
+/// What has become durable.
+pub(super) enum Done {
+    Log(store::Done),
+    Council(storage::council::Done),
+    Divergence(divergence::Outcome),
+}
+
+/// What a member leaves to its next run.
+#[derive(Default)]
+pub(super) struct Left(AllAccepted);
+
+/// The type of a group's state.
+pub(super) trait Recipe: Send + Sync {
+    fn recover(
+        &self,
+        at: (&mut Own, &Seat<'_>),
+        from: (Stored, Left),
+        now: Now,
+    ) -> Result<Box<dyn Member>, StartError>;
+    /// As [`Generation::config`].
+    fn config(&self, generation: &Generation, config: &Config) -> Result<Config, StartError>;
+    /// As [`Search::hear`].
+    fn hear(
+        &self,
+        search: &mut Search,
+        config: &Config,
+        answer: Option<String>,
+    ) -> Option<Generation>;
+}
+
+/// The recipe of groups with the state `S`.
+pub(in crate::server) struct Of<S: Service> {
+    pub(in crate::server) state: Box<dyn Fn() -> S + Send + Sync>,
+    pub(in crate::server) merges: Option<fn() -> Box<dyn Merges<S>>>,
+}
+
+impl<S: Service<Command: Codec>> Recipe for Of<S> {
+    fn recover(
+        &self,
+        (own, seat): (&mut Own, &Seat<'_>),
+        (stored, left): (Stored, Left),
+        now: Now,
+    ) -> Result<Box<dyn Member>, StartError> {
+        let (group, mut lifecycle) =
+            (GroupId::new(seat.config.node.group.id), Lifecycle::new(stored.held_back));
+        if group == GroupId::ZERO {
+            // A node that was away has nothing but these proofs to learn who the nodes are.
+            lifecycle = lifecycle.in_generation(seat.generation.clone());
+        }
+        let mut it =
+            recover((own, seat), stored, ((self.state)(), self.merges.map(|it| it())), now)?
+                .inheriting(left.0);
+        let mut effects = Vec::new();
+        it.wake(now, &mut effects);
+        Ok(Box::new(Running {
+            group,
+            it,
+            lifecycle,
+            inbox: Inbox::new(),
+            effects,
+            held: BTreeMap::new(),
+            is_asked: false,
+        }))
+    }
+
+    fn config(&self, generation: &Generation, config: &Config) -> Result<Config, StartError> {
+        generation.config::<S>(config)
+    }
+
+    fn hear(
+        &self,
+        search: &mut Search,
+        config: &Config,
+        answer: Option<String>,
+    ) -> Option<Generation> {
+        search.hear::<S>(config, answer)
+    }
+}
+
+/// A member that runs.
+pub(super) trait Member: Send {
+    /// Takes the bytes of a packet. Returns it if its signatures must be checked. Without `has_room`, messages of Raft count as lost.
+    fn receive(&mut self, now: Now, from: Slot, bytes: &[u8], has_room: bool) -> Option<Unchecked>;
+    /// Returns a packet of the council, if the member wants it.
+    fn sift(&self, from: Slot, packet: council::Packet) -> Option<Unchecked>;
+    fn hear(&mut self, now: Now, checked: Checked);
+    /// Takes the request of a client of normal commands that has this role.
+    fn request(
+        &mut self,
+        io: &mut Io,
+        from: (ConnectionId, Option<Role>),
+        body: &[u8],
+    ) -> Result<(), frame::Error>;
+    fn done(&mut self, now: Now, done: Done);
+    /// Makes the next turn look at the time.
+    fn tick(&mut self);
+    fn hand_over(&mut self);
+    /// Handles what has arrived. Critical commands wait unless the group is busy, or they are `admitted`. The nodes of the `silent`
+    /// members are not heard. Returns `false` once it has handed over.
+    fn turn(&mut self, now: Now, admitted: bool, silent: Members) -> Result<bool, Stopped>;
+    /// What it has wanted since the last call.
+    fn wants(&mut self, now: Now, out: &mut Vec<Want>);
+    /// Ends the wait of all clients of normal commands.
+    fn end(&mut self, now: Now) -> Left;
+    fn deadline(&self) -> Option<Instant>;
+    /// Whether the council has work.
+    fn is_busy(&self) -> bool;
+    /// Whether critical commands wait to be admitted.
+    fn holds_commands(&self) -> bool;
+    /// Takes a newer generation that is proved. It `enters` that one, or only learns of it.
+    fn find(&mut self, now: Now, generation: Generation, enters: bool);
+    /// As [`Lifecycle::repair`].
+    fn repair(&mut self, copy: Generation) -> Result<(), Stopped>;
+    /// The answer to a [question](crate::group::hybrid_cluster::wire::ToNode::Question).
+    fn answer(&self, number: u64) -> Option<String>;
+    fn standing(&self) -> Standing;
+    fn report(&mut self) -> Option<Report>;
+    fn show(&mut self, io: &Io, figures: Vec<(&'static str, u64)>);
+    fn probe(&mut self) -> &mut DiskProbe;
+    fn raft(&self) -> &Raft;
+    fn state(&self) -> &dyn Any;
+}
+
+struct Running<S: Service<Command: Codec>> {
+    group: GroupId,
+    it: Served<S>,
+    lifecycle: Lifecycle,
+    inbox: Inbox<S>,
+    effects: Vec<Effect<S::Command>>,
+    /// The newest critical command of each client that waits to be admitted.
+    held: BTreeMap<ClientId, (Slot, Heard<Rules<S>>)>,
+    /// Whether a client or the council has had a request since the last turn.
+    is_asked: bool,
+}
+
+impl<S: Service<Command: Codec>> Running<S> {
+    /// Wakes a quiesced member that has a reason to doubt its leader, or a leader that may have no quorum (K6).
+    fn watch(&mut self, now: Now, silent: Members) {
+        let (raft, [members, _]) = (self.raft(), self.it.group().members());
+        let doubts = match raft.leads() {
+            true => silent.shared(members).len() > quorum::liars(members.len()),
+            false => self.is_asked || raft.leader().is_some_and(|it| silent.contains(it)),
+        };
+        self.is_asked = false;
+        if doubts {
+            self.it.unquiesce(now);
+        }
+    }
+
+    fn say(to: Members, packet: &Packet<S::Command>) -> Want {
+        Want::Say(Said::Packet(to, packet.to_bytes(), packet.is_bulk()))
+    }
+}
+
+impl<S: Service<Command: Codec>> Member for Running<S> {
+    fn receive(&mut self, now: Now, from: Slot, bytes: &[u8], has_room: bool) -> Option<Unchecked> {
+        match Packet::from_bytes(bytes)? {
+            Packet::Council(packet) => return self.sift(from, packet),
+            // A node that has lost its disk could contradict its former votes, and report a log that lacks what it acknowledged.
+            _ if self.it.council.doubts_node() || !has_room => {}
+            packet => {
+                self.inbox.events.extend(self.it.receive(now, from, packet, &mut self.effects))
+            }
+        }
+        None
+    }
+
+    fn sift(&self, from: Slot, packet: council::Packet) -> Option<Unchecked> {
+        let (packet, verifier) = (self.it.council.sift(from, packet)?, self.it.verifier());
+        let check = |verifier: &_, packet, verdict| {
+            check_rest::<Rules<S>>(verifier, packet, verdict).map(|it| Box::new(it) as _)
+        };
+        Some(Unchecked { group: self.group, from, verifier, packet, check })
+    }
+
+    fn hear(&mut self, now: Now, Checked { from, verifier, heard, .. }: Checked) {
+        // A job can outlast a change of the members.
+        let is_present = Arc::ptr_eq(&verifier, &self.it.verifier());
+        let Some(heard) = heard.downcast::<Heard<Rules<S>>>().ok().filter(|_| is_present) else {
+            return;
+        };
+        self.is_asked |= matches!(*heard, Heard::Request(_));
+        match &*heard {
+            Heard::Request(it) if matches!(it.request.work, Work::Command(Decree::Critical(_))) => {
+                let (client, sequence) = (it.request.client, it.request.sequence);
+                if !matches!(self.held.get(&client), Some((_, Heard::Request(it))) if it.request.sequence > sequence)
+                {
+                    self.held.insert(client, (from, *heard));
+                }
+            }
+            _ => self.it.hear(now, from, *heard, &mut self.effects),
+        }
+    }
+
+    fn request(
+        &mut self,
+        io: &mut Io,
+        (id, role): (ConnectionId, Option<Role>),
+        body: &[u8],
+    ) -> Result<(), frame::Error> {
+        let request: Request<S::Command, S::Query> = frame::decode(body)?;
+        let too_long = || {
+            io.refuse_long::<S>((self.group, request.number), body.len(), command_in(&request.ask))
+        };
+        match Role::refuse::<S>(role, self.group, &request).or_else(too_long) {
+            Some(refusal) => io.reply(id, refusal),
+            None => {
+                self.is_asked |= matches!(request.ask, Ask::Submit(_) | Ask::Query(_));
+                self.inbox.events.push(driver::Event::Request(id.number(), request));
+            }
+        }
+        Ok(())
+    }
+
+    fn done(&mut self, now: Now, done: Done) {
+        match done {
+            Done::Log(done) => self.inbox.events.push(driver::Event::Disk(done)),
+            Done::Council(done) => self.it.done(now, done, &mut self.effects),
+            Done::Divergence(outcome) => {
+                self.it.node.driver.core_mut().disk().into_iter().for_each(|it| it.hear(outcome))
+            }
+        }
+    }
+
+    fn tick(&mut self) {
+        self.inbox.events.push(driver::Event::Tick);
+    }
+
+    fn hand_over(&mut self) {
+        self.inbox.events.push(driver::Event::HandOver);
+    }
+
+    fn turn(&mut self, now: Now, admitted: bool, silent: Members) -> Result<bool, Stopped> {
+        if self.holds_commands() && (admitted || self.is_busy()) {
+            take(&mut self.held)
+                .into_values()
+                .for_each(|(from, it)| self.it.hear(now, from, it, &mut self.effects));
+        }
+        Lifecycle::check(&self.it)?;
+        let goes_on = self.it.turn(now, &mut self.inbox, &mut self.effects)?;
+        self.watch(now, silent);
+        if let Some(line) =
+            self.lifecycle.follow(now, &mut self.it)?.filter(|_| self.group == GroupId::ZERO)
+        {
+            self.it.node.host.record.to_log.push(Line::new(Level::Warn, line));
+        }
+        Ok(goes_on)
+    }
+
+    fn wants(&mut self, now: Now, out: &mut Vec<Want>) {
+        for effect in take(&mut self.effects) {
+            match effect {
+                Effect::Send(to, packet) => out.push(Self::say(to, &packet)),
+                Effect::Reply(reply) => out.push(Want::Say(Said::Reply(reply))),
+                Effect::Disk(task) => out.push(Want::Council(task)),
+                Effect::Accuse(it) => out.push(Want::Accuse(
+                    it.by(),
+                    Evidence::of(&it, &self.it.verifier()).map(Box::new),
+                )),
+                // The events say the same.
+                Effect::Told(_) => {}
+                Effect::Event(event) => self.it.observe(now, event),
+            }
+        }
+        let host = &mut self.it.node.host;
+        let mut outputs = host.network.drain(..).peekable();
+        while let Some(output) = outputs.next() {
+            match output {
+                Output::Reply(to, frame) => out.push(Want::Say(Said::Frame(to, frame))),
+                Output::Send(first, frame) => {
+                    let to = Output::receivers(first, &frame, &mut outputs);
+                    out.push(Self::say(to, &Packet::Log(frame.to_vec())));
+                }
+                // The directory says who the nodes are.
+                Output::Connect(_) | Output::Disconnect => {}
+            }
+        }
+        drop(outputs);
+        out.extend(host.tasks.drain(..).map(Want::Log));
+        out.extend(host.record.to_log.drain(..).map(Want::Line));
+        out.extend(
+            self.it
+                .node
+                .driver
+                .core_mut()
+                .disk()
+                .into_iter()
+                .flat_map(|it| it.tasks.drain(..))
+                .map(Want::Divergence),
+        );
+        out.extend(self.it.council.records().take().into_iter().map(Want::Record));
+    }
+
+    fn end(&mut self, now: Now) -> Left {
+        let (driver, host) = (&mut self.it.node.driver, &mut self.it.node.host);
+        driver.core_mut().alone.iter_mut().for_each(|it| it.abandon());
+        driver.end_waits(now, take(&mut self.inbox.events), host);
+        Left(self.it.take_accepted())
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        crate::group::earlier(self.it.deadline(), self.lifecycle.deadline())
+    }
+
+    fn is_busy(&self) -> bool {
+        let council = &self.it.council;
+        council.is_joining()
+            || council.council().waiting() > 0
+            || self.it.group().mode() != Mode::Open
+            || !self.it.has_all_clients()
+    }
+
+    fn holds_commands(&self) -> bool {
+        // Before, the state would not know for which holder a client speaks.
+        !self.held.is_empty() && self.it.has_all_clients()
+    }
+
+    fn find(&mut self, now: Now, generation: Generation, enters: bool) {
+        match enters {
+            true => self.lifecycle.found(now.mono, generation),
+            false => self.it.learn(now, &generation, &mut self.effects),
+        }
+    }
+
+    fn repair(&mut self, copy: Generation) -> Result<(), Stopped> {
+        self.lifecycle.repair(self.group, copy, &mut self.it)
+    }
+
+    fn answer(&self, number: u64) -> Option<String> {
+        let rules = || self.it.council.rules().map(|it| format!("rules {}", it.number.number()));
+        if number == diagnostics::FIGURES {
+            rules()
+        } else {
+            self.it.node.driver.core().inner().answer(number)
+        }
+    }
+
+    fn standing(&self) -> Standing {
+        let is_ready = self.it.group().mode() != Mode::Behind
+            && !self.it.council.is_joining()
+            && self.it.has_all_clients();
+        Standing { is_ready, accused: self.it.council.accused(), ..Standing::default() }
+    }
+
+    fn report(&mut self) -> Option<Report> {
+        self.it.node.report()
+    }
+
+    fn show(&mut self, io: &Io, figures: Vec<(&'static str, u64)>) {
+        (self.it.node.host.connections, self.it.node.host.of_node) =
+            (io.connections.figures(), figures);
+    }
+
+    fn probe(&mut self) -> &mut DiskProbe {
+        self.it.node.driver.probe()
+    }
+
+    fn raft(&self) -> &Raft {
+        self.it.group().replica().raft()
+    }
+
+    fn state(&self) -> &dyn Any {
+        self.it.group().replica().state()
+    }
+}

@@ -1,0 +1,306 @@
+//! A node with many groups, each with Raft and PBFT. [`group::hybrid_cluster`](crate::group::hybrid_cluster) has the rules.
+//!
+//! Clients of normal commands connect to its first port, as in every cluster. Nodes and clients of critical commands connect to its second
+//! one. All groups share one log, one connection to each node, and the jobs that check signatures.
+
+mod clients;
+mod gate;
+mod groups;
+mod liveness;
+mod member;
+mod outlet;
+mod port;
+mod replica;
+
+pub(in crate::server) use member::Of;
+pub use outlet::Liar;
+
+use super::hybrid::COUNCIL;
+use super::newcomer::{self, name_of};
+use super::search::Searching;
+use super::{Event, Node};
+use crate::config::hybrid_cluster::Config;
+use crate::group::Stopped;
+use crate::group::hybrid::{Search, StartError};
+use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
+use crate::group::hybrid_cluster::wire::items;
+use crate::server::connections::Peer;
+use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
+use crate::server::disks::{Durable, Shared};
+use crate::server::io::ConnectionId;
+use crate::server::{Io, Output};
+use crate::service::Service;
+use crate::signing::Speaker;
+use crate::signing::words::Names;
+use crate::start::hybrid_cluster::Own;
+use crate::storage::asides::Records;
+use crate::wire::frame;
+use groups::Groups;
+use liveness::Liveness;
+use outlet::Outlet;
+use port::Port;
+use quorate::codec::Codec;
+use quorate::id::{GroupId, Members};
+use quorate::raft::Raft;
+use quorate::time::{Instant, Span};
+use replica::Replica;
+use std::sync::Arc;
+
+/// Two turns begin at least this long after each other. Under load more packets then share a frame and a batch of signatures.
+const PACE: Span = Span::millis(1);
+
+pub(in crate::server) struct HybridClusterNode {
+    config: Config,
+    groups: Groups,
+    out: Outlet,
+    port: Port,
+    /// The other members of the directory, and the id of the node at each slot.
+    nodes: Members,
+    names: Names,
+    liveness: Liveness,
+    /// Asks whether the members of the directory have changed.
+    searching: Option<Searching>,
+    /// While the node is no member: the newest generation that it believes, and when the log says again that it waits.
+    newcomer: Option<(u32, Instant)>,
+    /// When the next turn may begin, and whether a step has had to leave its inputs to it.
+    turn_at: Instant,
+    has_news: bool,
+    failure: Option<Stopped>,
+    must_stop: bool,
+}
+
+impl HybridClusterNode {
+    /// A node that founds its cluster, or that joins through the node at this address. `secret` must be random.
+    pub(in crate::server) fn open<S: Service<Command: Codec>>(
+        io: &mut Io,
+        (config, join): (Config, Option<String>),
+        (own, secret): (Own, [u64; 4]),
+        stored: (Directory, Records),
+        (recipe, liar): (Of<S>, Option<Liar>),
+    ) -> Result<Self, StartError> {
+        let (port, mut out) =
+            (Port::new(&config, own.keys.clone(), secret), Outlet::new(own, liar));
+        let of_directory = Arc::new(Of { state: Box::new(Directory::default), merges: None });
+        let groups = Groups::open(
+            (io, &mut out),
+            (config.clone(), join.is_some()),
+            [of_directory, Arc::new(recipe)],
+            stored,
+        )?;
+        let (now, file) = (io.now.mono, &config.directory);
+        let join = join.filter(|_| groups.member(DIRECTORY).is_none());
+        let search = |member| Search::beginning_at(file, None, 0).of_newcomer(member);
+        Ok(Self {
+            liveness: Liveness::new(Span::millis(
+                file.node.group.heartbeat_timeout_ms.unwrap_or(crate::config::LAN_MS),
+            )),
+            newcomer: join.is_some().then_some((0, now.after(newcomer::TELLS))),
+            searching: join
+                .map(|it| Searching::every(newcomer::BETWEEN, now, file.clone(), search(it))),
+            config,
+            groups,
+            out,
+            port,
+            nodes: Members::NONE,
+            names: Names::default(),
+            turn_at: Instant::ORIGIN,
+            has_news: false,
+            failure: None,
+            must_stop: false,
+        })
+    }
+
+    /// The answer under [`WAITING`](crate::wire::diagnostics::WAITING).
+    fn waiting(&self) -> Option<String> {
+        self.newcomer.map(|(proved, _)| format!("{proved} {}", name_of(&self.config.directory)))
+    }
+
+    fn receive(
+        &mut self,
+        io: &mut Io,
+        (id, peer): (ConnectionId, Peer),
+        (group, body): (GroupId, &[u8]),
+    ) -> Result<(), frame::Error> {
+        match peer {
+            Peer::Signed(from @ Speaker::Member(node), _) if self.port.knows(node) => {
+                self.liveness.hear(io.now.mono, node);
+                for (group, carried, bytes) in items(body) {
+                    let wanted = self
+                        .groups
+                        .get_mut(group)
+                        .and_then(|it| it.receive(io, &mut self.out, node, (carried, bytes)));
+                    wanted.into_iter().for_each(|it| {
+                        self.port.verification.offer(io, (id, from), it, bytes.len())
+                    });
+                }
+                Ok(())
+            }
+            Peer::Signed(Speaker::Client(proved), _) => {
+                self.signed(io, (id, proved), body).ok_or(frame::Error::Closed)
+            }
+            Peer::Client(role) => self.request(io, (id, role), (group, body)),
+            Peer::Stranger if id.port() == COUNCIL => {
+                self.port.identify(io, id, &frame::decode(body)?).ok_or(frame::Error::Closed)
+            }
+            Peer::Stranger => self.welcome(io, id, group, &frame::decode(body)?),
+            _ => Err(frame::Error::Closed),
+        }
+    }
+
+    fn hear_valid(&mut self, io: &Io) {
+        for (_, checked) in self.port.verification.take_valid() {
+            if let Some(member) = self.groups.get_mut(checked.group).and_then(Replica::member_mut) {
+                member.hear(io.now, checked);
+            }
+        }
+    }
+
+    /// Passes on what the search for the members of the directory has found.
+    fn search(&mut self, io: &mut Io) -> Result<(), Stopped> {
+        let Some(searching) = &mut self.searching else { return Ok(()) };
+        let (found, passed, copy) =
+            (searching.follow::<Directory>(io), searching.take_passed(), searching.take_copy());
+        if let Some((proved, tell_at)) = &mut self.newcomer {
+            *proved = passed.iter().fold(*proved, |known, it| known.max(it.number()));
+            if io.now.mono >= *tell_at {
+                *tell_at = io.now.mono.after(newcomer::TELLS);
+                io.warn(format!(
+                    "node {0} waits to be added; run `quorate cluster add {0}`. If that is done, check that it reaches a node, and that its \
+                     file has the keys of the founders or of the present nodes",
+                    self.out.own.id.node
+                ));
+            }
+        }
+        if found.is_none() && passed.is_none() && copy.is_none() {
+            return Ok(());
+        }
+        let Some(directory) = self.groups.get_mut(DIRECTORY) else { return Ok(()) };
+        passed.into_iter().for_each(|it| directory.find(io, &mut self.out, *it, false));
+        found.into_iter().for_each(|it| directory.find(io, &mut self.out, it, true));
+        copy.zip(directory.member_mut()).map_or(Ok(()), |(copy, member)| member.repair(*copy))
+    }
+
+    /// Lets the connections follow a generation of the directory that has begun.
+    fn follow_nodes(&mut self, io: &mut Io) {
+        let Some((generation, config)) =
+            self.groups.of_directory().and_then(|it| it.entered.take()).map(|it| *it)
+        else {
+            return;
+        };
+        (self.nodes, self.names) =
+            (self.port.follow(io, &config.council), Names(config.node.member_ids()));
+        self.liveness.watch(io.now.mono, self.nodes);
+        io.close_link(LinkId::Search);
+        let search = Search::beginning_at(&config, Some(generation), self.out.own.rng.draw());
+        (self.searching, self.newcomer) = (Some(Searching::new(io.now.mono, config, search)), None);
+    }
+
+    fn turn(&mut self, io: &mut Io) -> Result<(), Stopped> {
+        self.follow_nodes(io);
+        self.search(io)?;
+        self.port.forget(io);
+        self.hear_valid(io);
+        if self.out.has_room() {
+            self.port.verification.run(io);
+        }
+        self.hear_valid(io);
+        let (pinged, has_fallen) = self.liveness.look(io.now.mono);
+        if has_fallen {
+            self.groups.for_each(|_| {});
+        }
+        self.groups.turn(io, &mut self.out, self.liveness.silent)?;
+        self.follow_nodes(io);
+        self.liveness.reach(self.out.flush(io, pinged));
+        self.out.replies.drain(..).for_each(|(group, reply)| self.port.reply(io, group, reply));
+        self.port.links.follow(io.now.mono);
+        for line in self.port.lines.drain(..).chain(self.port.links.lines.drain(..)) {
+            io.warn(self.names.in_line(&line));
+        }
+        if self
+            .groups
+            .of_directory()
+            .and_then(Replica::member_mut)
+            .is_some_and(|it| it.probe().is_wanted())
+        {
+            io.disks.probe.waiting.push(());
+        }
+        Ok(())
+    }
+}
+
+impl Node for HybridClusterNode {
+    fn take(&mut self, io: &mut Io, event: Event) {
+        match event {
+            Event::Opened(id) if id.port() == COUNCIL => self.port.opened(io, id),
+            Event::Frames(id, peer, frames) => {
+                let read = frames.iter().try_for_each(|frame| self.receive(io, (id, peer), frame));
+                read.err().into_iter().for_each(|error| io.fail(id, &error));
+            }
+            Event::Verified(result) => self.port.verification.take(io, result),
+            Event::Durable(Durable::Shared(Ok(Shared { asides, recalled, lines, .. }))) => {
+                io.outputs.extend(lines.into_iter().map(Output::Log));
+                self.out.journal.durable += asides as u64;
+                for (group, records) in recalled.into_iter().filter(|_| !self.must_stop) {
+                    if let Some(replica) = self.groups.get_mut(group) {
+                        replica.recall(io, &mut self.out, records);
+                    }
+                }
+            }
+            Event::Durable(Durable::Shared(Err(failed))) => self.failure = Some(failed.into()),
+            Event::Durable(Durable::Probed(result)) => {
+                if let Some(member) = self.groups.of_directory().and_then(Replica::member_mut) {
+                    member.probe().ended(io.now.mono, result);
+                }
+            }
+            Event::Stop => {
+                self.must_stop = true;
+                self.groups.for_each(Replica::hand_over);
+            }
+            _ => {}
+        }
+    }
+
+    fn settle(&mut self, io: &mut Io) -> Result<bool, Stopped> {
+        if let Some(why) = self.failure.take() {
+            return Err(why);
+        }
+        self.has_news = io.now.mono < self.turn_at;
+        if !self.has_news {
+            self.turn_at = io.now.mono.after(PACE);
+            self.turn(io)?;
+        }
+        Ok(!(self.must_stop && !self.has_news && self.groups.iter().all(|it| it.1.has_ended())))
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        let own = [self.liveness.deadline(), self.groups.deadline(self.out.journal.durable)];
+        let times = own.into_iter().chain(self.searching.as_ref().and_then(Searching::deadline));
+        times.chain(self.has_news.then_some(Instant::ORIGIN)).min().map(|at| at.max(self.turn_at))
+    }
+
+    fn greet(&mut self, io: &mut Io, attempt: Attempt, greeting: Greeting<'_>) -> Verdict {
+        match (attempt.link, &mut self.searching) {
+            (LinkId::Search, Some(searching)) => searching.greet(io, attempt, greeting),
+            _ => self.port.links.greet(io, attempt, greeting),
+        }
+    }
+
+    fn miss(&mut self, io: &mut Io, link: LinkId, why: Miss) {
+        match (link, &mut self.searching) {
+            (LinkId::Search, Some(searching)) => searching.miss(io),
+            _ => self.port.links.miss(io.now.mono, link, why),
+        }
+    }
+
+    fn raft(&self) -> Option<&Raft> {
+        self.raft_in(DIRECTORY)
+    }
+
+    fn raft_in(&self, group: GroupId) -> Option<&Raft> {
+        self.groups.member(group).map(member::Member::raft)
+    }
+
+    fn state_in(&self, group: GroupId) -> Option<&dyn std::any::Any> {
+        self.groups.member(group).map(member::Member::state)
+    }
+}

@@ -1,0 +1,145 @@
+//! What the replicas of a node share: its log, its frames for other nodes, and the lines for its operator.
+
+use crate::config::hybrid::Config;
+use crate::group::hybrid_cluster::directory::DIRECTORY;
+use crate::group::hybrid_cluster::wire::{self, Item};
+use crate::logging::{Level, Line};
+use crate::server::dialer::LinkId;
+use crate::server::io::{Bytes, Lane};
+use crate::server::{Io, Output};
+use crate::signing::Reply;
+use crate::start::hybrid_cluster::Own;
+use crate::storage::hybrid_replica::Journal;
+use crate::wire::frame::{self, Kind};
+use quorate::id::{GroupId, Members, Slot};
+use quorate::time::{Instant, Span};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A frame takes no further item once it has so many bytes.
+const FRAME: usize = 256 << 10;
+/// How much bulk data a node is sent in one turn, beside one further item.
+const BULK: usize = 4 << 20;
+/// While so many records wait for the disk, the messages of Raft count as lost.
+const RECORDS: u64 = 65_536;
+/// The log has so many lines about single groups in each `QUIET`. Hundreds of groups often have the same to say.
+const LINES: u32 = 10;
+const QUIET: Span = Span::secs(10);
+
+/// Replaces the bytes of each packet that a member with this configuration sends by any number of others: makes a lying node for
+/// demonstrations and tests.
+pub type Liar = Box<dyn FnMut(&Config, Members, &[u8]) -> Vec<(Members, Vec<u8>)> + Send>;
+
+pub(super) struct Outlet {
+    pub(super) own: Own,
+    pub(super) journal: Journal,
+    pub(super) replies: Vec<(GroupId, Arc<Reply>)>,
+    pub(super) liar: Option<Liar>,
+    /// The frames of this turn for each node, with bulk data apart. The last one is open.
+    frames: BTreeMap<(Slot, bool), Vec<Vec<u8>>>,
+    /// The nodes that are proved to lie.
+    pub(super) accused: Members,
+    /// When the count of lines begins anew, and how many there were.
+    lines: (Instant, u32),
+}
+
+impl Outlet {
+    pub(super) fn new(own: Own, liar: Option<Liar>) -> Self {
+        let (journal, replies, frames) = Default::default();
+        Self {
+            own,
+            journal,
+            replies,
+            liar,
+            frames,
+            accused: Members::NONE,
+            lines: (Instant::ORIGIN, 0),
+        }
+    }
+
+    /// Whether the disk keeps up.
+    pub(super) const fn has_room(&self) -> bool {
+        self.journal.issued - self.journal.durable < RECORDS
+    }
+
+    fn bulk_for(&self, node: Slot) -> usize {
+        self.frames.get(&(node, true)).map_or(0, |it| it.iter().map(Vec::len).sum())
+    }
+
+    /// Whether bulk data would reach a node. If not, a node that asks without end and reads nothing costs little.
+    pub(super) fn may_send_bulk(&self, io: &Io, node: Slot) -> bool {
+        !io.links.is_full(LinkId::Member(node)) && self.bulk_for(node) < BULK
+    }
+
+    pub(super) fn send(&mut self, nodes: Members, item: Item<'_>, is_bulk: bool) {
+        for node in nodes.iter() {
+            if is_bulk && self.bulk_for(node) >= BULK {
+                continue;
+            }
+            let frames = self.frames.entry((node, is_bulk)).or_default();
+            if frames.last().is_none_or(|it| it.len() + item.2.len() > FRAME) {
+                frames.push(begun());
+            }
+            frames.last_mut().into_iter().for_each(|it| wire::push(it, item));
+        }
+    }
+
+    /// Sends the frames of this turn. Each of the `pinged` nodes gets one, even without items. Returns the nodes that have got one.
+    pub(super) fn flush(&mut self, io: &mut Io, pinged: Members) -> Members {
+        for node in pinged.iter() {
+            self.frames.entry((node, false)).or_insert_with(|| vec![begun()]);
+        }
+        let reached = self.frames.keys().filter(|it| !it.1).map(|it| it.0).collect();
+        for ((node, is_bulk), frames) in std::mem::take(&mut self.frames) {
+            for mut it in frames {
+                // A packet that is too large for a frame is not sent: no node could read it.
+                if frame::finish(Kind::Member, DIRECTORY, &mut it).is_ok() {
+                    io.send(
+                        LinkId::Member(node),
+                        Bytes::Own(it),
+                        if is_bulk { Lane::Bulk } else { Lane::Message },
+                    );
+                }
+            }
+        }
+        io.disks.shared.add(&mut self.journal.tasks);
+        reached
+    }
+
+    /// Returns whether it is new that this node lies.
+    pub(super) const fn accuse(&mut self, node: Slot) -> bool {
+        let is_new = !self.accused.contains(node);
+        self.accused = self.accused.with(node);
+        is_new
+    }
+
+    /// Logs all lines of the directory, and the first warnings of the other groups.
+    pub(super) fn log(&mut self, io: &mut Io, group: GroupId, mut line: Line) {
+        if group != DIRECTORY {
+            if line.level == Level::Info {
+                return;
+            }
+            if io.now.mono >= self.lines.0 {
+                self.lines = (io.now.mono.after(QUIET), 0);
+            }
+            self.lines.1 = self.lines.1.saturating_add(1);
+            if self.lines.1 == LINES + 1 {
+                io.warn(format!(
+                    "further lines about single groups are left out for {} s",
+                    QUIET.as_millis() / 1_000
+                ));
+            }
+            if self.lines.1 > LINES {
+                return;
+            }
+        }
+        line.text = format!("group {group}: {}", line.text);
+        io.outputs.push(Output::Log(line));
+    }
+}
+
+fn begun() -> Vec<u8> {
+    let mut it = Vec::new();
+    frame::begin(&mut it);
+    it
+}

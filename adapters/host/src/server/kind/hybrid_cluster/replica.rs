@@ -1,0 +1,497 @@
+//! The life of one replica: it waits for its first generation, runs, and is recovered anew when its members change.
+
+use super::member::{Done, Left, Member, Recipe, Said, Want};
+use super::outlet::Outlet;
+use super::port::Unchecked;
+use crate::config::hybrid::Config;
+use crate::group::Stopped;
+use crate::group::hybrid::{Generation, MEMBERS_CHANGED, Search, StartError};
+use crate::group::hybrid_cluster::site::Site;
+use crate::group::hybrid_cluster::wire::{Carried, Standing};
+use crate::server::{ConnectionId, Io};
+use crate::signing::words::Names;
+use crate::start::hybrid_cluster::Seat;
+use crate::start::lasting::Lasting as _;
+use crate::storage::asides::Records;
+use crate::storage::hybrid_replica::{Store, Stored};
+use crate::storage::records::Record;
+use crate::storage::shared_log::Task;
+use quorate::id::{GroupId, Members, Slot};
+use quorate::time::{Instant, Span};
+use std::collections::VecDeque;
+use std::mem::{replace, take};
+use std::sync::Arc;
+
+/// The pause between two questions for a newer generation, and how long a node has for its answer.
+const BETWEEN: Span = Span::millis(100);
+const WITHIN: Span = Span::millis(500);
+/// How much a member may want to say while its promise is written. More counts as lost.
+const UNSAID: usize = 4_096;
+
+/// Where the configuration of a replica comes from.
+pub(super) enum Origin {
+    /// That of the directory is the file. The node founds the cluster unless it joins.
+    File {
+        config: Box<Config>,
+        joins: bool,
+    },
+    Directory(Box<Site>),
+}
+
+enum Stage {
+    /// It has its records, and has not started.
+    Holds(Box<Stored>),
+    Runs(Box<dyn Member>),
+    /// It waits until the log returns its records.
+    Recalls,
+    /// It has handed over, because the node stops.
+    Ended,
+}
+
+/// Asks the other members for a generation that the directory has planned.
+struct Seeking {
+    search: Search,
+    trusted: Config,
+    /// When to ask, or to give up the answer.
+    at: Instant,
+    /// The node that is asked, and the number of the question.
+    asked: Option<(Slot, u64)>,
+}
+
+pub(super) struct Replica {
+    group: GroupId,
+    recipe: Arc<dyn Recipe>,
+    origin: Origin,
+    store: Store,
+    stage: Stage,
+    left: Left,
+    /// The generation in which it takes part, or will when it starts.
+    generation: Option<u32>,
+    /// The members in it, and the id of the node at each slot.
+    members: Members,
+    names: Names,
+    /// For the directory: the configuration in a generation that has just begun.
+    pub(super) entered: Option<Box<(u32, Config)>>,
+    /// The same for a node that lies, in demonstrations and tests.
+    lies_as: Option<Box<Config>>,
+    seeking: Option<Box<Seeking>>,
+    /// What to report once the log has so many durable records.
+    awaited: VecDeque<(u64, Done)>,
+    /// Its last record, and the last one that is a promise. It says nothing until that one is durable.
+    written: u64,
+    promised: u64,
+    unsaid: Vec<(u32, Said)>,
+    failure: Option<Stopped>,
+}
+
+fn stopped(error: &StartError) -> Stopped {
+    if error.lasts() { Stopped::for_good(error) } else { Stopped(error.to_string()) }
+}
+
+fn generation_in(stored: &Stored) -> Result<Option<Generation>, StartError> {
+    stored
+        .generation
+        .as_ref()
+        .map(|it| Generation::from_bytes(it).ok_or(StartError::Record))
+        .transpose()
+}
+
+impl Replica {
+    pub(super) fn new(
+        group: GroupId,
+        recipe: Arc<dyn Recipe>,
+        origin: Origin,
+        (store, stored): (Store, Stored),
+    ) -> Self {
+        let mut it = Self {
+            group,
+            recipe,
+            origin,
+            store,
+            stage: Stage::Recalls,
+            left: Left::default(),
+            generation: None,
+            members: Members::NONE,
+            names: Names::default(),
+            entered: None,
+            lies_as: None,
+            seeking: None,
+            awaited: VecDeque::new(),
+            written: 0,
+            promised: 0,
+            unsaid: Vec::new(),
+            failure: None,
+        };
+        it.hold(stored);
+        it
+    }
+
+    fn hold(&mut self, stored: Stored) {
+        let founds = match &self.origin {
+            Origin::File { joins, .. } => !joins,
+            Origin::Directory(site) => site.founders().contains(self.slot()),
+        };
+        match generation_in(&stored) {
+            Ok(found) => self.generation = found.map(|it| it.number()).or(founds.then_some(0)),
+            Err(error) => self.failure = Some(stopped(&error)),
+        }
+        (self.stage, self.seeking) = (Stage::Holds(Box::new(stored)), None);
+    }
+
+    pub(super) const fn slot(&self) -> Slot {
+        self.store.slot()
+    }
+
+    pub(super) fn site(&self) -> Option<&Site> {
+        if let Origin::Directory(site) = &self.origin { Some(site) } else { None }
+    }
+
+    /// Follows a change of the directory.
+    pub(super) fn relocate(&mut self, site: Site) {
+        (self.origin, self.seeking) = (Origin::Directory(Box::new(site)), None);
+    }
+
+    pub(super) fn member(&self) -> Option<&dyn Member> {
+        if let Stage::Runs(it) = &self.stage { Some(&**it) } else { None }
+    }
+
+    pub(super) fn member_mut(&mut self) -> Option<&mut (dyn Member + 'static)> {
+        if let Stage::Runs(it) = &mut self.stage { Some(&mut **it) } else { None }
+    }
+
+    /// The member, if it takes part in this generation.
+    pub(super) fn member_in(&mut self, generation: u32) -> Option<&mut (dyn Member + 'static)> {
+        let is_present = self.generation == Some(generation);
+        self.member_mut().filter(|_| is_present)
+    }
+
+    /// Whether it waits for nothing but its turn to start. The node's copy of the directory must have all seats of the generation.
+    pub(super) fn may_start(&self) -> bool {
+        let newest = self.site().map_or(u32::MAX, Site::newest);
+        matches!(self.stage, Stage::Holds(_))
+            && self.failure.is_none()
+            && self.generation.is_some_and(|it| it <= newest)
+    }
+
+    /// Starts the member, if it may.
+    pub(super) fn start(&mut self, io: &Io, out: &mut Outlet) {
+        self.failure = self.try_start(io, out).err().map(|it| stopped(&it)).or(self.failure.take());
+    }
+
+    pub(super) fn try_start(&mut self, io: &Io, out: &mut Outlet) -> Result<(), StartError> {
+        if !self.may_start() {
+            return Ok(());
+        }
+        let Stage::Holds(stored) = replace(&mut self.stage, Stage::Recalls) else { return Ok(()) };
+        let (known, site) = (generation_in(&stored)?, self.site());
+        let (base, first) = match &self.origin {
+            Origin::File { config, .. } => (&**config, Generation::first(config)),
+            Origin::Directory(site) => {
+                (&site.config, Generation::first(&site.with(0, site.founders())))
+            }
+        };
+        let generation = known.clone().unwrap_or(first);
+        let mut config = self.recipe.config(&generation, base)?;
+        let (me, members) = (config.council.me, generation.members());
+        if !members.contains(me) {
+            return Err(StartError::NoMember);
+        }
+        if site.is_none() {
+            config.unused.extend(crate::group::hybrid::seating::overruled(base, &config));
+        }
+        let names = site.map_or_else(|| Names(config.node.member_ids()), |it| it.names.clone());
+        let voters = stored.voters.unwrap_or(if generation.number() == 0 {
+            members
+        } else {
+            Members::first(me.position() + 1)
+        });
+        let seat = Seat { config: &config, generation: &generation, names: &names, voters };
+        let member =
+            self.recipe.recover((&mut out.own, &seat), (*stored, take(&mut self.left)), io.now)?;
+        if known.is_none() {
+            // So nodes that are added to the file later do not count as founders.
+            self.store.record(&mut out.journal, generation.record());
+        }
+        self.store.begin(&mut out.journal, generation.number(), voters);
+        (self.stage, self.members, self.names, self.written) =
+            (Stage::Runs(member), members, names, out.journal.issued);
+        self.lies_as = out.liar.is_some().then(|| Box::new(config.clone()));
+        self.entered = self.site().is_none().then(|| Box::new((generation.number(), config)));
+        Ok(())
+    }
+
+    fn node_at(&self, slot: Slot) -> Option<Slot> {
+        self.site().map_or(Some(slot), |it| it.placement.node_at(slot))
+    }
+
+    /// The members at these nodes.
+    fn members_at(&self, nodes: Members) -> Members {
+        self.members
+            .iter()
+            .filter(|it| self.node_at(*it).is_some_and(|it| nodes.contains(it)))
+            .collect()
+    }
+
+    /// Takes an item of another node. Returns its packet if the signatures must be checked.
+    pub(super) fn receive(
+        &mut self,
+        io: &Io,
+        out: &mut Outlet,
+        node: Slot,
+        (carried, bytes): (Carried, &[u8]),
+    ) -> Option<Unchecked> {
+        match carried {
+            Carried::Packet(generation) if self.generation == Some(generation) => {
+                self.start(io, out);
+                let from = self.members_at(Members::only(node)).iter().next()?;
+                return self.member_mut()?.receive(io.now, from, bytes, out.has_room());
+            }
+            Carried::Packet(_) => {}
+            Carried::Question(number) => {
+                self.start(io, out);
+                let is_seated = self.site().is_some_and(|it| it.placement.slot_of(node).is_some());
+                let answer = self
+                    .member()
+                    .filter(|_| is_seated && out.may_send_bulk(io, node))
+                    .and_then(|it| it.answer(number));
+                out.send(
+                    Members::only(node),
+                    (self.group, Carried::Answer(number), answer.unwrap_or_default().as_bytes()),
+                    true,
+                );
+            }
+            Carried::Answer(number)
+                if self.seeking.as_ref().is_some_and(|it| it.asked == Some((node, number))) =>
+            {
+                self.hear_answer(
+                    io,
+                    out,
+                    str::from_utf8(bytes).ok().filter(|it| !it.is_empty()).map(str::to_owned),
+                );
+            }
+            Carried::Answer(_) => {}
+        }
+        None
+    }
+
+    fn hear_answer(&mut self, io: &Io, out: &mut Outlet, answer: Option<String>) {
+        let Some(it) = &mut self.seeking else { return };
+        let (found, passed) =
+            (self.recipe.hear(&mut it.search, &it.trusted, answer), it.search.take_passed());
+        (it.asked, it.at) =
+            (None, io.now.mono.after(if it.search.is_fetching() { Span::ZERO } else { BETWEEN }));
+        passed.into_iter().for_each(|it| self.find(io, out, *it, false));
+        found.into_iter().for_each(|it| self.find(io, out, it, true));
+    }
+
+    /// Takes a newer generation that is proved. It `enters` that one, or only learns of it.
+    pub(super) fn find(&mut self, io: &Io, out: &mut Outlet, generation: Generation, enters: bool) {
+        match &mut self.stage {
+            Stage::Runs(member) => member.find(io.now, generation, enters),
+            Stage::Holds(stored) if enters => {
+                self.store.record(&mut out.journal, generation.record());
+                (stored.generation, self.generation) =
+                    (Some(generation.to_bytes()), Some(generation.number()));
+                (self.written, self.promised, self.seeking) =
+                    (out.journal.issued, out.journal.issued, None);
+                self.start(io, out);
+            }
+            _ => {}
+        }
+    }
+
+    /// Asks the next node, if the directory has planned a generation that this replica lacks.
+    fn seek(&mut self, io: &Io, out: &mut Outlet) {
+        let now = io.now.mono;
+        if self.seeking.as_ref().is_some_and(|it| it.asked.is_some() && it.at <= now) {
+            self.hear_answer(io, out, None);
+        }
+        let Origin::Directory(site) = &self.origin else { return };
+        // One that has not started must do so first: the end of its council may need it.
+        if self.generation >= Some(site.newest())
+            || !(self.generation.is_none() || matches!(self.stage, Stage::Runs(_)))
+        {
+            return self.seeking = None;
+        }
+        let it = self.seeking.get_or_insert_with(|| {
+            let search = Search::beginning_at(&site.asked(), self.generation, out.own.rng.draw());
+            Box::new(Seeking {
+                search,
+                trusted: site.trusted(),
+                at: now.after(BETWEEN),
+                asked: None,
+            })
+        });
+        if it.at <= now {
+            let (address, number) = it.search.next();
+            let node = site.node_with(address).unwrap_or(Slot::new(u8::MAX));
+            (it.asked, it.at) = (Some((node, number)), now.after(WITHIN));
+            out.send(Members::only(node), (self.group, Carried::Question(number), &[]), false);
+        }
+    }
+
+    /// Takes the records that it has asked the log for.
+    pub(super) fn recall(&mut self, io: &Io, out: &mut Outlet, records: Records) {
+        // An earlier replica of the group may have asked.
+        if !matches!(self.stage, Stage::Recalls) || out.journal.durable < self.written {
+            return;
+        }
+        let Some((store, stored)) = Store::open(self.group, self.slot(), records) else {
+            return self.failure = Some(stopped(&StartError::Record));
+        };
+        self.store = store;
+        self.hold(stored);
+        self.start(io, out);
+    }
+
+    /// Handles what has arrived, and the passing of time. The `silent` nodes are not heard.
+    pub(super) fn turn(
+        &mut self,
+        io: &mut Io,
+        out: &mut Outlet,
+        (admitted, silent): (bool, Members),
+    ) -> Result<(), Stopped> {
+        if admitted {
+            self.start(io, out);
+        }
+        self.seek(io, out);
+        let silent = if silent.is_empty() { silent } else { self.members_at(silent) };
+        if let Stage::Runs(member) = &mut self.stage {
+            while let Some((_, done)) = self.awaited.pop_front_if(|it| it.0 <= out.journal.durable)
+            {
+                member.done(io.now, done);
+            }
+            match member.turn(io.now, admitted, silent) {
+                Ok(true) => self.perform(io, out),
+                Ok(false) => self.end(io, out, Stage::Ended),
+                Err(why) if why.0 == MEMBERS_CHANGED => {
+                    self.end(io, out, Stage::Recalls);
+                    out.journal.tasks.push(Task::Recall(self.group));
+                }
+                Err(why) => self.failure = Some(why),
+            }
+        }
+        if let Some(why) = self.failure.take() {
+            return Err(if self.group == GroupId::ZERO {
+                why
+            } else {
+                Stopped(format!("group {}: {}", self.group, why.0))
+            });
+        }
+        if self.promised <= out.journal.durable {
+            take(&mut self.unsaid)
+                .into_iter()
+                .for_each(|(generation, it)| self.say(io, out, generation, it));
+        }
+        Ok(())
+    }
+
+    fn end(&mut self, io: &mut Io, out: &mut Outlet, next: Stage) {
+        self.left = self.member_mut().map(|it| it.end(io.now)).unwrap_or_default();
+        self.perform(io, out);
+        (self.stage, self.awaited) = (next, VecDeque::new());
+    }
+
+    /// Gives the log what the member has to write, and keeps what it has to say.
+    fn perform(&mut self, io: &mut Io, out: &mut Outlet) {
+        let (mut wants, generation, before) =
+            (Vec::new(), self.generation.unwrap_or(0), out.journal.issued);
+        self.member_mut().into_iter().for_each(|it| it.wants(io.now, &mut wants));
+        for want in wants {
+            let (store, journal, mut done) = (&mut self.store, &mut out.journal, None);
+            match want {
+                Want::Say(_) if self.promised > journal.durable && self.unsaid.len() >= UNSAID => {}
+                Want::Say(said) => self.unsaid.push((generation, said)),
+                Want::Log(task) => done = store.log(journal, task).map(Done::Log),
+                Want::Council(task) => {
+                    done = store.council(journal, generation, task).map(Done::Council)
+                }
+                Want::Divergence(task) => {
+                    done = store.divergence(journal, task).map(Done::Divergence)
+                }
+                Want::Record(record) => {
+                    let is_promise = record.is_promise();
+                    store.record(journal, record);
+                    self.promised = if is_promise { journal.issued } else { self.promised };
+                }
+                Want::Line(line) => out.log(io, self.group, line),
+                Want::Accuse(by, evidence) => {
+                    let (node, name) = (self.node_at(by), self.names.of(by));
+                    if node.is_some_and(|it| out.accuse(it)) {
+                        io.warn(format!("{name} is proved to lie, first in group {}", self.group));
+                        io.disks
+                            .records
+                            .waiting
+                            .extend(evidence.map(|it| Record::Evidence(it, name)));
+                    }
+                }
+            }
+            self.awaited.extend(done.map(|it| (out.journal.issued, it)));
+        }
+        if out.journal.issued > before {
+            self.written = out.journal.issued;
+        }
+    }
+
+    fn say(&self, io: &mut Io, out: &mut Outlet, generation: u32, said: Said) {
+        match said {
+            Said::Packet(to, bytes, is_bulk) => {
+                let told = out
+                    .liar
+                    .as_mut()
+                    .zip(self.lies_as.as_ref())
+                    .map(|(lie, config)| lie(config, to, &bytes));
+                let truth = told.is_none().then_some((to, bytes));
+                for (to, bytes) in told.into_iter().flatten().chain(truth) {
+                    let nodes = to.iter().filter_map(|it| self.node_at(it)).collect();
+                    out.send(nodes, (self.group, Carried::Packet(generation), &bytes), is_bulk);
+                }
+            }
+            Said::Frame(to, frame) => io.reply(ConnectionId::new(to), frame),
+            Said::Reply(reply) => out.replies.push((self.group, reply)),
+        }
+    }
+
+    /// Ends the replica, because the directory no longer has it here. Returns whether changes stay on the disk that the group may lack.
+    pub(super) fn remove(mut self, io: &mut Io, out: &mut Outlet) -> bool {
+        self.end(io, out, Stage::Ended);
+        for (_, said) in self.unsaid.drain(..).filter(|_| self.promised <= out.journal.durable) {
+            if let Said::Frame(to, frame) = said {
+                io.reply(ConnectionId::new(to), frame);
+            }
+        }
+        let has_unmerged = self.store.has_unmerged;
+        self.store.erase(&mut out.journal);
+        has_unmerged
+    }
+
+    /// Asks it to stop.
+    pub(super) fn hand_over(&mut self) {
+        match &mut self.stage {
+            Stage::Runs(member) => member.hand_over(),
+            stage => *stage = Stage::Ended,
+        }
+    }
+
+    pub(super) const fn has_ended(&self) -> bool {
+        !matches!(self.stage, Stage::Runs(_))
+    }
+
+    /// The number of the record for which it waits, if it does.
+    pub(super) fn awaits(&self, durable: u64) -> Option<u64> {
+        let promise = Some(self.promised).filter(|it| *it > durable);
+        self.awaited.front().map(|it| it.0).into_iter().chain(promise).min()
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        crate::group::earlier(
+            self.member().and_then(Member::deadline),
+            self.seeking.as_ref().map(|it| it.at),
+        )
+    }
+
+    pub(super) fn standing(&self) -> Standing {
+        let it = self.member().map(|it| Standing { generation: self.generation, ..it.standing() });
+        Standing { has_unmerged: self.store.has_unmerged, ..it.unwrap_or_default() }
+    }
+}

@@ -1,0 +1,277 @@
+//! Opens the data folder of a node with many hybrid groups, and recovers each of its replicas from the records in the one log.
+
+use super::council::recover_from;
+use super::hybrid::book_with;
+use crate::config::hybrid;
+use crate::config::hybrid_cluster::Config;
+use crate::config::settings::Settings;
+use crate::disk::folder::{self, Folder, Identity, Membership};
+use crate::disk::log::Options;
+use crate::disk::{self, Disk};
+use crate::group::cluster::settings::LIMITS;
+use crate::group::degraded::{Degradable, Merges};
+use crate::group::hybrid::listing::Tables;
+use crate::group::hybrid::{Generation, GroupCore, Member, Rules, StartError};
+use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
+use crate::group::raft::driver::Driver;
+use crate::group::raft::outputs::Outputs;
+use crate::group::raft::record::GroupRecord;
+use crate::group::{council, raft};
+use crate::service::Service;
+use crate::service::rules::Policy;
+use crate::signing::words::Names;
+use crate::signing::{Keys, NotMine};
+use crate::storage::asides::Records;
+use crate::storage::council::{self as council_store, Entry};
+use crate::storage::hybrid_replica::{self, Stored};
+use crate::storage::platform::Platform;
+use crate::storage::records::Outbox;
+use crate::storage::shared_log::{SharedLog, options};
+use crate::storage::store::{self, OpenError};
+use crate::wire::protocol::LogWrite;
+use quorate::codec::Codec;
+use quorate::group::{Group, degraded};
+use quorate::id::{EntryId, GroupId, Incarnation, Members, NodeId};
+use quorate::limits::Limits;
+use quorate::membership::Address;
+use quorate::membership::roster::MemberId;
+use quorate::raft::Write;
+use quorate::replica::Replica;
+use quorate::rng::Rng;
+use quorate::rules::RulesNumber;
+use quorate::time::Now;
+use serde::de::DeserializeOwned;
+use std::sync::Arc;
+
+/// The group in the identity of such a data folder. No other kind of node has it, so every other program refuses the folder.
+pub(super) const FOLDER: u64 = u64::MAX;
+/// The rules with which each group begins. Every program that knows such clusters knows these.
+const RULES: u8 = 6;
+
+/// What all replicas of a node are made with.
+pub(crate) struct Own {
+    pub(crate) keys: Keys,
+    pub(crate) id: MemberId,
+    address: Address,
+    limits: Limits,
+    policy: Policy,
+    degraded: degraded::Config,
+    /// The boot number of the last replica that was recovered. A replica is recovered again when its members change.
+    boot: u64,
+    pub(crate) rng: Rng,
+}
+
+/// What a data folder holds.
+pub(crate) struct Opened<D: Disk> {
+    pub(crate) own: Own,
+    pub(crate) log: SharedLog<D>,
+    pub(crate) folder: Folder<D>,
+    pub(crate) directory: Directory,
+    pub(crate) records: Records,
+}
+
+pub(super) fn directory_in(records: &Records) -> Result<Directory, OpenError> {
+    let copy = records.get(&hybrid_replica::DIRECTORY).and_then(|it| it.last());
+    copy.map_or_else(
+        || Ok(Directory::default()),
+        |it| postcard::from_bytes(it).map_err(|_| OpenError::Record),
+    )
+}
+
+pub(crate) fn open<P: Platform>(
+    platform: &P,
+    config: &Config,
+    settings: &Settings,
+) -> Result<Opened<P::Disk>, StartError> {
+    let (node, council) = (&config.directory.node.node, &config.directory.council);
+    let unusable = |error: disk::Error| StartError::Node(OpenError::Folder(error.into()));
+    let folder = platform.data_folder(&node.data, Identity { group: FOLDER, node: node.id }).map_err(|error| match error {
+        folder::Error::OtherIdentity { folder, found, .. } if found.group != FOLDER => {
+            OpenError::Groups(format!("{folder} belongs to {found}, which is a single group; give this node a folder of its own"))
+        }
+        error => OpenError::Folder(error),
+    });
+    let mut folder = folder.map_err(StartError::Node)?;
+    // Nodes that may lie cannot vouch for a copy.
+    if platform.check_copy(&node.data, settings.accept_copy) {
+        return Err(StartError::Council(council_store::OpenError::Copied(node.data.clone())));
+    }
+    platform.check_signatures();
+    let keys = settings.keys.clone().map_or_else(|| platform.keys(&council.data.join("key")), Ok);
+    let keys = keys.map_err(|it| StartError::Council(council_store::OpenError::Keys(it)))?;
+    if !council
+        .members
+        .iter()
+        .any(|it| it.slot == council.me.number() && it.key.parse().ok() == Some(keys.public()))
+    {
+        return Err(StartError::Council(council_store::OpenError::NotMine(NotMine)));
+    }
+    let disk = platform.open(&node.data.join("log")).map_err(unusable)?;
+    let of_folder = |it| StartError::Node(OpenError::Folder(it));
+    folder.expect_log(&disk).map_err(of_folder)?;
+    let options = Options {
+        segment_bytes: platform.segment_bytes(options().segment_bytes),
+        salt: platform.random(),
+    };
+    let (log, contents) = SharedLog::open(disk, options).map_err(StartError::Node)?;
+    folder.record_log().map_err(of_folder)?;
+    let own = Own {
+        keys,
+        id: MemberId {
+            node: NodeId::new(node.id),
+            incarnation: Incarnation::new(folder.incarnation()),
+        },
+        address: store::address_of(node).map_err(StartError::Node)?,
+        // An epoch ends whenever half of the log is used, so it is longer than that of a group with Raft alone.
+        limits: platform.limits(Limits {
+            entries: 4 * LIMITS.entries,
+            runs: 4 * LIMITS.runs,
+            ..LIMITS
+        }),
+        policy: settings.rules,
+        degraded: settings.degraded,
+        boot: contents.boot << 32,
+        rng: Rng::new(platform.random()),
+    };
+    Ok(Opened {
+        own,
+        log,
+        folder,
+        directory: directory_in(&contents.asides).map_err(StartError::Node)?,
+        records: contents.asides,
+    })
+}
+
+/// A member in a server.
+pub(crate) type Served<S> = Member<S, Degradable<S, GroupCore<S>>, Outputs>;
+
+/// Where a replica takes part.
+pub(crate) struct Seat<'a> {
+    /// The configuration in its generation.
+    pub(crate) config: &'a hybrid::Config,
+    pub(crate) generation: &'a Generation,
+    pub(crate) names: &'a Names,
+    pub(crate) voters: Members,
+}
+
+fn decode<T: DeserializeOwned>(records: &[Vec<u8>]) -> Option<Vec<T>> {
+    let lists = records.iter().map(|it| postcard::from_bytes::<Vec<T>>(it).ok());
+    Some(lists.collect::<Option<Vec<_>>>()?.into_iter().flatten().collect())
+}
+
+/// Recovers the member of one group.
+pub(crate) fn recover<S: Service<Command: Codec>>(
+    (own, seat): (&mut Own, &Seat<'_>),
+    stored: Stored,
+    (mut state, merges): (S, Option<Box<dyn Merges<S>>>),
+    now: Now,
+) -> Result<Served<S>, StartError> {
+    let (Seat { config, generation, names, .. }, rules) =
+        (seat, RulesNumber::new(RULES).unwrap_or_default());
+    let (id, members) = (GroupId::new(config.node.group.id), generation.members());
+    own.boot += 1;
+    state.set_rules_number(rules);
+    let group = group((own, seat), &stored, state, now)?;
+    let (is_new, is_empty) =
+        (!stored.has_joined, group.replica().raft().log().last() == EntryId::ZERO);
+    let alone = merges.map(|it| {
+        it.alone(group.replica().into(), own.degraded, &stored.divergence, own.rng.draw())
+    });
+    let alone = alone.transpose().map_err(|it| StartError::Node(OpenError::Aside(it)))?;
+    let book = book_with((members, names), config, (own.id, own.address), stored.applied);
+    let mut council =
+        council((own, seat), stored, Rules::beginning_with(members, &own.limits, rules))
+            .map_err(StartError::Council)?;
+    if is_new || is_empty {
+        council
+            .doubt_node(is_new)
+            .map_err(|it| StartError::Council(council_store::OpenError::Folder(it.0)))?;
+    }
+
+    let inner =
+        GroupCore::new(group, generation, config.node.member_ids()).calling(names.0.clone());
+    let record = GroupRecord::unused(book.me(), book.slot());
+    let mut driver = Driver::new(&config.node, Degradable { inner, alone }, book)
+        .with_short_form()
+        .saving_commits();
+    driver.observer_mut().set_council((*names).clone());
+    driver.observer_mut().note_unused(&config.unused);
+    let node =
+        raft::member::Member::new(id, driver, Outputs::new(record)).identified_as(config, &names.0);
+    let member = Member::new(id, council, node);
+    // The directory lists no clients. They only read it.
+    Ok(if id == DIRECTORY { member } else { member.with_tables(Tables::of(config)) })
+}
+
+/// The replica begins at the snapshot at which its log begins. A later one may not be certified yet.
+fn group<S: Service<Command: Codec>>(
+    (own, seat): (&mut Own, &Seat<'_>),
+    stored: &Stored,
+    state: S,
+    now: Now,
+) -> Result<Group<S, crate::signing::LogHash>, StartError> {
+    let writes: Vec<LogWrite<S::Command>> =
+        decode(&stored.log).ok_or(StartError::Node(OpenError::Record))?;
+    let base = writes.iter().find_map(|it| match it.0 {
+        Write::Rebase { base, .. } => Some(base.snapshot),
+        _ => None,
+    });
+    let first = stored.snapshots.iter().find(|it| Some(it.0) == base).map(|it| (it.0, &it.1[..]));
+    let newest = stored.snapshots.iter().max_by_key(|it| (it.0.boundary.index, it.0.boundary.term));
+    let (slot, founders) = (seat.config.council.me.number(), seat.voters.bits());
+    let membership = Membership {
+        slot,
+        since: 0,
+        founders,
+        replication_factor: u32::MAX,
+        heartbeat_timeout_ms: crate::config::LAN_MS,
+    };
+    let mut setup =
+        store::replica_config(&seat.config.node, membership, own.limits, own.rng.draw());
+    // The heartbeats of the directory show whether the node is ready.
+    setup.raft.rests = seat.config.node.group.id != DIRECTORY.number();
+    (setup.raft.boot, setup.raft.heartbeat) = (own.boot, setup.raft.election_timeout.divided(3));
+    let (max_offset, damaged) =
+        (setup.clock.max_offset, |it| StartError::Node(OpenError::Recover(it)));
+    let mut replica = Replica::recover(setup, state, first).map_err(damaged)?;
+    writes
+        .iter()
+        .try_for_each(|(write, entries)| replica.replay(write, entries))
+        .map_err(damaged)?;
+    if let Some(behind) = replica.clock().ahead_by(now).filter(|ahead| *ahead > max_offset) {
+        return Err(StartError::Node(OpenError::Clock { behind }));
+    }
+    let group = Group::quiescing(replica)
+        .map_err(StartError::Group)?
+        .with_time_held_back(now, stored.held_back);
+    Ok(newest
+        .filter(|it| Some(it.0) != base)
+        .into_iter()
+        .fold(group, |group, it| group.with_snapshot(&it.1)))
+}
+
+fn council<S: Service>(
+    (own, seat): (&Own, &Seat<'_>),
+    stored: Stored,
+    rules: S,
+) -> Result<council::Member<S>, council_store::OpenError> {
+    let number = seat.generation.number();
+    let entries = decode::<Entry>(stored.council.get(&number).map_or(&[], |it| it))
+        .ok_or(council_store::OpenError::Record)?;
+    let states =
+        stored.states.into_iter().filter(|it| it.0 == number).map(|it| (it.1, it.2)).collect();
+    let read = (council_store::Stored { boot: own.boot, entries, states }, Arc::default());
+    let member = recover_from(
+        &seat.config.council,
+        seat.generation.beginning(),
+        own.keys.clone(),
+        read,
+        rules,
+    )?;
+    let seen =
+        stored.seen.iter().filter_map(|(from, it)| Some((*from, postcard::from_bytes(it).ok()?)));
+    Ok(member
+        .with_seen(seen.collect())
+        .with_records(Outbox::Queue(Vec::new()))
+        .with_rules_policy(own.policy))
+}
