@@ -115,6 +115,8 @@ impl<S: Service<Command: Codec>> StateMachine for Rules<S> {
     type Command = Decree<S::Command>;
     type Response = Decided<S::Response>;
 
+    const IGNORES_TIME: bool = Charter::<S::Command, LogHash>::IGNORES_TIME;
+
     fn apply(&mut self, at: Position, decree: &Self::Command) -> Self::Response {
         Decided::Said(self.0.apply(at, decree))
     }
