@@ -11,7 +11,7 @@
 //! | 3 | The clients of a group with Raft and PBFT, and their holders, are part of its state: see [`Clients`](crate::group::Clients). The guard time of its leases is twice as long. A [document](crate::crdt) takes a merge whole or not at all, and has a limit of its own; its snapshot contains its removals. |
 //! | 4 | The members of a group with Raft and PBFT, with their keys and addresses, are part of its state once the operator has named them: see [`Seat`](crate::group::Seat). |
 //! | 5 | In a cluster of `quorate-host`, a new group is founded by the present nodes, also by those that have replaced others. No state of this crate changes. |
-//! | 6 | The directory of such a cluster lists its nodes, and which of them have each group. Its councils accept requests that share a signature. No state of this crate changes. |
+//! | 6 | The directory of such a cluster lists its nodes, and which of them have each group. Its councils accept requests that share a signature. In a group with Raft and PBFT, the limit of uncommitted entries counts proposals, and a [report](crate::group::Report) may have gaps. |
 //!
 //! [`Custody`](crate::lease::Custody), [`Data`](crate::data::Data) and [`Charter`](crate::group::Charter) have a number.
 //!
@@ -55,6 +55,8 @@ impl RulesNumber {
     pub(crate) const THIRD: Self = Self(3);
     /// The rules with which a group lists its members.
     pub(crate) const FOURTH: Self = Self(4);
+    /// The rules with which a report shows whole proposals.
+    pub(crate) const SIXTH: Self = Self(6);
     /// The newest rules that this program knows. A later version may have a higher number here, so store the number with
     /// which a log begins.
     pub const NEWEST: Self = Self(6);

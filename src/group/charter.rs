@@ -24,7 +24,7 @@ use core::fmt::Debug;
 use core::hash::Hash;
 use core::marker::PhantomData;
 
-/// How many uncommitted entries a member can report (W). A leader accepts commands only while fewer than half as
+/// How many uncommitted proposals a member can report (W). A leader accepts commands only while fewer than half as
 /// many are uncommitted. The other places are for the no-op entries of leaders that failed (C6).
 /// Members with a short log use an eighth of it instead.
 pub const WINDOW: usize = if MOST.entries < 8 * 256 { MOST.entries / 8 } else { 256 };
@@ -76,7 +76,7 @@ pub struct Charter<C, H> {
 impl<C: Command, H: HashFunction> Charter<C, H> {
     /// The charter of a new group. `limits` must be those of the replicas, and the same for all members: an opening has
     /// at most as many entries and bytes as one message. A new group begins with [`RulesNumber::NEWEST`], and each member
-    /// always restarts with the number that the group began with.
+    /// always restarts with the number that the group began with. The state of the replicas must not begin with a higher one.
     #[must_use]
     pub fn with_rules(members: Members, limits: &Limits, rules: RulesNumber) -> Self {
         let limits = limits.within();
@@ -188,6 +188,11 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         !self.queue.is_empty()
             || self.change.is_some()
             || self.wishes.and(self.reported()).len() >= self.weak()
+    }
+
+    /// Whether the next opening is full, so that waiting would make no larger batch.
+    pub(super) fn is_crowded(&self) -> bool {
+        self.queue.len() >= self.most.max(2)
     }
 
     /// The smallest number of members of which one is correct.
@@ -337,7 +342,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
 
     fn take_report(&mut self, member: Slot, report: &Report) -> Answer {
         let is_first = self.reports.get(&member).is_none();
-        if report.epoch == self.opening.epoch && is_first && report.is_well_formed() {
+        if report.epoch == self.opening.epoch && is_first && report.is_well_formed(self.rules) {
             let _ = self.reports.insert(member, report.clone());
         }
         Answer::Noted

@@ -35,11 +35,13 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     fn report(&self) -> Report {
         let (raft, end) = (self.replica.raft(), self.opening.end);
         let durable = raft.durable();
-        let oldest = Index::new(durable.number().saturating_sub(self.window() as u64));
-        let first = raft.commit().min(durable).max(end.entry.index).max(oldest);
+        let (first, has_gaps) =
+            self.reported_from(raft.commit().min(durable).max(end.entry.index), durable);
+        let is_shown =
+            |it: Index| it >= first && (!has_gaps || it == durable || self.ends_proposal(it));
         let mut points = List::new();
         for point in self.points(first).take_while(|it| it.entry.index <= durable) {
-            if point.entry.index >= first {
+            if is_shown(point.entry.index) {
                 let _ = points.push(point);
             }
         }

@@ -29,8 +29,8 @@
 //! - **C4** A report is sent again until it is executed, and only once the member's new term is durable:
 //!   `Group::next_decree`.
 //! - **C5** The council makes a checkpoint at every position: [`council_interval`].
-//! - **C6** A leader accepts commands only while fewer than half of [`WINDOW`] entries are uncommitted, so that a report
-//!   shows all of them: [`Group::room_for_requests`].
+//! - **C6** A leader commits only whole proposals, and accepts one only while fewer than half of [`WINDOW`] are uncommitted, so that a
+//!   report shows the end of each: [`Group::room_for_requests`].
 //! - **C7** What an opening certified stays committed, also after a restart: `Group::certify`.
 //! - **C8** Critical commands have sessions of their own: [`session_of`].
 //! - **C9** No leader can send entries of an epoch's first term, which PBFT orders, or raise the rules number: `forged`.
@@ -69,6 +69,7 @@ mod mergeable;
 mod opening;
 mod outbox;
 mod point;
+mod proposals;
 mod reading;
 mod seats;
 mod time;
@@ -89,7 +90,7 @@ use crate::bounded::List;
 use crate::event::{Event, Ignored};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, EntryId, Index, Members, Slot};
-use crate::limits::{Limit, MOST};
+use crate::limits::MOST;
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::raft::RESERVED;
 use crate::replica::{self, Entry, Outcome, Replica};
@@ -104,10 +105,13 @@ use forged::{is_forged, is_reserved_request};
 use opening::is_client;
 use outbox::GroupOutbox;
 use point::digest_of;
+use proposals::Proposals;
 use watch::Steady;
 
-/// How long an epoch lasts at least, so that normal commands progress and critical ones form batches.
+/// How long an epoch usually lasts at least, so that normal commands progress and critical ones form batches.
 const SHORTEST: Span = Span::millis(100);
+/// An epoch ends at once if the next opening is full, except for one of so many.
+const UNHURRIED: u32 = 8;
 /// How many replica steps one step of the group takes at most.
 const SUBSTEPS: usize = 8;
 
@@ -258,6 +262,8 @@ pub struct Group<S: StateMachine, H> {
     opening: Opening<S::Command>,
     checkpoints: [Checkpoint; 2],
     is_closing: bool,
+    /// Whether so many critical commands wait that the next opening is full.
+    is_crowded: bool,
     /// The rules number of the charter.
     rules: RulesNumber,
     /// The critical request that arrived first in this epoch, if the epoch was not closing yet.
@@ -273,6 +279,7 @@ pub struct Group<S: StateMachine, H> {
     /// The next attempt to fetch entries begins with the member after this one.
     asked: Slot,
     taken: Option<Taken>,
+    proposals: Proposals,
     now: Instant,
     /// When this member began to take part in the epoch.
     opened_at: Instant,
@@ -344,6 +351,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             opening: Opening::first(),
             checkpoints: [Checkpoint::FIRST; 2],
             is_closing: false,
+            is_crowded: false,
             rules: RulesNumber::FIRST,
             expected: None,
             has_wished: false,
@@ -353,6 +361,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             fetching: None,
             asked: me,
             taken: None,
+            proposals: List::new(),
             now: Instant::ORIGIN,
             opened_at: Instant::ORIGIN,
             campaign_at: None,
@@ -527,6 +536,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
             ) => {}
             (Input::Replica(input), _) => self.step_replica(now, mode, input, out)?,
         }
+        if let Some(held) = self.replica.take_held() {
+            self.commit_proposals(now, held, out)?;
+        }
         if is_steady {
             return Ok(());
         }
@@ -564,7 +576,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.fetching.take_if(|it| it.waits_for_state());
         }
         self.rules = charter.rules_number().unwrap_or_default();
-        self.is_closing = charter.is_closing();
+        (self.is_closing, self.is_crowded) = (charter.is_closing(), charter.is_crowded());
         self.has_wished = charter.wishes().contains(me);
         self.has_reported = charter.reported().contains(me);
     }
@@ -612,31 +624,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                 Err(Refused::Meaningless)
             }
             _ if mode != Mode::Open => Err(Refused::NotLeader { leader: None }),
-            In::Submit { requests } => {
-                self.check_room(requests.len())?;
-                self.replica.take_step(now, input, out)
-            }
+            In::Submit { requests } => self.propose(now, (input, requests.len()), out),
             _ => self.replica.take_step(now, input, out),
         }
-    }
-
-    /// How many entries before its last one a member reports at most.
-    fn window(&self) -> usize {
-        WINDOW.min(self.replica.raft().config().limits.entries / 8)
-    }
-
-    /// How many more requests this member takes before it has committed some, because a report must show all uncommitted entries
-    /// (C6). None unless it leads. A host lets the other requests wait.
-    #[must_use]
-    pub fn room_for_requests(&self) -> Option<usize> {
-        let raft = self.replica.raft();
-        let uncommitted = usize::try_from(raft.log().last().index.above(raft.commit())).ok()?;
-        raft.leads().then(|| (self.window() / 2).saturating_sub(uncommitted))
-    }
-
-    fn check_room(&self, count: usize) -> Result<(), Refused> {
-        let is_full = self.room_for_requests().is_some_and(|room| count > room) || !self.has_room();
-        if is_full { Err(Refused::Full(Limit::Entries)) } else { Ok(()) }
     }
 
     /// Makes the replica follow the charter, and outputs every difference that the host must know.
@@ -677,6 +667,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         (self.is_closing || self.expected.is_some()) && self.taken.is_none_or(|it| it.is_stored)
     }
 
+    fn may_leave_at(&self) -> Instant {
+        let is_hurried = self.is_crowded && !self.opening.epoch.is_multiple_of(UNHURRIED);
+        if is_hurried { self.opened_at } else { self.opened_at.after(SHORTEST) }
+    }
+
     /// Leaves the epoch if the charter ends it. A member that lacks the epoch's opening stays: all others that have it
     /// may fail (C3).
     fn close<X: Outbox<Output> + ?Sized>(
@@ -684,7 +679,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         now: Now,
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
-        let is_due = self.must_leave() && now.mono >= self.opened_at.after(SHORTEST);
+        let is_due = self.must_leave() && now.mono >= self.may_leave_at();
         if !is_due || self.mode() != Mode::Open {
             return Ok(());
         }

@@ -1,7 +1,7 @@
 //! What a member watches: whether the epoch should end although no critical command waits, and whether it does end.
 
 use super::outbox::GroupOutbox;
-use super::{Command, Group, HashFunction, Input, Mode, Output, SHORTEST};
+use super::{Command, Group, HashFunction, Input, Mode, Output};
 use crate::id::{Index, Term};
 use crate::machine::Outbox;
 use crate::replica;
@@ -60,7 +60,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             runs: raft.log().runs().len(),
         });
         self.has_ticks = is_open && self.has_room();
-        let closes_at = is_leaving.then(|| self.opened_at.after(SHORTEST));
+        let closes_at = is_leaving.then(|| self.may_leave_at());
         let fetches_at = self.fetching.map(|it| it.retry_at);
         let decree_at = decree.map(|_| self.decree_at);
         let wishes_at = self.impatient_at().filter(|at| *at > self.now);
@@ -128,8 +128,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             || self.impatient_at().is_some_and(|at| self.now >= at)
     }
 
-    /// Whether so many leaders in a row have committed nothing that the next one might leave more entries than a report
-    /// shows. Each has left one entry. The last leader that committed may have left half a window of requests, and a command of its own.
+    /// Whether so many leaders in a row have committed nothing that the next one might leave more proposals than a report
+    /// shows. Each has left one entry. The last leader that committed may have left half a window of proposals, and a command of its own.
     pub(super) fn has_many_failed_leaders(&self) -> bool {
         let runs = self.replica.raft().log().runs();
         let commit = self.replica.raft().commit();

@@ -254,7 +254,7 @@ impl Raft {
     ) -> Option<Message> {
         out.event(Event::Ignored { from, why: Ignored::Impossible });
         match &mut self.liars {
-            Liars::Some { contradicted } => *contradicted = true,
+            Liars::Some { contradicted, .. } => *contradicted = true,
             Liars::None => self.stop(Stopped::CommittedConflict, |event| out.event(event)),
         }
         None

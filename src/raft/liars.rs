@@ -1,6 +1,7 @@
 //! What differs in a group whose members may lie, where [`group`](crate::group) puts PBFT beside Raft.
 //!
 //! - One quorum of `n - f` members serves for votes, commits and reads, where `f` members may lie.
+//! - A leader commits only whole proposals.
 //! - The word of one leader stops no member: contradictions are recorded, and the group decides what holds.
 //! - PBFT decides which epoch the members take part in, and which entries are committed whatever a leader says.
 
@@ -31,6 +32,8 @@ pub(super) enum Liars {
     Some {
         /// Whether a leader has contradicted a committed entry.
         contradicted: bool,
+        /// Whether a quorum holds entries that this leader has left to the group to commit.
+        holds_more: bool,
     },
 }
 
@@ -79,7 +82,7 @@ impl Quorums<'_> {
 impl Raft {
     /// The same member in a group whose members may lie.
     pub(crate) const fn among_liars(mut self) -> Self {
-        self.liars = Liars::Some { contradicted: false };
+        self.liars = Liars::Some { contradicted: false, holds_more: false };
         self
     }
 
@@ -101,9 +104,20 @@ impl Raft {
     /// Whether a leader has contradicted a committed entry since this was last asked.
     pub(crate) fn take_contradiction(&mut self) -> bool {
         match &mut self.liars {
-            Liars::Some { contradicted } => core::mem::take(contradicted),
+            Liars::Some { contradicted, .. } => core::mem::take(contradicted),
             Liars::None => false,
         }
+    }
+
+    /// The index up to which a quorum holds the log, if it has risen above the commit and is not the last one. It may be in the middle of a
+    /// proposal, which only the entries show.
+    #[inline]
+    pub(crate) fn take_held(&mut self) -> Option<Index> {
+        let Liars::Some { holds_more: holds_more @ true, .. } = &mut self.liars else {
+            return None;
+        };
+        *holds_more = false;
+        self.held()
     }
 
     /// Whether the term and the vote are on disk.

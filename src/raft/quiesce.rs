@@ -17,8 +17,9 @@
 //!
 //! A quiesced group does not detect a dead leader: the host must send [`Input::Suspect`].
 
+use super::liars::Quorums;
 use super::{Input, Message, Output, Raft, Role};
-use crate::id::{EntryId, Slot, Term};
+use crate::id::{EntryId, Members, Slot, Term};
 use crate::machine::Outbox;
 
 impl Raft {
@@ -51,7 +52,21 @@ impl Raft {
             && last == self.commit
             && last == self.reported.commit
             && !leading.has_waiting_reads()
-            && leading.all_have(last, self.log_receivers())
+            && leading.all_have(last, self.awaited_followers())
+    }
+
+    /// The followers without which the group does not quiesce. Among liars these are not the ones that have long been silent, as long as
+    /// the others are a quorum. Otherwise one node could keep all groups awake. Such a follower wakes the group when it asks for votes.
+    fn awaited_followers(&self) -> Members {
+        let all = self.log_receivers();
+        let (Role::Leader(leading), true) = (&self.role, self.has_liars()) else { return all };
+        let since = self.now.before(self.config.election_timeout.times(2));
+        let heard: Members = all
+            .iter()
+            .filter(|it| leading.peers.get(it.position()).is_some_and(|it| it.heard >= since))
+            .collect();
+        let quorums = Quorums { configuration: self.configuration(), liars: self.liars };
+        if quorums.are_in(heard.with(self.config.me)) { heard } else { all }
     }
 
     /// Quiesces the group.

@@ -5,7 +5,7 @@
 //! latest the next heartbeat, and the leader sends the missing entries again.
 
 use super::leadership::Progress;
-use super::liars::Quorums;
+use super::liars::{Liars, Quorums};
 use super::{Message, Output, Raft, Role, Snapshot};
 use crate::event::{Event, Ignored};
 use crate::id::{EntryId, Index, Members, Slot, Term};
@@ -121,16 +121,27 @@ impl Raft {
     /// Commits what a quorum holds, if its last entry is of this term. An older entry that a quorum holds can
     /// still be replaced until an entry of this term follows it (3.6.2, figure 3.7).
     fn commit_held(&mut self) {
+        let Some(held) = self.held() else { return };
+        if self.log.term_at(held) == Some(self.term) {
+            match &mut self.liars {
+                Liars::Some { holds_more, .. } if held < self.log.last().index => {
+                    *holds_more = held > self.commit
+                }
+                _ => self.commit_to(held),
+            }
+        }
+    }
+
+    /// The index up to which a quorum holds the log of this leader.
+    #[cfg_attr(feature = "alloc", inline(always))]
+    pub(super) fn held(&self) -> Option<Index> {
         let (me, durable) = (self.config.me, self.disk.durable());
         let quorums = Quorums { configuration: self.configuration(), liars: self.liars };
-        let Role::Leader(leading) = &self.role else { return };
-        let held = quorums.committed(|slot| match leading.peers.get(slot.position()) {
+        let Role::Leader(leading) = &self.role else { return None };
+        Some(quorums.committed(|slot| match leading.peers.get(slot.position()) {
             _ if slot == me => Some(durable),
             peer => peer.map(|peer| peer.matched),
-        });
-        if self.log.term_at(held) == Some(self.term) {
-            self.commit_to(held);
-        }
+        }))
     }
 
     /// Sends every follower the entries, rounds and commits that it lacks. Each receives at most two messages

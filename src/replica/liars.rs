@@ -23,6 +23,16 @@ impl<S: StateMachine> Replica<S> {
         self.raft.take_contradiction()
     }
 
+    #[inline]
+    pub(crate) fn take_held(&mut self) -> Option<Index> {
+        self.raft.take_held()
+    }
+
+    /// Leaves the next timestamp unused.
+    pub(crate) fn skip_stamp(&mut self) {
+        self.clock.raise(self.clock.last().plus(1));
+    }
+
     /// Leaves the terms of all epochs before this one.
     pub(crate) fn enter_epoch<X: Outbox<Output> + ?Sized>(
         &mut self,
@@ -39,7 +49,7 @@ impl<S: StateMachine> Replica<S> {
         self.raft.set_members(members);
     }
 
-    /// Takes an entry of the log as committed, because PBFT has decided it.
+    /// Takes an entry of the log as committed, because PBFT has decided it, or because a quorum holds it.
     pub(crate) fn certify<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,

@@ -74,7 +74,7 @@ pub enum Decree<C> {
 pub struct Report {
     /// The epoch.
     pub epoch: u32,
-    /// The entries that may be uncommitted, and the one before them, without gaps.
+    /// The entries that may be uncommitted, and the one before them. With rules 6, a long list has only the last entry of each proposal.
     pub points: List<Point, POINTS>,
     /// The time of the group as the member knows it.
     pub time: Stamp,
@@ -87,16 +87,17 @@ pub struct Report {
 impl Report {
     /// The point at the same index as that one, if the report has it.
     pub(super) fn same_index(&self, point: &Point) -> Option<&Point> {
-        let first = self.points.first()?.entry.index;
-        let place = point.entry.index.number().checked_sub(first.number())?;
-        self.points.get(usize::try_from(place).ok()?)
+        self.points
+            .get(self.points.binary_search_by_key(&point.entry.index, |it| it.entry.index).ok()?)
     }
 
-    /// Whether the indexes have no gaps and the terms do not fall.
-    pub(super) fn is_well_formed(&self) -> bool {
+    /// Whether the indexes rise and the terms do not fall. Gaps need rules 6.
+    pub(super) fn is_well_formed(&self, rules: RulesNumber) -> bool {
         self.points.windows(2).all(|pair| match pair {
             [one, next] => {
-                next.entry.index == one.entry.index.next() && next.entry.term >= one.entry.term
+                let step = next.entry.index.above(one.entry.index);
+                (step == 1 || (step > 1 && rules >= RulesNumber::SIXTH))
+                    && next.entry.term >= one.entry.term
             }
             _ => true,
         })

@@ -6,6 +6,7 @@ mod clocks;
 mod epochs;
 mod fetching;
 mod leases;
+mod proposals;
 mod reads;
 mod room;
 mod sessions;

@@ -196,9 +196,9 @@ impl Site {
             if leads.is_none_or(|it| !it.group.replica().raft().leads()) {
                 continue;
             }
-            for _ in 0..20 {
+            for nth in 0..48 {
                 let client = ClientId::new(50_000 + self.rng.below(50));
-                let requests = vec![replica::Request::Open { client }; 4];
+                let requests = vec![replica::Request::Open { client }; 1 + nth % 3];
                 let input = Input::Replica(replica::Input::Submit { requests: &requests });
                 if self.step_group(at, input)?.is_err() {
                     break;

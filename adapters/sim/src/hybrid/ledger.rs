@@ -88,6 +88,10 @@ impl StateMachine for Ledger {
 
     const MEASURES_TIME: bool = true;
 
+    fn rules_number(&self) -> Option<RulesNumber> {
+        self.custody.rules_number()
+    }
+
     fn apply(&mut self, at: Position, command: &u64) -> (u64, bool) {
         self.apply_for(ClientId::ZERO, at, command)
     }
