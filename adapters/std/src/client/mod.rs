@@ -10,7 +10,8 @@ pub(crate) mod group;
 pub(crate) mod mismatch;
 mod outlet;
 mod shared;
-mod stream;
+#[doc(hidden)]
+pub mod stream;
 
 use quorate::id::{GroupId, NodeId};
 use quorate::time::Span;

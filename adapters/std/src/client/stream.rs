@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 /// A connection.
 #[derive(Debug)]
-pub(crate) struct Stream {
+pub struct Stream {
     tcp: Arc<TcpStream>,
     tls: Option<Tls>,
 }
@@ -30,7 +30,10 @@ impl Stream {
 
     /// Opens TLS on a connection to a node with this name. Without an identity the connection stays plain. The timeouts of the
     /// socket apply to each step of the handshake.
-    pub(crate) fn connect(
+    ///
+    /// # Errors
+    /// The handshake has failed.
+    pub fn connect(
         tcp: TcpStream,
         identity: Option<&Identity>,
         name: ServerName<'static>,

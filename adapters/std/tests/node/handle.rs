@@ -355,6 +355,52 @@ fn nodes_with_many_groups_say_why_their_members_are_fixed() {
 }
 
 #[test]
+fn the_shop_takes_commands_of_every_class_in_many_hybrid_groups() {
+    let one = Site::of_four();
+    let site =
+        Site { setup: one.setup.many_groups(), authority: Authority::generate(0).unwrap(), ..one };
+    let runtimes: [Runtime; 4] = [on_threads, on_mio, on_threads, on_threads];
+    let mut nodes = Vec::from_iter(
+        (1..).zip(runtimes).map(|(id, run)| run(Builder::application(site.config(id)))),
+    );
+    let (unsigned, [one, two, three]) =
+        (site.connect(Role::Administer), [1, 2, 3].map(GroupId::new));
+    assert!(refusal(unsigned.operate(|it| it.create(one, two))).contains("only its operator"));
+    assert_eq!(
+        unsigned.signed_by(keys(OPERATOR)).unwrap().operate(|it| it.create(one, two)),
+        Ok(2)
+    );
+    assert!(refusal(unsigned.propose(Deliver(tea(), 1))).contains("call `signed_by`"));
+    assert!(refusal(unsigned.members()).contains("its directory"));
+    let reader = site.connect(Role::Read).signed_by(keys(CLERK)).unwrap();
+    assert!(refusal(reader.propose(Deliver(tea(), 1))).contains("needs the role `lease`"));
+
+    let first = unsigned.signed_by(keys(CLERK)).unwrap();
+    let second = first.beside(two).unwrap();
+    assert!(
+        refusal(first.beside(three).unwrap().propose(Deliver(tea(), 1))).contains("does not exist")
+    );
+    thread::scope(|scope| {
+        for (shop, count) in [(&first, 1), (&first, 2), (&second, 10)] {
+            scope.spawn(move || assert_eq!(shop.propose(Deliver(tea(), count)), Ok(true)));
+        }
+    });
+    assert_eq!(second.propose(Sell(tea())), Ok(true));
+    assert_eq!([state(&first), state(&second)], [(3, 0), (9, 0)]);
+    until(|| reader.read(tea(), Guarantee::Signed).unwrap().answer == (3, 0));
+
+    nodes.drain(2..).for_each(|stop| stop());
+    assert_eq!(second.propose(Visit), Ok(true));
+    assert_eq!(
+        second.within(SHORT).propose(Deliver(tea(), 0)),
+        Err(Failure::Unknown { within: SHORT })
+    );
+    nodes.push(on_threads(Builder::application(site.config(3))));
+    until(|| state(&second) == (9, 1));
+    nodes.into_iter().for_each(|stop| stop());
+}
+
+#[test]
 fn a_node_has_no_handle_for_another_application() {
     let folder = tempfile::tempdir().unwrap();
     let config = GroupSetup::new().member(1, address()).node(1, folder.path()).build();

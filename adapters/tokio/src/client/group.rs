@@ -1,5 +1,6 @@
 //! The handle of an [`Application`]: a [`Router`] decides, and this module waits and moves bytes.
 
+use crate::client::cluster::Courier;
 use crate::client::council;
 use crate::client::critical::CriticalHandle;
 use crate::client::handle::Handle;
@@ -41,6 +42,7 @@ pub struct Group<A: Application> {
 enum Signed<A: Application> {
     Hybrid(CriticalHandle<Hosted<A>>),
     Council(council::Client<Hosted<A>>),
+    Cluster(Courier),
 }
 
 impl<A: Application> Clone for Group<A> {
@@ -92,7 +94,7 @@ impl<A: Application> Group<A> {
     pub fn beside(&self, group: GroupId) -> Result<Self, Failure> {
         let router = self.router.beside(group)?;
         let normal = self.normal.beside_knowing(group, router.contact().known.clone())?;
-        Ok(Self::new(router, normal))
+        Ok(Self { signed: self.signed.clone(), ..Self::new(router, normal) })
     }
 
     /// A clone that signs with the key of a client. Where members may lie, critical commands and signed reads need one.
@@ -103,16 +105,17 @@ impl<A: Application> Group<A> {
     pub fn signed_by(&self, keys: Keys) -> Result<Self, Failure> {
         let (router, is_client) = self.router.signed_by(keys.clone())?;
         let identity = router.contact().identity.as_ref();
-        let signed = match &router.contact().hybrid {
+        let signed = match (router.cluster_client::<A>()?, &router.contact().hybrid) {
             _ if !is_client => self.signed.clone(),
-            Some(it) => Some(Signed::Hybrid(CriticalHandle::start(
+            (Some(it), _) => Some(Signed::Cluster(Courier::start(it, identity.cloned())?)),
+            (_, Some(it)) => Some(Signed::Hybrid(CriticalHandle::start(
                 it,
                 identity,
                 router.caller(0)?,
                 SIGNED_WITHIN,
                 router.contact().known.clone(),
             )?)),
-            None => Some(Signed::Council(council::Client::multiplexed(
+            _ => Some(Signed::Council(council::Client::multiplexed(
                 router.council()?,
                 identity,
                 keys,
@@ -171,6 +174,7 @@ impl<A: Application> Group<A> {
                 let ended = timeout(longest, it.send(kind, asked, within)).await;
                 ended.unwrap_or(Err(Failure::Unknown { within }))
             }
+            Signed::Cluster(it) => it.ask(self.router.contact().group, kind, asked, within).await,
             Signed::Council(it) => match it.send_in_turn(kind, asked, within).await {
                 Some(ended) => ended.map_err(unanswered),
                 None => Err(crowded(&self.router.contact().nodes, within, it.limit())),

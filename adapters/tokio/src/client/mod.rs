@@ -2,6 +2,7 @@
 
 pub(crate) mod ask;
 pub(crate) mod changes;
+mod cluster;
 pub mod council;
 pub(crate) mod critical;
 mod follower;

@@ -233,3 +233,44 @@ async fn a_council_orders_commands_of_every_class() {
         node.shutdown().await.unwrap();
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_handle_signs_for_many_hybrid_groups() {
+    let (folder, keys) =
+        (tempfile::tempdir().unwrap(), |who: u64| Keys::from_seed(&[who as u8; 32]));
+    let (ports, [one, two]) =
+        (crate::ports::free_addresses(8), [1, 2].map(quorate_tokio::GroupId::new));
+    let setup =
+        GroupSetup::new().many_groups().client(7, keys(7).public()).operator(keys(8).public());
+    let setup = (1..).zip(ports.chunks(2)).fold(setup, |all, (id, it)| {
+        all.signing_member(id, it[0].to_string(), it[1].to_string(), keys(id).public())
+    });
+    let mut nodes = Vec::new();
+    for id in 1..=4 {
+        nodes.push(
+            start(
+                setup.node(id, folder.path().join(id.to_string())).keys(keys(id)).build().unwrap(),
+            )
+            .await,
+        );
+    }
+    let operator = quorate_std::Group::<Shop>::connect(&setup, None)
+        .unwrap()
+        .within(LONG)
+        .signed_by(keys(8))
+        .unwrap();
+    let creating = tokio::task::spawn_blocking(move || operator.operate(|it| it.create(one, two)));
+    assert_eq!(creating.await.unwrap(), Ok(2));
+
+    let first = nodes[0].group().within(LONG).signed_by(keys(7)).unwrap();
+    let second = first.beside(two).unwrap();
+    assert_eq!(
+        tokio::join!(first.propose(Command::Deliver(3)), second.propose(Command::Deliver(5))),
+        (Ok(3), Ok(5))
+    );
+    assert_eq!(second.propose(Command::Sell).await, Ok(4));
+    becomes(&first, (3, 0, 0)).await;
+    for node in nodes {
+        node.shutdown().await.unwrap();
+    }
+}

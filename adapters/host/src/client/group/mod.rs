@@ -11,15 +11,16 @@ pub use procedure::{Next, Procedure};
 pub use request::SignedRequest;
 
 use super::guarantee::{Guarantee, Read};
+use super::hybrid_cluster::Client;
 use super::members::MemberChange;
 use super::session::Failure;
 use super::signed::Caller;
 use super::{NoAnswer, identities};
 use crate::clock::Clock;
-use crate::config::{GroupSetup, council};
+use crate::config::{GroupSetup, council, hybrid};
 use crate::group::council::Permit;
 use crate::service::application::{Application, Class, Command, Hosted, Response};
-use crate::signing::{Keys, PublicKey};
+use crate::signing::{Keys, PublicKey, nonce};
 use crate::tls::Identity;
 use crate::wire::read_lease::AMONG_LIARS;
 use quorate::id::{ClientId, GroupId};
@@ -72,6 +73,11 @@ pub enum ReadWay<A: Application> {
 
 fn refused<T>(why: &str) -> Result<T, Failure> {
     Err(Failure::Refused(why.to_owned()))
+}
+
+/// Differs for each client, so that two programs with one key send no requests with one name.
+fn seed() -> u64 {
+    nonce().unwrap_or_else(|| Clock::default().now().wall.map_or(0, |it| it.as_micros()))
 }
 
 impl Router {
@@ -148,7 +154,7 @@ impl Router {
     /// [`Failure::Refused`] if the group does not list the key, or tolerates only crashes.
     pub fn signed_by(&self, keys: Keys) -> Result<(Self, bool), Failure> {
         let (key, keys, mut next) = (keys.public(), Arc::new(keys), self.clone());
-        let (ids, is_operator) = match (&self.contact.hybrid, &self.contact.council) {
+        let (ids, is_operator) = match (self.hybrid(), &self.contact.council) {
             (Some(it), _) => {
                 (Vec::from_iter(it.client_with(&key)), MemberChange::is_operator(it, &key))
             }
@@ -170,8 +176,41 @@ impl Router {
     /// # Errors
     /// [`Failure::Refused`] if the group tolerates only crashes.
     pub fn council(&self) -> Result<&council::Config, Failure> {
-        let of_hybrid = self.contact.hybrid.as_ref().map(|it| &it.council);
+        let of_hybrid = self.hybrid().map(|it| &it.council);
         of_hybrid.or(self.contact.council.as_ref()).map_or_else(|| refused(NO_LIARS), Ok)
+    }
+
+    /// The file of a group with Raft and PBFT, or of the directory of many.
+    fn hybrid(&self) -> Option<&hybrid::Config> {
+        let of_cluster = self.contact.hybrid_cluster.as_ref().map(|it| &it.directory);
+        self.contact.hybrid.as_ref().or(of_cluster)
+    }
+
+    /// The client that signs for all groups, if the nodes have many and the handle has the key of a client.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if only the operator has the key.
+    pub fn cluster_client<A: Application>(&self) -> Result<Option<Client<Hosted<A>>>, Failure> {
+        let both = self.contact.hybrid_cluster.as_ref().zip(self.client.as_ref());
+        let identity = self.contact.identity.clone();
+        both.map(|(config, (keys, _))| Client::new(config, identity, (**keys).clone(), seed()))
+            .transpose()
+    }
+
+    /// The client with which the operator changes such a cluster.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] for another kind of node, or if the handle lacks the operator's key.
+    pub fn cluster_operator<A: Application>(&self) -> Result<Client<Hosted<A>>, Failure> {
+        match (&self.contact.hybrid_cluster, &self.operator) {
+            (Some(config), Some(keys)) => {
+                Client::of_operator(config, self.contact.identity.clone(), (**keys).clone(), seed())
+            }
+            (Some(_), None) => refused(procedure::NO_OPERATOR),
+            (None, _) => refused(
+                "only a cluster whose nodes may lie has an operator; found one with `many_groups` and `signing_member`",
+            ),
+        }
     }
 
     /// The failure of a signed request, if the handle has no key of a client.
@@ -204,8 +243,12 @@ impl Router {
 
     /// Refuses what the members would drop without an answer.
     fn may_command(&self, client: ClientId) -> Result<(), Failure> {
-        Permit::check_commands(self.contact.identity.as_ref(), self.council()?.group, client)
-            .map_err(Failure::Refused)
+        let identity = self.contact.identity.as_ref();
+        let checked = match self.contact.hybrid_cluster {
+            Some(_) => Permit::check_in_cluster(identity, self.contact.group, client),
+            None => Permit::check_commands(identity, self.council()?.group, client),
+        };
+        checked.map_err(Failure::Refused)
     }
 
     /// The way of a command, which follows from its [class](Application::class) and the kind of the group.
@@ -216,7 +259,7 @@ impl Router {
         let (class, command) = (A::class(&command), Command::<A>::Own(command));
         let request = match class {
             _ if self.contact.council.is_some() => SignedRequest::ordered::<Hosted<A>>(command)?,
-            Class::Critical if self.contact.hybrid.is_some() => {
+            Class::Critical if self.hybrid().is_some() => {
                 SignedRequest::critical::<Hosted<A>>(command)?
             }
             Class::Mergeable => return Ok(CommandWay::Anyway(command)),

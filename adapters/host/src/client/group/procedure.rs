@@ -16,8 +16,11 @@ use quorate::id::NodeId;
 use std::sync::Arc;
 use std::time::Duration;
 
-const NO_OPERATOR: &str = "members of the group may lie, so only its operator changes them; call `signed_by` with the key that the \
+pub(super) const NO_OPERATOR: &str = "members of the group may lie, so only its operator changes them; call `signed_by` with the key that the \
     configuration has as `operator`";
+
+const BY_DIRECTORY: &str = "nodes of this cluster may lie, so only its directory says which of them have a group, and each epoch \
+    begins with another leader; read and change the directory with `Group::operate` of `quorate-std`, or with `quorate cluster`";
 
 /// One request. The runtime calls [`next`](Self::next) until it is done.
 #[derive(Debug)]
@@ -69,7 +72,7 @@ impl Router {
     /// Lists the members.
     ///
     /// # Errors
-    /// [`Failure::Refused`] in a group with PBFT alone.
+    /// [`Failure::Refused`] in a group with PBFT alone, and in a cluster whose nodes may lie.
     pub fn members(&self) -> Result<Procedure, Failure> {
         self.list(None)
     }
@@ -101,6 +104,8 @@ impl Router {
     fn list(&self, successor: Option<NodeId>) -> Result<Procedure, Failure> {
         if self.contact.council.is_some() {
             return refused(NO_LEADER);
+        } else if self.contact.hybrid_cluster.is_some() {
+            return refused(BY_DIRECTORY);
         }
         Ok(self.procedure(Goal::List(successor), self.timeout()))
     }
@@ -108,6 +113,7 @@ impl Router {
     fn change(&self, in_raft: Goal, in_hybrid: MemberChange) -> Result<Procedure, Failure> {
         match &self.operator {
             _ if self.contact.council.is_some() => refused(FIXED_COUNCIL),
+            _ if self.contact.hybrid_cluster.is_some() => refused(BY_DIRECTORY),
             _ if self.contact.is_cluster => refused(FIXED_CLUSTER),
             _ if self.contact.hybrid.is_none() => Ok(self.procedure(in_raft, self.timeout())),
             None => refused(NO_OPERATOR),

@@ -21,7 +21,8 @@ use std::{fmt, iter};
 /// How many frames may wait for the client. It takes no more at a time.
 const ARRIVED: usize = 1_024;
 
-type Arrived = (Arc<Endpoint>, (GroupId, FromNode));
+/// `None` only ends the wait.
+type Arrived = Option<(Arc<Endpoint>, (GroupId, FromNode))>;
 
 /// Moves the bytes of a [`Client`], with two threads for each node.
 pub struct Connections {
@@ -46,13 +47,20 @@ impl Connections {
         Self { identity, arrived, sender, links: BTreeMap::new(), clock: Clock::default() }
     }
 
+    /// A function that ends the wait of [`Transport::exchange`].
+    pub(crate) fn waker(&self) -> impl Fn() + Send + Sync + use<> {
+        let sender = self.sender.clone();
+        // If the queue is full, the wait ends anyway.
+        move || drop(sender.try_send(None))
+    }
+
     /// If the threads cannot be started, the client works as if the node did not answer.
     fn open<S: Service<Command: Codec>>(&self, client: &Client<S>, to: &Endpoint) -> Option<Links> {
         let (greet, sender, from) = (client.greeter(to), self.sender.clone(), Arc::new(to.clone()));
         let greet: Greet = Arc::new(move |_, nonce| greet(nonce));
         let opened: Opened = Arc::new(move |stream| {
             let from = Arc::clone(&from);
-            read(stream, GroupId::ZERO, &sender, move |it| (Arc::clone(&from), it));
+            read(stream, GroupId::ZERO, &sender, move |it| Some((Arc::clone(&from), it)));
         });
         let node = iter::once((Slot::new(0), to.address.clone()));
         let mut links =
@@ -78,7 +86,8 @@ impl<S: Service<Command: Codec>> Transport<S> for Connections {
             }
         }
         let first = self.arrived.recv_timeout(until.since(self.clock.now().mono).into());
-        for (from, what) in first.into_iter().chain(self.arrived.try_iter()).take(ARRIVED) {
+        for (from, what) in first.into_iter().chain(self.arrived.try_iter()).take(ARRIVED).flatten()
+        {
             client.hear(self.clock.now(), &from, what);
         }
     }

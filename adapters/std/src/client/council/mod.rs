@@ -1,7 +1,6 @@
 //! Clients of a Byzantine group, which sign their requests.
 
 pub mod client;
-#[doc(hidden)]
 pub mod cluster;
 mod handshake;
 mod links;

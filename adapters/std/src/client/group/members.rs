@@ -21,7 +21,8 @@ impl<A: Application> Group<A> {
     /// list, and only the role `leader` is the word of one node.
     ///
     /// # Errors
-    /// [`Failure`]. A group with PBFT alone refuses: its members are those of its configuration.
+    /// [`Failure`]. A group with PBFT alone refuses: its members are those of its configuration. So does a group of a cluster whose
+    /// nodes may lie: [its directory](Self::operate) has them.
     pub fn members(&self) -> Result<Vec<Member>, Failure> {
         self.run(self.router.members()?)
     }

@@ -1,6 +1,7 @@
 //! The handle of an [`Application`] on threads. A [`Router`] decides; this module waits and moves bytes.
 
 pub(crate) mod changes;
+mod cluster;
 mod members;
 mod pool;
 mod signer;
@@ -8,6 +9,7 @@ mod signer;
 use super::Client;
 use super::shared::Connections;
 use crate::node::Node;
+use cluster::Courier;
 use pool::Pool;
 use quorate::id::GroupId;
 use quorate_host::client::group::{
@@ -44,6 +46,8 @@ pub struct Group<A: Application> {
     sessions: Arc<Pool<Client<Hosted<A>>>>,
     /// One for each ID of the client.
     signers: Arc<Pool<Signer>>,
+    /// Takes their place in a cluster.
+    courier: Option<Arc<Courier>>,
     /// Those of the handles beside this one, and whether this one uses them too.
     connections: Connections,
     shares: bool,
@@ -58,7 +62,14 @@ impl<A: Application> Clone for Group<A> {
     fn clone(&self) -> Self {
         let (sessions, signers) = (Arc::clone(&self.sessions), Arc::clone(&self.signers));
         let (connections, shares) = (self.connections.clone(), self.shares);
-        Self { router: self.router.clone(), sessions, signers, connections, shares }
+        Self {
+            router: self.router.clone(),
+            sessions,
+            signers,
+            courier: self.courier.clone(),
+            connections,
+            shares,
+        }
     }
 }
 
@@ -87,7 +98,14 @@ impl Node {
 impl<A: Application> Group<A> {
     fn new(router: Router) -> Self {
         let (sessions, signers) = (Pool::new(READS + 1, SESSIONS), Pool::new(1, 0));
-        Self { router, sessions, signers, connections: Connections::default(), shares: false }
+        Self {
+            router,
+            sessions,
+            signers,
+            courier: None,
+            connections: Connections::default(),
+            shares: false,
+        }
     }
 
     /// The handle of another group of the same cluster. All handles that are made in this way, also from each other, share one connection
@@ -106,6 +124,7 @@ impl<A: Application> Group<A> {
         Ok(Self {
             connections: self.connections.clone(),
             shares: true,
+            courier: self.courier.clone(),
             ..Self::new(self.router.beside(group)?)
         })
     }
@@ -128,6 +147,9 @@ impl<A: Application> Group<A> {
         let ((router, is_client), mut next) = (self.router.signed_by(keys)?, self.clone());
         if is_client {
             next.signers = Pool::new(1, router.callers().min(SESSIONS));
+            let start =
+                |it| Courier::start::<A>(it, router.contact().identity.clone()).map(Arc::new);
+            next.courier = router.cluster_client()?.map(start).transpose()?;
         }
         Ok(Self { router, ..next })
     }
@@ -187,6 +209,14 @@ impl<A: Application> Group<A> {
 
     fn sign<T>(&self, request: SignedRequest<T>) -> Result<T, Failure> {
         let within = self.router.signed_timeout();
+        if let Some(it) = &self.courier {
+            return (request.read)(it.ask(
+                self.router.contact().group,
+                request.kind,
+                request.asked,
+                within,
+            )?);
+        }
         let ended = self.signers.lend(0, within, |nth, place, left| {
             let signer = place.take().map_or_else(|| Signer::start(&self.router, nth), Ok)?;
             let (signer, answer) = signer.ask::<A>(request.kind, &request.asked, left);

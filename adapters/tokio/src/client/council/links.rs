@@ -4,13 +4,14 @@ use crate::client::secure::Stream;
 use crate::client::stream::{read, write_hello, write_steadily};
 use crate::task::boxed;
 use quorate::id::{GroupId, Members, Slot};
-use quorate_host::client::links::{Links, PATIENCE, PAUSE, Waiting, join};
+use quorate_host::client::links::{Links, PATIENCE, PAUSE, Put, Waiting, join};
 use quorate_host::config::council::Config;
 use quorate_host::signing::{Hello, Reply};
 use quorate_host::tls::{Identity, any_member};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::inbox::Inbox;
 use quorate_host::wire::socket::break_when_cut;
+use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{io, iter};
@@ -26,7 +27,7 @@ pub(crate) type Greet = Arc<dyn Fn(Slot, u64) -> Hello + Send + Sync>;
 
 /// Takes the replies of the members, at most so many together: a member that floods the client must not get longer turns than the
 /// others.
-type Replies = (mpsc::Sender<Vec<Reply>>, usize);
+pub(crate) type Replies<U> = (mpsc::Sender<Vec<U>>, usize);
 
 /// Runs a future with a timeout.
 async fn within<T>(
@@ -44,36 +45,54 @@ pub(crate) fn start(
     identity: Option<&Identity>,
     to: Members,
     greet: &Greet,
-    replies: &Replies,
+    replies: &Replies<Reply>,
 ) -> (Links, JoinSet<()>) {
     let (mut links, mut sending) = (Links::new(Kind::Request, config.group), JoinSet::new());
     for to in to.iter() {
         let Some(address) = config.address(to).map(str::to_owned) else { continue };
-        // The quota of the queue limits how many frames wait.
-        let (frames, waiting) = mpsc::unbounded_channel();
-        let (group, greet, replies) = (config.group, Arc::clone(greet), replies.clone());
-        let (identity, stream, inbox) = (identity.cloned(), None, Inbox::default());
-        let link = Link { address, group, identity, to, greet, replies, stream, inbox };
-        sending.spawn(boxed(link.run(waiting)));
-        links.add(to, Box::new(move |frame| frames.send(frame).is_ok()));
+        // A member answers only in its own name.
+        let own = move |it: Reply| (it.from == to).then_some(it);
+        links.add(
+            to,
+            open(&mut sending, (to, address), (config.group, identity), greet, (replies, own)),
+        );
     }
     (links, sending)
 }
 
+/// Starts the task for one member, and returns what fills its queue. `keep` makes a reply of a frame, or drops it.
+pub(crate) fn open<T: DeserializeOwned + Send + 'static, U: Send + 'static>(
+    tasks: &mut JoinSet<()>,
+    (to, address): (Slot, String),
+    (group, identity): (GroupId, Option<&Identity>),
+    greet: &Greet,
+    (replies, keep): (&Replies<U>, impl Fn(T) -> Option<U> + Send + Sync + 'static),
+) -> Put<Waiting> {
+    // The quota of the queue limits how many frames wait.
+    let (frames, waiting) = mpsc::unbounded_channel();
+    let (greet, replies, keep) = (Arc::clone(greet), replies.clone(), Box::new(keep));
+    let (identity, stream, inbox) = (identity.cloned(), None, Inbox::default());
+    tasks.spawn(boxed(
+        Link { address, group, identity, to, greet, replies, keep, stream, inbox }.run(waiting),
+    ));
+    Box::new(move |frame| frames.send(frame).is_ok())
+}
+
 /// The link to one member.
-struct Link {
+struct Link<T, U> {
     address: String,
     group: GroupId,
     identity: Option<Identity>,
     to: Slot,
     greet: Greet,
-    replies: Replies,
+    replies: Replies<U>,
+    keep: Box<dyn Fn(T) -> Option<U> + Send + Sync>,
     stream: Option<Stream>,
     /// What has arrived on the connection and is not decoded yet.
     inbox: Inbox,
 }
 
-impl Link {
+impl<T: DeserializeOwned, U> Link<T, U> {
     /// Sends frames until the queue is dropped, whether the member can be reached or not.
     async fn run(mut self, mut waiting: mpsc::UnboundedReceiver<Waiting>) {
         while let Some(first) = self.next(&mut waiting).await {
@@ -93,14 +112,13 @@ impl Link {
         while let Some(stream) = &mut self.stream {
             let reply = select! {
                 frame = waiting.recv() => return frame,
-                reply = read::<Reply>(stream, &mut self.inbox, Kind::Reply, self.group) => reply,
+                reply = read::<T>(stream, &mut self.inbox, Kind::Reply, self.group) => reply,
             };
             let Ok(reply) = reply else { break };
             // The next read reports an invalid frame.
             let more = || self.inbox.take(Kind::Reply, self.group).ok().flatten();
             let arrived = iter::once(reply).chain(iter::from_fn(more)).take(self.replies.1);
-            // A member answers only in its own name.
-            let arrived = arrived.filter(|it| it.from == self.to).collect();
+            let arrived = arrived.filter_map(&self.keep).collect();
             self.replies.0.send(arrived).await.ok()?;
         }
         self.stream = None;

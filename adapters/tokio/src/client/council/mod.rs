@@ -24,7 +24,7 @@
 //! # }
 //! ```
 
-mod links;
+pub(crate) mod links;
 pub(crate) mod sender;
 
 use crate::task::boxed;
