@@ -7,6 +7,7 @@ mod clients;
 pub(crate) mod cluster;
 pub(crate) mod hybrid;
 mod ledger;
+mod load;
 pub(crate) mod many;
 pub(crate) mod mission;
 mod namespaces;

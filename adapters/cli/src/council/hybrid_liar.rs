@@ -37,31 +37,25 @@ pub(crate) fn start(config: &Config, after: u32) -> Result<PacketRewriter<Comman
     }))
 }
 
-/// The same for a node with many groups. In each group it begins with two votes for all members, who so have the proof.
+/// The same for a node with many groups. It sends both of its votes to all members, who so have the proof.
 pub(crate) fn in_all_groups(config: &Config, after: u32) -> Result<Liar, Failure> {
-    // For each council: its signer, how many packets it has sent, and whether it has given itself away.
+    // For each council: its signer, and how many packets it has sent.
     let (keys, mut councils) = (keys(config)?, BTreeMap::new());
     Ok(Box::new(move |config, to, bytes| {
-        let (group, truth) = (GroupId::new(config.node.group.id), || vec![(to, bytes.to_vec())]);
-        let (signer, sent, is_known) = councils
+        let group = GroupId::new(config.node.group.id);
+        let (signer, sent) = councils
             .entry(config.council.group)
-            .or_insert_with(|| (signer(config, keys.clone()).ok(), 0_u32, false));
+            .or_insert_with(|| (signer(config, keys.clone()).ok(), 0_u32));
         *sent = sent.saturating_add(1);
-        let is_due = group != GroupId::ZERO
-            && *sent >= after
-            && (!*is_known || sent.is_multiple_of(SOMETIMES));
-        let Some((signer, packet)) =
-            signer.as_ref().filter(|_| is_due).zip(Packet::from_bytes(bytes))
-        else {
-            return truth();
-        };
-        let is_council = matches!(packet, Packet::Council(_));
-        if !(*is_known || is_council) {
-            return truth();
+        let packet = Packet::from_bytes(bytes).filter(|_| group != GroupId::ZERO && *sent >= after);
+        let is_vote = matches!(packet, Some(Packet::Council(_)));
+        match signer.as_ref().zip(packet).filter(|_| is_vote || sent.is_multiple_of(SOMETIMES)) {
+            Some((signer, packet)) => lies((group, signer), to, packet, is_vote)
+                .iter()
+                .map(|(to, it)| (*to, it.to_bytes()))
+                .collect(),
+            None => vec![(to, bytes.to_vec())],
         }
-        let told = lies((group, signer), to, packet, !*is_known);
-        *is_known |= told.len() > 1;
-        told.iter().map(|(to, it)| (*to, it.to_bytes())).collect()
     }))
 }
 

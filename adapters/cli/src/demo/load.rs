@@ -1,4 +1,4 @@
-//! One client for each of many groups, on one connection to each process. Each client adds one to a counter again and
+//! Clients of many groups, on one connection to each process. Each client adds one to a counter again and
 //! again, and sends the next request when it has the answer to the last one.
 
 use quorate::StateMachine;
@@ -9,10 +9,13 @@ use quorate::replica::Request as Submitted;
 use quorate_host::service::Service;
 use quorate_host::service::data::{Answer, Beside, Query};
 use quorate_host::service::either::Extended;
+use quorate_host::tls::{Identity, any_node};
 use quorate_host::wire::frame::{self, HEAD, Kind};
 use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request, Welcome};
+use quorate_std::client::stream::Stream;
 use std::io::{self, BufReader, Read, Write as _};
 use std::net::TcpStream;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -23,6 +26,8 @@ type Heard = Reply<<State as StateMachine>::Response, <State as Service>::Answer
 /// How long a client waits for an answer, or after a refusal, before it asks again.
 const PATIENCE: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(5);
+/// How long the last answers, and a read, may take.
+const LONGEST: Duration = Duration::from_secs(60);
 /// How many threads read the counters.
 const READERS: usize = 16;
 
@@ -32,7 +37,7 @@ struct Client {
     id: ClientId,
     /// The process that it asks.
     node: usize,
-    /// The number of its request. It is also that of the command in the session, and zero opens the session.
+    /// The number of its command in the session. Zero opens the session.
     sequence: u64,
     sent: Instant,
     /// When to send the request again.
@@ -43,18 +48,22 @@ struct Client {
 
 /// All clients.
 pub(super) struct Load {
-    connections: Vec<(Option<TcpStream>, Vec<u8>)>,
-    heard: Receiver<(GroupId, Heard)>,
+    connections: Vec<(Option<Arc<Stream>>, Vec<u8>)>,
+    heard: Receiver<Heard>,
     clients: Vec<Client>,
     name: Name,
     pub(super) latencies: Vec<Duration>,
 }
 
 impl Load {
-    /// Clients of the groups from 1 to `count`.
-    pub(super) fn new(addresses: &[String], count: u64) -> io::Result<Self> {
+    /// One client for each of these numbers of groups, which may repeat. The addresses are those of the nodes from 1 on.
+    pub(super) fn new(
+        (addresses, identity): (&[String], Option<&Identity>),
+        groups: impl Iterator<Item = u64>,
+    ) -> io::Result<Self> {
         let (replies, heard) = channel();
-        let connect = |address: &String| Ok((Some(connect(address, replies.clone())?), Vec::new()));
+        let connect =
+            |address: &String| Ok((Some(connect(address, identity, replies.clone())?), Vec::new()));
         let connections = addresses.iter().map(connect).collect::<io::Result<Vec<_>>>()?;
         let now = Instant::now();
         let client = |group| Client {
@@ -67,7 +76,7 @@ impl Load {
             rests: false,
         };
         let name = Name::new("demo").map_err(io::Error::other)?;
-        let clients = (1..=count).map(client).collect();
+        let clients = groups.map(client).collect();
         Ok(Self { connections, heard, clients, name, latencies: Vec::new() })
     }
 
@@ -85,7 +94,7 @@ impl Load {
         let (answered, took) = (self.answered() - before, begin.elapsed());
         while !self.clients.iter().all(|client| client.rests) {
             self.turn(true);
-            if begin.elapsed() > time + super::PATIENCE {
+            if begin.elapsed() > time + LONGEST {
                 return Err("some groups do not answer any more".to_owned());
             }
         }
@@ -102,8 +111,7 @@ impl Load {
     pub(super) fn wrong(&self, addresses: &[String]) -> Result<Vec<GroupId>, String> {
         let (name, share) = (self.name, self.clients.len().div_ceil(READERS));
         let check = move |clients: &[Client]| {
-            let mut first =
-                quorate_std::Client::<State>::new(addresses, GroupId::new(1), super::PATIENCE)?;
+            let mut first = quorate_std::Client::<State>::new(addresses, GroupId::new(1), LONGEST)?;
             let mut wrong = Vec::new();
             for client in clients {
                 let expected = client.sequence.saturating_sub(1);
@@ -132,9 +140,10 @@ impl Load {
     fn turn(&mut self, ends: bool) {
         let first = self.heard.recv_timeout(PAUSE).ok();
         let now = Instant::now();
-        for (group, reply) in first.into_iter().chain(self.heard.try_iter()) {
-            let Some(client) = self.clients.get_mut(group.number() as usize - 1) else { continue };
-            if reply.number != client.sequence {
+        let count = self.clients.len() as u64;
+        for reply in first.into_iter().chain(self.heard.try_iter()) {
+            let client = &mut self.clients[(reply.number % count) as usize];
+            if reply.number / count != client.sequence {
                 continue;
             }
             match reply.body {
@@ -156,7 +165,7 @@ impl Load {
                 }
             }
         }
-        for client in &mut self.clients {
+        for (place, client) in (0..).zip(&mut self.clients) {
             if client.rests || client.again.is_none_or(|at| at > now) {
                 continue;
             }
@@ -174,13 +183,14 @@ impl Load {
             };
             let ask: Ask<<State as StateMachine>::Command, <State as Service>::Query> =
                 Ask::Submit(submitted);
-            let request = Request { number: client.sequence, ask };
+            let request = Request { number: client.sequence * count + place, ask };
             if let Ok(frame) = frame::encode(Kind::Request, client.group, &request) {
                 self.connections[client.node].1.extend(frame);
             }
         }
         for (stream, frames) in &mut self.connections {
-            if !frames.is_empty() && stream.as_mut().is_some_and(|it| it.write_all(frames).is_err())
+            if !frames.is_empty()
+                && stream.as_deref().is_some_and(|mut it| it.write_all(frames).is_err())
             {
                 *stream = None;
             }
@@ -194,20 +204,25 @@ fn place(node: NodeId, count: usize) -> usize {
 }
 
 /// Connects to a process, and starts the thread that reads its replies.
-fn connect(address: &str, replies: Sender<(GroupId, Heard)>) -> io::Result<TcpStream> {
-    let mut stream = TcpStream::connect(address)?;
-    stream.set_nodelay(true)?;
+fn connect(
+    address: &str,
+    identity: Option<&Identity>,
+    replies: Sender<Heard>,
+) -> io::Result<Arc<Stream>> {
+    let tcp = TcpStream::connect(address)?;
+    tcp.set_nodelay(true)?;
+    let stream = Arc::new(Stream::connect(tcp, identity, any_node(GroupId::ZERO))?);
     let group = GroupId::new(1);
     let hello = frame::encode(Kind::Hello, group, &Hello::Client).map_err(io::Error::other)?;
-    stream.write_all(&hello)?;
-    let mut reader = BufReader::with_capacity(64 << 10, stream.try_clone()?);
-    let welcome: Welcome =
-        frame::read(&mut reader, &mut Vec::new(), Kind::Hello, group).map_err(io::Error::other)?;
+    (&*stream).write_all(&hello)?;
+    let welcome: Welcome = frame::read(&mut &*stream, &mut Vec::new(), Kind::Hello, group)
+        .map_err(io::Error::other)?;
     if !matches!(welcome, Welcome::Here { .. }) {
         return Err(io::Error::other("a process does not accept the client"));
     }
+    let shared = Arc::clone(&stream);
     thread::spawn(move || {
-        let mut buffer = Vec::new();
+        let (mut reader, mut buffer) = (BufReader::with_capacity(64 << 10, &*shared), Vec::new());
         while let Ok(reply) = read(&mut reader, &mut buffer) {
             if replies.send(reply).is_err() {
                 break;
@@ -218,7 +233,7 @@ fn connect(address: &str, replies: Sender<(GroupId, Heard)>) -> io::Result<TcpSt
 }
 
 /// Reads a reply of any group.
-fn read(stream: &mut impl Read, buffer: &mut Vec<u8>) -> Result<(GroupId, Heard), frame::Error> {
+fn read(stream: &mut impl Read, buffer: &mut Vec<u8>) -> Result<Heard, frame::Error> {
     let mut head = [0; HEAD];
     stream.read_exact(&mut head)?;
     let named = head.last_chunk().map_or(0, |number| u64::from_le_bytes(*number));
@@ -228,5 +243,5 @@ fn read(stream: &mut impl Read, buffer: &mut Vec<u8>) -> Result<(GroupId, Heard)
     buffer.extend_from_slice(&head);
     buffer.resize(length, 0);
     stream.read_exact(&mut buffer[HEAD..])?;
-    Ok((group, frame::value_of(buffer, Kind::Reply, group)?))
+    frame::value_of(buffer, Kind::Reply, group)
 }

@@ -1,12 +1,11 @@
 //! `quorate demo --groups`: many groups in three processes on this machine, with real sockets and disks. It measures
 //! what they cost, and ends with `demo: ok` only if the targets hold.
 
-mod load;
 mod processes;
 
+use super::load::Load;
 use super::{conclude, say};
 use crate::output::report;
-use load::Load;
 use processes::{COUNT, Processes};
 use quorate::id::GroupId;
 use quorate_host::group::cluster::directory::{Command, DIRECTORY, Directory, Response};
@@ -58,7 +57,8 @@ fn play(groups: u64) -> Result<(), String> {
     });
     say(start, "the processes were idle for a while");
 
-    let mut load = Load::new(&nodes, groups).map_err(|error| format!("no client: {error}"))?;
+    let mut load =
+        Load::new((&nodes, None), 1..=groups).map_err(|error| format!("no client: {error}"))?;
     load.run(Duration::from_secs(1))?; // Opens the sessions.
     let (answered, took) = load.run(LOAD)?;
     let speed = answered as f64 / took.as_secs_f64();

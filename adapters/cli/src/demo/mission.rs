@@ -4,6 +4,7 @@
 //! splits so that no side has a quorum, both sides take changes, and it heals. No lease may have two holders, and no change may be lost.
 
 mod counters;
+mod flood;
 mod leases;
 mod processes;
 
@@ -56,6 +57,7 @@ fn play(count: u64) -> Result<(), String> {
 
     let (empty, began) = (processes.memory(), Instant::now());
     operator.create(GroupId::new(1), GroupId::new(count)).map_err(words)?;
+    operator.await_all().map_err(words)?;
     let created = began.elapsed();
     say(start, &format!("{count} groups are created, each with {ALL} replicas"));
     let (share, memory) = (
@@ -78,21 +80,32 @@ fn play(count: u64) -> Result<(), String> {
         .find(|it| it.1.id.number() == LIAR)
         .map(|it| *it.0)
         .ok_or("the directory lacks the liar")?;
-    let said = operator.standings(
-        &directory,
-        groups.iter().copied(),
-        Members::first(ALL as usize).without(liar),
-    );
-    let accuses = |group: &&GroupId| {
-        let seat = directory.groups.get(group).and_then(|it| it.slot_of(liar)).map(Members::only);
-        said.get(group).is_some_and(|it| it.values().any(|it| Some(it.accused) == seat))
-    };
-    let proved = groups.iter().filter(accuses).count();
+    // A vote that comes after the decision is not looked at, so the liar may need another command to give itself away.
+    let (mut unproved, began) = (groups.clone(), Instant::now());
+    while !unproved.is_empty() && began.elapsed() < PATIENCE {
+        let said = operator.standings(
+            &directory,
+            unproved.iter().copied(),
+            Members::first(ALL as usize).without(liar),
+        );
+        unproved.retain(|group| {
+            let seat =
+                directory.groups.get(group).and_then(|it| it.slot_of(liar)).map(Members::only);
+            !said.get(group).is_some_and(|it| it.values().any(|it| Some(it.accused) == seat))
+        });
+        unproved.chunks(4).try_for_each(|it| holders.check_in(it))?;
+    }
+    let proved = groups.len() - unproved.len();
     processes.check_evidence()?;
     processes.kill(LIAR);
     say(start, &format!("node {LIAR} is proved to lie in {proved} groups, and is killed"));
     holders.migrate()?;
     say(start, "each lease has migrated back to ann, and bob is refused");
+    let rates = flood::measure(&processes, &mut holders, count)?;
+    say(
+        start,
+        &format!("group {count} was flooded with normal commands, while group 1 had one client"),
+    );
 
     let mut counters = Counters::new(&processes, &groups)?;
     processes.split(true);
@@ -126,6 +139,12 @@ fn play(count: u64) -> Result<(), String> {
         ),
         ("critical commands", holders.commands.to_string()),
         ("a second, each in an epoch of its own", format!("{rate:.0}")),
+        ("normal commands a second in one group", format!("{:.0}", rates.flood)),
+        ("of the goal of 100,000", format!("{:.0} %", rates.flood / 1_000.0)),
+        ("one client's normal commands a second", format!("{:.0}", rates.alone[0])),
+        ("the same beside that flood", format!("{:.0}", rates.beside[0])),
+        ("one client's critical commands a second", format!("{:.1}", rates.alone[1])),
+        ("the same beside that flood", format!("{:.1}", rates.beside[1])),
         ("groups in which the lie is proved", proved.to_string()),
         ("changes without a quorum", changes.to_string()),
         ("from the healing until all are merged", format!("{:.1} s", merged.as_secs_f64())),

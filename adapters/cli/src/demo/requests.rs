@@ -103,6 +103,7 @@ fn measure(clients: u32) -> Result<(), String> {
     row("99th percentile", &|it| it.percentile(99));
     row("a second, with single signatures as all work", &|it| format!("{:.0}", it.allowed));
     row("reached of these", &|it| format!("{:.0} %", 100.0 * it.rate() / it.allowed));
+    row("reached of the goal of 10,000", &|it| format!("{:.0} %", it.rate() / 100.0));
     let is_empty = all.iter().any(|it| it.times.is_empty());
     if is_empty { Err("no request was answered".to_owned()) } else { Ok(()) }
 }

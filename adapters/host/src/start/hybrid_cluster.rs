@@ -11,7 +11,7 @@ use crate::disk::{self, Disk};
 use crate::group::cluster::settings::LIMITS;
 use crate::group::degraded::{Degradable, Merges};
 use crate::group::hybrid::listing::Tables;
-use crate::group::hybrid::{Generation, GroupCore, Member, Rules, StartError};
+use crate::group::hybrid::{CouncilClock, Generation, GroupCore, Member, Rules, StartError};
 use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use crate::group::raft::driver::Driver;
 use crate::group::raft::outputs::Outputs;
@@ -59,6 +59,7 @@ pub(crate) struct Own {
     /// The boot number of the last replica that was recovered. A replica is recovered again when its members change.
     boot: u64,
     pub(crate) rng: Rng,
+    pub(crate) clock: CouncilClock,
 }
 
 /// What a data folder holds.
@@ -132,6 +133,7 @@ pub(crate) fn open<P: Platform>(
         degraded: settings.degraded,
         boot: contents.boot << 32,
         rng: Rng::new(platform.random()),
+        clock: CouncilClock::default(),
     };
     Ok(Opened {
         own,
@@ -198,7 +200,7 @@ pub(crate) fn recover<S: Service<Command: Codec>>(
     driver.observer_mut().note_unused(&config.unused);
     let node =
         raft::member::Member::new(id, driver, Outputs::new(record)).identified_as(config, &names.0);
-    let member = Member::new(id, council, node);
+    let member = Member::new(id, council, node).among_many(own.clock.clone());
     // The directory lists no clients. They only read it.
     Ok(if id == DIRECTORY { member } else { member.with_tables(Tables::of(config)) })
 }

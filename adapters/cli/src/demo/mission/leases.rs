@@ -52,11 +52,11 @@ impl Holders {
     /// Sends a command to all groups at once, and waits for the responses.
     fn send(
         &mut self,
-        from: usize,
+        (from, groups): (usize, &[GroupId]),
         command: impl Fn(GroupId) -> Command,
     ) -> Result<Vec<(GroupId, Response)>, String> {
         let ((client, connections), mut sent) = (&mut self.clients[from], Vec::new());
-        for group in &self.groups {
+        for group in groups {
             let request = SignedRequest::critical::<Custody>(command(*group)).map_err(words)?;
             let ticket = client.ask(
                 Transport::<Custody>::now(connections),
@@ -82,7 +82,7 @@ impl Holders {
 
     /// Lets the first client acquire the leases.
     pub(super) fn grant(&mut self) -> Result<(), String> {
-        for (group, response) in self.send(0, |_| acquire(0))? {
+        for (group, response) in self.send((0, &self.groups.clone()), |_| acquire(0))? {
             let Response::Lease(lease::Response::Granted { token, .. }) = response else {
                 return Err(format!("group {group} does not grant a free lease: {response:?}"));
             };
@@ -100,7 +100,7 @@ impl Holders {
             to,
             duration: DURATION,
         };
-        for (group, response) in self.send(from, migrate)? {
+        for (group, response) in self.send((from, &self.groups.clone()), migrate)? {
             match response {
                 Response::Migrated { token, .. } if token > before[&group] => {
                     self.tokens.insert(group, token)
@@ -118,8 +118,13 @@ impl Holders {
 
     /// Checks that each group refuses the other client, and names the holder with its token.
     pub(super) fn check(&mut self) -> Result<(), String> {
+        self.check_in(&self.groups.clone())
+    }
+
+    /// The same for these groups.
+    pub(super) fn check_in(&mut self, groups: &[GroupId]) -> Result<(), String> {
         let other = 1 - self.holder;
-        for (group, response) in self.send(other, |_| acquire(other))? {
+        for (group, response) in self.send((other, groups), |_| acquire(other))? {
             let held = (name(HOLDERS[self.holder]), self.tokens[&group]);
             if !matches!(response, Response::Lease(lease::Response::Held { holder, token, .. }) if (holder, token) == held)
             {

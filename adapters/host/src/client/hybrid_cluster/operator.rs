@@ -23,8 +23,9 @@ use quorate::quorum;
 use quorate::time::{Instant, Span};
 use std::collections::BTreeMap;
 
-/// The pause between two looks at the groups, and how long a node has for its answer.
+/// The pause between two looks at the groups, at least and for each group, and how long a node has for its answer.
 const PAUSE: Span = Span::millis(100);
+const FOR_EACH: Span = Span::millis(2);
 const ATTEMPT: Span = Span::secs(1);
 /// How long a move waits for changes that a node has taken without a quorum. The node may lie about them.
 const MERGING: Span = Span::secs(3);
@@ -210,6 +211,22 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
         all
     }
 
+    /// Waits until every node has all its replicas ready.
+    ///
+    /// # Errors
+    /// [`Failure::NoAnswer`] if no further group becomes ready in time.
+    pub fn await_all(&mut self) -> Result<(), Failure> {
+        let directory = self.directory()?;
+        let all = (&directory, directory.nodes.keys().copied().collect(), self.within);
+        let late =
+            self.await_groups(all, directory.groups.keys().copied().collect(), |said, it| {
+                it.nodes_at(it.members)
+                    .iter()
+                    .all(|node| said.get(&node).is_some_and(|it| it.is_ready))
+            });
+        self.stuck(&late, "has a member that is not ready")
+    }
+
     /// Waits until `is_done` holds for each of these groups, as long as it does for one more in time. Returns the others.
     fn await_groups(
         &mut self,
@@ -231,7 +248,7 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
             if groups.is_empty() || self.transport.now().mono >= until {
                 return groups;
             }
-            self.pause(PAUSE);
+            self.pause(PAUSE.max(FOR_EACH.times(groups.len() as u64)));
         }
     }
 

@@ -7,6 +7,7 @@
 
 mod chunks;
 pub(crate) mod core;
+mod council_clock;
 mod error;
 pub(crate) mod generation;
 mod lifecycle;
@@ -18,6 +19,7 @@ pub(crate) mod rules;
 pub(crate) mod seating;
 
 pub use core::{GroupCore, GroupHolder};
+pub(crate) use council_clock::CouncilClock;
 pub use error::StartError;
 pub use generation::{Generation, MEMBERS_CHANGED, Present, Search, council_of, present_council};
 pub(crate) use lifecycle::Lifecycle;

@@ -248,8 +248,6 @@ impl StateMachine for Directory {
     type Command = Command;
     type Response = Response;
 
-    const IGNORES_TIME: bool = true;
-
     fn apply(&mut self, _: Position, _: &Command) -> Response {
         Response::Invalid
     }
@@ -295,5 +293,21 @@ impl Service for Directory {
 
     fn duplicate(&self) -> Option<Self> {
         Some(Self::default())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::generation::group_of;
+
+    /// Two councils have one number only if the difference of their generations adds that of their groups. Each change of the members
+    /// uses or frees one of the 32 slots.
+    #[test]
+    fn no_two_councils_sign_under_one_number() {
+        let added = |generations| group_of(GroupId::ZERO, generations).number();
+        assert!(
+            (1..=2 * Members::MOST as u32).map(added).all(|it| it.min(it.wrapping_neg()) > HIGHEST)
+        );
     }
 }

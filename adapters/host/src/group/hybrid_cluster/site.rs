@@ -89,3 +89,57 @@ impl Site {
         self.placement.generation.saturating_add(self.placement.next.is_some().into())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::signing::Keys;
+    use quorate::id::NodeId;
+    use std::path::Path;
+
+    /// Nodes that have left may all lie by now.
+    #[test]
+    fn k2_only_the_keys_of_the_present_members_prove_a_generation() {
+        let key = |id: u8| Keys::from_seed(&[id; 32]).public();
+        let member = |id: u8| {
+            format!(
+                "[[member]]\nid = {id}\naddress = 'a:{id}'\ncouncil = 'b:{id}'\nkey = '{}'\n",
+                key(id)
+            )
+        };
+        let text = format!(
+            "[node]\nid = 1\nlisten = '127.0.0.1:1'\ndata = 'data'\n[groups]\noperator = '{}'\ntolerates = 'byzantine'\n{}",
+            key(0),
+            (1..=4).map(member).collect::<String>()
+        );
+        let file = hybrid_cluster::Config::parse("node.toml", &text, Path::new("/nowhere"))
+            .unwrap()
+            .unwrap();
+        let node = |id: u8| Node {
+            id: NodeId::new(id.into()),
+            key: key(id),
+            addresses: ["a", "b"].map(|it| format!("{it}:{id}")),
+            zone: String::new(),
+        };
+        let (seats, members) =
+            (Vec::from_iter((0..6).map(Slot::new)), Members::first(6).minus(Members::first(2)));
+        let directory = Directory {
+            nodes: seats.iter().copied().zip((1..).map(node)).collect(),
+            groups: [(
+                GroupId::new(1),
+                Placement { seats, founders: 4, generation: 2, members, next: None },
+            )]
+            .into(),
+            ..Directory::default()
+        };
+        let trusted = Site::of(&file, &directory, GroupId::new(1), Slot::new(5))
+            .unwrap()
+            .trusted()
+            .council
+            .members;
+        assert_eq!(
+            Vec::from_iter(trusted.into_iter().map(|it| it.key)),
+            [3, 4, 5, 6].map(|it| key(it).to_string())
+        );
+    }
+}

@@ -80,6 +80,8 @@ pub(crate) struct Member<S: Service, M, H> {
     /// When the record of the group is next updated.
     record_at: Instant,
     keys: KeyHashes,
+    /// Set while the host lets the replica's deadline wait.
+    pub(crate) defers_tick: bool,
 }
 
 impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
@@ -91,7 +93,17 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
         host.members(driver.book());
         let asks = host.record().asks().then_some(Instant::ORIGIN);
         let (follows, introduces, record_at) = (None, Some(None), Instant::ORIGIN);
-        Self { driver, host, group, asks, follows, introduces, record_at, keys: KeyHashes::new() }
+        Self {
+            driver,
+            host,
+            group,
+            asks,
+            follows,
+            introduces,
+            record_at,
+            keys: KeyHashes::new(),
+            defers_tick: false,
+        }
     }
 
     /// Tells clients the keys of the members as the identity of a group that tolerates lying members.
@@ -167,7 +179,10 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
             (may_listen || !it.is_message()) && !self.is_too_early(it) && !self.reports(it)
         });
         // Check the deadline after collecting the messages, and tick last: a message may have moved it.
-        if self.asks.is_none() && self.deadline().is_some_and(|at| at <= now.mono) {
+        if self.asks.is_none()
+            && !self.defers_tick
+            && self.deadline().is_some_and(|at| at <= now.mono)
+        {
             events.push(Event::Tick);
         }
         if let Some(event) = self.update_record(now) {

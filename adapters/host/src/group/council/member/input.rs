@@ -415,6 +415,15 @@ impl<S: Service> Member<S> {
         self.signer.reply(client, sequence, at, &bytes, true).map(Arc::new)
     }
 
+    /// Proposes what it has gathered.
+    pub(crate) fn release(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        let gathers = std::mem::take(&mut self.gathers);
+        if self.joining.is_none() {
+            self.go_on(now, effects);
+        }
+        self.gathers = gathers;
+    }
+
     /// Whether the requests that wait are worth a position. A position costs the same votes for one request as for many. So while
     /// others are under way, the primary waits until as many requests wait as these contain.
     fn is_worth_a_position(&self) -> bool {
@@ -426,7 +435,7 @@ impl<S: Service> Member<S> {
 
     /// Proposes the requests that wait, if this member is the primary and may. Returns whether it did.
     pub(super) fn propose(&mut self, now: Now, effects: &mut Vec<Effect>) -> bool {
-        if self.hears_more || !self.is_worth_a_position() {
+        if self.hears_more || self.gathers || !self.is_worth_a_position() {
             return false;
         }
         let (mut signed, mut requests, mut length) = (Vec::new(), Vec::new(), 0_usize);

@@ -93,6 +93,8 @@ pub struct Member<S: Service> {
     asked_at: Instant,
     /// Set while more packets are about to be handled. The primary proposes after the last one.
     hears_more: bool,
+    /// Set if it proposes only when its host says so.
+    pub(crate) gathers: bool,
     /// What each member was sent lately because it had asked for it.
     served: BTreeMap<Slot, Served>,
     /// How much each client was sent lately in reply to stale reads.
@@ -229,6 +231,7 @@ impl<S: Service> Member<S> {
             missing: BTreeSet::new(),
             asked_at: Instant::ORIGIN,
             hears_more: false,
+            gathers: false,
             served: BTreeMap::new(),
             stale: BTreeMap::new(),
             votes: Mutex::default(),

@@ -65,7 +65,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             let changed = give_keys(listed, &self.council.verifier());
             let lines = self.clients.tables.as_ref().map(|it| it.differences(listed));
             self.node.driver.observer_mut().note_differences(lines.unwrap_or_default());
-            changed.into_iter().for_each(|client| self.council.drop_request(now, client, new));
+            changed
+                .into_iter()
+                .for_each(|client| self.council.drop_request(self.clock.at(now), client, new));
         }
         let Some(offer) = self.due_offer(now) else { return false };
         let client = lister_of(self.me);

@@ -2,17 +2,19 @@
 
 mod clients;
 mod ending;
+mod gathering;
 
+use super::CouncilClock;
 use super::chunks::{self, Copies, Message, Next, Place};
 use super::core::{CouncilView, Errand, GroupHolder};
 use super::generation::Generation;
 use super::pauses::Pauses;
 use super::reads::Reads;
 use super::rules::{Decided, Epoch, Rules};
-use crate::group::Stopped;
 use crate::group::council::{self, Answered, Asked, Heard, check};
 use crate::group::raft::driver;
 use crate::group::raft::member::{self as raft, Host, Inbox};
+use crate::group::{Stopped, earlier};
 use crate::service::Service;
 use crate::signing::{Accusation, LogHash, Reply, Signer, Unsigned, Verifier};
 use crate::storage::council::Done;
@@ -151,6 +153,13 @@ pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     reads: Reads<S>,
     /// This member's signature of the council's last checkpoint, while it is [held back](ending).
     withheld: Option<council::Packet>,
+    clock: CouncilClock,
+    /// The number of the last decree, and from when on it may be repeated, by that clock.
+    decreed: (u64, Instant),
+    /// Until when this primary [waits for more requests](gathering), by that clock.
+    pub(crate) gathers_until: Option<Instant>,
+    /// Set while the host knows that no wish could be ordered, or that an election is about to make it needless.
+    pub(crate) holds_wishes: bool,
 }
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
@@ -179,12 +188,23 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             clients: clients::Listing::default(),
             reads: Reads::new(),
             withheld: None,
+            clock: CouncilClock::default(),
+            decreed: (0, Instant::ORIGIN),
+            gathers_until: None,
+            holds_wishes: false,
         }
     }
 
     /// The same member, which also answers what the council before has [left](Self::take_accepted).
     pub(crate) fn inheriting(self, inherited: AllAccepted) -> Self {
         Self { inherited, ..self }
+    }
+
+    /// The same member for a node with many groups. Its council has this clock, and proposes only in
+    /// [`propose_gathered`](Self::propose_gathered). Call this before [`wake`](Self::wake).
+    pub(crate) fn among_many(mut self, clock: CouncilClock) -> Self {
+        self.council.gathers = true;
+        Self { clock, ..self }
     }
 
     /// The commands whose clients may ask the next council for their responses.
@@ -234,7 +254,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         if generation.number().checked_sub(1) == Some(self.number_of_generation()) {
             let (verifier, mut all) = (self.council.verifier(), Vec::new());
             for heard in check::<Rules<S>>(&verifier, generation.end_of_council()).flatten() {
-                self.council.hear(now, self.me, heard, &mut all);
+                self.council.hear(self.clock.at(now), self.me, heard, &mut all);
             }
             self.go_on(now, all, effects);
         }
@@ -268,21 +288,21 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     /// Begins to take part. Call this once, first.
     pub(crate) fn wake(&mut self, now: Now, effects: &mut Vec<Effect<S::Command>>) {
         let mut all = Vec::new();
-        self.council.wake(now, &mut all);
+        self.council.wake(self.clock.at(now), &mut all);
         self.go_on(now, all, effects);
     }
 
     /// When to call [`turn`](Self::turn) even if nothing happens.
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        [
-            self.node.deadline(),
-            self.council.deadline(),
-            self.segments.deadline(),
-            self.chunks.deadline(),
-        ]
-        .into_iter()
-        .flatten()
-        .min()
+        earlier(
+            self.deadline_of_log(),
+            self.council.deadline().map(|at| at.after(self.clock.lag())),
+        )
+    }
+
+    /// The same without the council.
+    pub(crate) fn deadline_of_log(&self) -> Option<Instant> {
+        earlier(self.node.deadline(), earlier(self.segments.deadline(), self.chunks.deadline()))
     }
 
     /// Handles a checked packet of the council, or a client's critical request.
@@ -323,7 +343,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             self.feed(now, Input::Request { client, sequence });
         }
         let mut all = Vec::new();
-        self.council.hear(now, from, heard, &mut all);
+        self.council.hear(self.clock.at(now), from, heard, &mut all);
         self.go_on(now, all, effects);
     }
 
@@ -396,14 +416,14 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     /// Reports what the council's disk has made durable.
     pub(crate) fn done(&mut self, now: Now, done: Done, effects: &mut Vec<Effect<S::Command>>) {
         let mut all = Vec::new();
-        self.council.done(now, done, &mut all);
+        self.council.done(self.clock.at(now), done, &mut all);
         self.go_on(now, all, effects);
     }
 
     /// Reports that the council's disk has failed. The member stops for good.
     pub(crate) fn disk_failed(&mut self, now: Now, effects: &mut Vec<Effect<S::Command>>) {
         let mut all = Vec::new();
-        self.council.disk_failed(now, &mut all);
+        self.council.disk_failed(self.clock.at(now), &mut all);
         self.go_on(now, all, effects);
     }
 
@@ -425,8 +445,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         }
         let goes_on = self.node.turn(now, inbox)?;
         let mut all = Vec::new();
-        if self.council.deadline().is_some_and(|at| at <= now.mono) {
-            self.council.tick(now, &mut all);
+        if self.council.deadline().is_some_and(|at| at <= self.clock.at(now).mono) {
+            self.council.tick(self.clock.at(now), &mut all);
         }
         self.go_on(now, all, effects);
         if let Some(why) = self.council.council().pbft().stopped() {
@@ -462,7 +482,16 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             }
             for errand in errands {
                 match errand {
+                    Errand::Decree(sequence, _)
+                        if self.decreed.0 == sequence
+                            && self.clock.at(now).mono < self.decreed.1 => {}
+                    Errand::Decree(_, Decree::Wish { .. }) if self.holds_wishes => {}
                     Errand::Decree(sequence, decree) => {
+                        // Otherwise the group says when.
+                        let timeout = self.council.council().pbft().config().timeout;
+                        let pause =
+                            if self.council.gathers { timeout.divided(2) } else { Span::ZERO };
+                        self.decreed = (sequence, self.clock.at(now).mono.after(pause));
                         self.submit(now, (client_of(self.me), sequence), decree, &mut new, effects);
                     }
                     Errand::Fetch(to, request) => {
@@ -505,7 +534,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     fn serve_reads(&mut self, now: Now, effects: &mut Vec<Effect<S::Command>>) {
         let (group, council) = (self.node.driver.core().inner().group(), &mut self.council);
         let wishes = self.reads.serve(now.mono, group, |request, at, answer| {
-            effects.extend(council.unordered_reply(now, request, at, answer).map(Effect::Reply));
+            effects.extend(
+                council.unordered_reply(self.clock.at(now), request, at, answer).map(Effect::Reply),
+            );
         });
         if wishes {
             self.feed(now, Input::Wish);
@@ -529,7 +560,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         effects.push(Effect::Send(self.others, Packet::Council(packet.clone())));
         let verifier = self.council.verifier();
         for heard in check::<Rules<S>>(&verifier, vec![packet]).flatten() {
-            self.council.hear(now, self.me, heard, new);
+            self.council.hear(self.clock.at(now), self.me, heard, new);
         }
     }
 

@@ -1,63 +1,121 @@
-//! Lets only a few groups begin work for their councils at a time.
+//! Keeps hundreds of groups from overloading their node. Under overload all of them would miss their timeouts, and each would elect a
+//! leader and change its primary, which costs more. Three limits prevent that:
 //!
-//! A critical command costs each member about a millisecond of signatures. If hundreds of groups began at once, all of them would miss
-//! their timeouts, and each would change its primary, which costs more. So a group that starts, or that gets a critical command while it
-//! is idle, waits in line. A group whose other members have begun does not wait.
+//! 1. A group that starts, or that gets a critical command while it is idle, waits in line while others work. A group whose other members
+//!    have begun does not wait.
+//! 2. While more than a few councils have work, their [clock](CouncilClock) runs slow by that factor. So after a
+//!    partition, all of them together sign no more than those few would.
+//! 3. One group in each turn asks for votes. A turn takes longer on a busy node.
 
+use crate::group::hybrid::CouncilClock;
 use quorate::id::GroupId;
 use quorate::time::{Instant, Span};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// How many groups are admitted at a time.
-const AT_ONCE: usize = 24;
+const AT_ONCE: usize = 16;
+/// For how many councils with work their clock runs at full speed.
+const FEW: usize = 8;
+
+/// Groups in the order in which they have come.
+#[derive(Default)]
+pub(super) struct Line {
+    order: VecDeque<GroupId>,
+    all: BTreeSet<GroupId>,
+}
+
+impl Line {
+    pub(super) fn join(&mut self, group: GroupId) {
+        if self.all.insert(group) {
+            self.order.push_back(group);
+        }
+    }
+
+    pub(super) fn next(&mut self) -> Option<GroupId> {
+        let group = self.order.pop_front()?;
+        self.all.remove(&group);
+        Some(group)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.order.is_empty()
+    }
+}
 
 pub(super) struct Gate {
-    line: VecDeque<GroupId>,
-    in_line: BTreeSet<GroupId>,
-    /// Until when each admitted group counts. One without a quorum must not stop the others.
+    pub(super) for_work: Line,
+    pub(super) for_votes: Line,
+    /// Until when each admitted group counts, by the clock of the councils. One without a quorum must not stop the others. If
+    /// groups usually took longer than that, more and more of them would have work.
     admitted: BTreeMap<GroupId, Instant>,
     patience: Span,
+    busy: BTreeSet<GroupId>,
+    clock: CouncilClock,
+    now: Instant,
 }
 
 impl Gate {
-    pub(super) const fn new(patience: Span) -> Self {
-        Self {
-            line: VecDeque::new(),
-            in_line: BTreeSet::new(),
-            admitted: BTreeMap::new(),
-            patience,
+    pub(super) fn new(now: Instant, clock: CouncilClock, patience: Span) -> Self {
+        let (for_work, for_votes, admitted, busy) = Default::default();
+        Self { for_work, for_votes, admitted, patience, busy, clock, now }
+    }
+
+    /// Whether so many councils have work that they should save signatures rather than time.
+    pub(super) fn is_loaded(&self) -> bool {
+        self.busy.len() + self.for_work.order.len() > FEW / 2
+    }
+
+    /// By what factor the clock of the councils is slow, as a multiple of `FEW`.
+    fn slowness(&self) -> u64 {
+        self.busy.len().max(FEW) as u64
+    }
+
+    /// Call this before a council reads its clock.
+    pub(super) fn pass(&mut self, now: Instant) {
+        let passed = now.since(std::mem::replace(&mut self.now, now));
+        self.clock.lose(passed.minus(passed.times(FEW as u64).divided(self.slowness())));
+    }
+
+    /// What the clock of the councils reads.
+    pub(super) fn council_time(&self) -> Instant {
+        self.now.before(self.clock.lag())
+    }
+
+    /// When it will read this, if the number of busy groups stays.
+    pub(super) fn when(&self, council_time: Instant) -> Instant {
+        match council_time.since(self.council_time()) {
+            Span::ZERO => Instant::ORIGIN,
+            left => self.now.after(left.times(self.slowness()).divided(FEW as u64)),
         }
     }
 
-    pub(super) fn join(&mut self, group: GroupId) {
-        if self.in_line.insert(group) {
-            self.line.push_back(group);
+    /// Notes whether the council of a group has work.
+    pub(super) fn note(&mut self, group: GroupId, is_busy: bool) {
+        if is_busy {
+            self.busy.insert(group);
+        } else {
+            self.busy.remove(&group);
+            self.admitted.remove(&group);
         }
-    }
-
-    /// The group has no more work.
-    pub(super) fn leave(&mut self, group: GroupId) {
-        self.admitted.remove(&group);
     }
 
     /// Admits the next group, if there is room.
-    pub(super) fn admit(&mut self, now: Instant) -> Option<GroupId> {
-        self.deadline().filter(|at| *at <= now)?;
+    pub(super) fn admit(&mut self) -> Option<GroupId> {
+        let now = self.council_time();
         self.admitted.retain(|_, until| now < *until);
-        let group = self.line.pop_front()?;
-        self.in_line.remove(&group);
+        let group = (self.admitted.len() < AT_ONCE).then(|| self.for_work.next()).flatten()?;
         self.admitted.insert(group, now.after(self.patience));
         Some(group)
     }
 
-    /// When the next group is admitted at the latest.
+    /// When the next group leaves a line at the latest.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.line.front()?;
-        if self.admitted.len() < AT_ONCE {
-            Some(Instant::ORIGIN)
-        } else {
-            self.admitted.values().min().copied()
+        if !self.for_votes.is_empty()
+            || (!self.for_work.is_empty() && self.admitted.len() < AT_ONCE)
+        {
+            return Some(Instant::ORIGIN);
         }
+        self.admitted.values().min().filter(|_| !self.for_work.is_empty()).map(|it| self.when(*it))
     }
 }
 
@@ -65,18 +123,36 @@ impl Gate {
 mod tests {
     use super::*;
 
+    const fn at(millis: u64) -> Instant {
+        Instant::from_micros(1_000 * millis)
+    }
+
+    fn gate() -> Gate {
+        Gate::new(at(0), CouncilClock::default(), Span::secs(1))
+    }
+
     #[test]
     fn a_group_waits_until_an_earlier_one_is_done_or_has_had_its_time() {
-        let (mut gate, now) = (Gate::new(Span::secs(1)), Instant::ORIGIN);
-        (1..=100).chain([1]).for_each(|it| gate.join(GroupId::new(it)));
-        let admit = |gate: &mut Gate, now| std::iter::from_fn(|| gate.admit(now)).count();
-        assert_eq!(
-            (admit(&mut gate, now), gate.deadline()),
-            (AT_ONCE, Some(now.after(Span::secs(1))))
-        );
-        gate.leave(GroupId::new(2));
-        assert_eq!(admit(&mut gate, now), 1);
-        assert_eq!(admit(&mut gate, now.after(Span::secs(1))), AT_ONCE);
-        assert_eq!(gate.line.len(), 99 - 2 * AT_ONCE);
+        let mut gate = gate();
+        (1..=100).chain([1]).for_each(|it| gate.for_work.join(GroupId::new(it)));
+        let admit = |gate: &mut Gate| std::iter::from_fn(|| gate.admit()).count();
+        assert_eq!((admit(&mut gate), gate.deadline()), (AT_ONCE, Some(at(1_000))));
+        gate.note(GroupId::new(2), false);
+        assert_eq!(admit(&mut gate), 1);
+        gate.pass(at(1_000));
+        assert_eq!(admit(&mut gate), AT_ONCE);
+        assert_eq!(gate.for_work.order.len(), 99 - 2 * AT_ONCE);
+    }
+
+    #[test]
+    fn the_clock_of_the_councils_is_slow_only_while_many_have_work() {
+        let mut gate = gate();
+        (1..=FEW as u64).for_each(|it| gate.note(GroupId::new(it), true));
+        gate.pass(at(1_000));
+        assert_eq!(gate.council_time(), at(1_000));
+        (1..=10 * FEW as u64).for_each(|it| gate.note(GroupId::new(it), true));
+        assert_eq!(gate.when(at(1_100)), at(2_000));
+        gate.pass(at(2_000));
+        assert_eq!(gate.council_time(), at(1_100));
     }
 }

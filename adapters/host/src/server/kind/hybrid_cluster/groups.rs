@@ -1,7 +1,7 @@
 //! The replicas of a node: which of them it has, and which of them need a turn.
 
 use super::gate::Gate;
-use super::member::{Member, Recipe};
+use super::member::{May, Member, Recipe};
 use super::outlet::Outlet;
 use super::replica::{Origin, Replica};
 use crate::config::hybrid_cluster::Config;
@@ -22,10 +22,13 @@ const SWEEP: Span = Span::secs(5);
 /// A step of the civil clock by so much gives each group a turn at once, because a group with a lease must write it down (C19).
 const STEP: Span = Span::millis(10);
 
+/// How many groups are admitted in one turn. A start takes about a millisecond, and the messages of the others wait meanwhile.
+const STARTS: usize = 4;
+
 struct Entry {
     replica: Replica,
-    /// Its places in the two queues.
-    timer: Option<Instant>,
+    /// Its places in the queues.
+    timers: [Option<Instant>; 2],
     awaits: Option<u64>,
 }
 
@@ -36,7 +39,8 @@ pub(super) struct Groups {
     pub(super) directory: Directory,
     all: BTreeMap<GroupId, Entry>,
     stirred: BTreeSet<GroupId>,
-    timers: BTreeSet<(Instant, GroupId)>,
+    /// By the node's clock, and by that of the councils.
+    timers: [BTreeSet<(Instant, GroupId)>; 2],
     /// By the number of the record that each group waits for.
     awaited: BTreeSet<(u64, GroupId)>,
     gate: Gate,
@@ -67,7 +71,7 @@ impl Groups {
         };
         let origin = Origin::File { config: Box::new(config.directory.clone()), joins };
         let first = Replica::new(DIRECTORY, of_directory, origin, open(DIRECTORY, Slot::new(0))?);
-        let gate = Gate::new(config.directory.council.timeout.divided(2));
+        let gate = Gate::new(io.now.mono, out.own.clock.clone(), config.directory.council.timeout);
         let (all, stirred, timers, awaited) = Default::default();
         let mut it = Self {
             config,
@@ -127,7 +131,7 @@ impl Groups {
     }
 
     fn add(&mut self, group: GroupId, replica: Replica) {
-        self.all.insert(group, Entry { replica, timer: None, awaits: None });
+        self.all.insert(group, Entry { replica, timers: [None; 2], awaits: None });
         self.stirred.insert(group);
     }
 
@@ -148,8 +152,11 @@ impl Groups {
         for (group, mut it) in self.all.extract_if(.., |group, it| {
             *group != DIRECTORY && seats.get(group) != Some(&it.replica.slot())
         }) {
-            self.gate.leave(group);
-            requeue(&mut self.timers, group, &mut it.timer, None);
+            self.gate.note(group, false);
+            self.timers
+                .iter_mut()
+                .zip(&mut it.timers)
+                .for_each(|(queue, it)| requeue(queue, group, it, None));
             requeue(&mut self.awaited, group, &mut it.awaits, None);
             if it.replica.remove(io, out) && !self.directory.removed.contains(&group) {
                 io.warn(kept_line(group));
@@ -212,6 +219,15 @@ impl Groups {
         }
     }
 
+    pub(super) fn is_loaded(&self) -> bool {
+        self.gate.is_loaded()
+    }
+
+    /// Call this first in each step.
+    pub(super) fn pass(&mut self, now: Instant) {
+        self.gate.pass(now);
+    }
+
     /// Gives a turn to each group that has a reason. The `silent` nodes are not heard.
     pub(super) fn turn(
         &mut self,
@@ -219,22 +235,35 @@ impl Groups {
         out: &mut Outlet,
         silent: Members,
     ) -> Result<(), Stopped> {
-        let now = io.now.mono;
         self.sweep(io.now);
-        self.stirred.extend(self.timers.iter().take_while(|it| it.0 <= now).map(|it| it.1));
+        for (timers, now) in self.timers.iter().zip([io.now.mono, self.gate.council_time()]) {
+            self.stirred.extend(timers.iter().take_while(|it| it.0 <= now).map(|it| it.1));
+        }
         self.stirred.extend(
             self.awaited.iter().take_while(|it| it.0 <= out.journal.durable).map(|it| it.1),
         );
         while let Some(group) = self.stirred.pop_first() {
-            self.turn_of(group, (io, out), (group == DIRECTORY, silent))?;
-            if group == DIRECTORY {
+            let is_directory = group == DIRECTORY;
+            self.turn_of(
+                group,
+                (io, out),
+                (May { work: is_directory, campaign: is_directory, gather: false }, silent),
+            )?;
+            if is_directory {
                 self.follow_directory(io, out);
             }
         }
-        // A start takes about a millisecond, so the messages of the others get their turn in between.
-        for _ in 0..8 {
-            let Some(group) = self.gate.admit(now) else { break };
-            self.turn_of(group, (io, out), (true, silent))?;
+        while let Some(group) = self.gate.for_votes.next() {
+            // It may have heard a leader meanwhile.
+            let campaign = self.member(group).is_some_and(|it| it.wants_election(io.now.mono));
+            self.turn_of(group, (io, out), (May { campaign, ..May::default() }, silent))?;
+            if campaign {
+                break;
+            }
+        }
+        for _ in 0..STARTS {
+            let Some(group) = self.gate.admit() else { break };
+            self.turn_of(group, (io, out), (May { work: true, ..May::default() }, silent))?;
         }
         Ok(())
     }
@@ -243,20 +272,29 @@ impl Groups {
         &mut self,
         group: GroupId,
         (io, out): (&mut Io, &mut Outlet),
-        how: (bool, Members),
+        (may, silent): (May, Members),
     ) -> Result<(), Stopped> {
-        let Some(Entry { replica, timer, awaits }) = self.all.get_mut(&group) else {
-            self.gate.leave(group);
+        let how = (May { gather: group != DIRECTORY && self.gate.is_loaded(), ..may }, silent);
+        let Some(Entry { replica, timers, awaits }) = self.all.get_mut(&group) else {
+            self.gate.note(group, false);
             return Ok(());
         };
         replica.turn(io, out, how)?;
-        requeue(&mut self.timers, group, timer, replica.deadline());
-        requeue(&mut self.awaited, group, awaits, replica.awaits(out.journal.durable));
-        if replica.member().is_none_or(|it| !it.is_busy()) {
-            self.gate.leave(group);
+        let (mut deadlines, wants_election) = (
+            replica.deadlines(),
+            replica.member().is_some_and(|it| it.wants_election(io.now.mono)),
+        );
+        if wants_election {
+            self.gate.for_votes.join(group);
+            deadlines[0] = None;
         }
+        for ((queue, timer), at) in self.timers.iter_mut().zip(timers).zip(deadlines) {
+            requeue(queue, group, timer, at);
+        }
+        requeue(&mut self.awaited, group, awaits, replica.awaits(out.journal.durable));
+        self.gate.note(group, replica.member().is_some_and(Member::is_busy));
         if replica.may_start() || replica.member().is_some_and(Member::holds_commands) {
-            self.gate.join(group);
+            self.gate.for_work.join(group);
         }
         Ok(())
     }
@@ -265,9 +303,11 @@ impl Groups {
     pub(super) fn deadline(&self, durable: u64) -> Instant {
         let is_due =
             !self.stirred.is_empty() || self.awaited.first().is_some_and(|it| it.0 <= durable);
+        let [own, of_councils] = self.timers.each_ref().map(|it| it.first().map(|it| it.0));
         let times = [
             is_due.then_some(Instant::ORIGIN),
-            self.timers.first().map(|it| it.0),
+            own,
+            of_councils.map(|it| self.gate.when(it)),
             self.gate.deadline(),
         ];
         times.into_iter().flatten().fold(self.sweep_at, Instant::min)

@@ -2,7 +2,6 @@
 
 use super::port::{Checked, Unchecked};
 use crate::config::hybrid::Config;
-use crate::group::Stopped;
 use crate::group::council::{self, Heard, wire::check_rest};
 use crate::group::degraded::Merges;
 use crate::group::hybrid::{
@@ -12,6 +11,7 @@ use crate::group::hybrid_cluster::wire::Standing;
 use crate::group::raft::driver::{self, Core as _};
 use crate::group::raft::member::Inbox;
 use crate::group::raft::outputs::Output;
+use crate::group::{Stopped, earlier};
 use crate::logging::{Level, Line};
 use crate::observer::health::DiskProbe;
 use crate::server::Io;
@@ -32,9 +32,9 @@ use quorate::codec::Codec;
 use quorate::council::Work;
 use quorate::group::{Decree, Mode};
 use quorate::id::{ClientId, GroupId, Members, Slot};
-use quorate::quorum;
 use quorate::raft::Raft;
 use quorate::time::{Instant, Now};
+use quorate::{Machine as _, quorum};
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::mem::take;
@@ -65,6 +65,16 @@ pub(super) enum Done {
     Log(store::Done),
     Council(storage::council::Done),
     Divergence(divergence::Outcome),
+}
+
+/// What a member may begin in a turn.
+#[derive(Clone, Copy, Default)]
+pub(super) struct May {
+    /// Critical commands, although the group is not busy.
+    pub(super) work: bool,
+    pub(super) campaign: bool,
+    /// To wait for the reports of all members before it proposes.
+    pub(super) gather: bool,
 }
 
 /// What a member leaves to its next run.
@@ -122,6 +132,8 @@ impl<S: Service<Command: Codec>> Recipe for Of<S> {
             effects,
             held: BTreeMap::new(),
             is_asked: false,
+            is_swept: false,
+            wishes_from: Some(Instant::ORIGIN),
         }))
     }
 
@@ -157,14 +169,16 @@ pub(super) trait Member: Send {
     /// Makes the next turn look at the time.
     fn tick(&mut self);
     fn hand_over(&mut self);
-    /// Handles what has arrived. Critical commands wait unless the group is busy, or they are `admitted`. The nodes of the `silent`
-    /// members are not heard. Returns `false` once it has handed over.
-    fn turn(&mut self, now: Now, admitted: bool, silent: Members) -> Result<bool, Stopped>;
+    /// Handles what has arrived. The nodes of the `silent` members are not heard. Returns `false` once it has handed over.
+    fn turn(&mut self, now: Now, may: May, silent: Members) -> Result<bool, Stopped>;
     /// What it has wanted since the last call.
     fn wants(&mut self, now: Now, out: &mut Vec<Want>);
     /// Ends the wait of all clients of normal commands.
     fn end(&mut self, now: Now) -> Left;
-    fn deadline(&self) -> Option<Instant>;
+    /// Its deadline, and that of its council by the clock of the councils.
+    fn deadlines(&self) -> [Option<Instant>; 2];
+    /// Whether it has heard no leader for so long that it would ask for votes.
+    fn wants_election(&self, now: Instant) -> bool;
     /// Whether the council has work.
     fn is_busy(&self) -> bool;
     /// Whether critical commands wait to be admitted.
@@ -193,6 +207,9 @@ struct Running<S: Service<Command: Codec>> {
     held: BTreeMap<ClientId, (Slot, Heard<Rules<S>>)>,
     /// Whether a client or the council has had a request since the last turn.
     is_asked: bool,
+    is_swept: bool,
+    /// From when on it may wish an epoch to end. `None` while too many nodes are silent.
+    wishes_from: Option<Instant>,
 }
 
 impl<S: Service<Command: Codec>> Running<S> {
@@ -206,6 +223,25 @@ impl<S: Service<Command: Codec>> Running<S> {
         self.is_asked = false;
         if doubts {
             self.it.unquiesce(now);
+        }
+    }
+
+    /// After a partition, an election costs a group far less than an epoch.
+    fn hold_wishes(&mut self, now: Instant, silent: Members) {
+        let ([members, _], timeout) =
+            (self.it.group().members(), self.it.council.council().pbft().config().timeout);
+        let has_quorum = silent.shared(members).len() <= quorum::liars(members.len());
+        self.wishes_from =
+            has_quorum.then(|| self.wishes_from.unwrap_or(now.after(timeout.times(3))));
+        self.it.holds_wishes = self.wishes_from.is_none_or(|at| now < at);
+    }
+
+    /// Passes on the critical commands that wait to be admitted.
+    fn admit(&mut self, now: Now) {
+        if self.holds_commands() {
+            take(&mut self.held)
+                .into_values()
+                .for_each(|(from, it)| self.it.hear(now, from, it, &mut self.effects));
         }
     }
 
@@ -250,6 +286,13 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
                     self.held.insert(client, (from, *heard));
                 }
             }
+            // A report counts only if the council orders it after the command that has caused it.
+            Heard::Request(it)
+                if matches!(it.request.work, Work::Command(Decree::EarlyReport { .. })) =>
+            {
+                self.admit(now);
+                self.it.hear(now, from, *heard, &mut self.effects);
+            }
             _ => self.it.hear(now, from, *heard, &mut self.effects),
         }
     }
@@ -285,21 +328,27 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
     }
 
     fn tick(&mut self) {
-        self.inbox.events.push(driver::Event::Tick);
+        self.is_swept = true;
     }
 
     fn hand_over(&mut self) {
         self.inbox.events.push(driver::Event::HandOver);
     }
 
-    fn turn(&mut self, now: Now, admitted: bool, silent: Members) -> Result<bool, Stopped> {
-        if self.holds_commands() && (admitted || self.is_busy()) {
-            take(&mut self.held)
-                .into_values()
-                .for_each(|(from, it)| self.it.hear(now, from, it, &mut self.effects));
+    fn turn(&mut self, now: Now, may: May, silent: Members) -> Result<bool, Stopped> {
+        self.hold_wishes(now.mono, silent);
+        if may.work || (!self.held.is_empty() && self.is_busy()) {
+            self.admit(now);
         }
         Lifecycle::check(&self.it)?;
+        self.it.node.defers_tick = !may.campaign && self.wants_election(now.mono);
+        if take(&mut self.is_swept) && !self.it.node.defers_tick {
+            self.inbox.events.push(driver::Event::Tick);
+        }
         let goes_on = self.it.turn(now, &mut self.inbox, &mut self.effects)?;
+        let awaited =
+            if may.gather { self.it.group().members()[0].minus(silent) } else { Members::NONE };
+        self.it.propose_gathered(now, awaited, &mut self.effects);
         self.watch(now, silent);
         if let Some(line) =
             self.lifecycle.follow(now, &mut self.it)?.filter(|_| self.group == GroupId::ZERO)
@@ -360,8 +409,17 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
         Left(self.it.take_accepted())
     }
 
-    fn deadline(&self) -> Option<Instant> {
-        crate::group::earlier(self.it.deadline(), self.lifecycle.deadline())
+    fn deadlines(&self) -> [Option<Instant>; 2] {
+        [
+            earlier(self.it.deadline_of_log(), self.lifecycle.deadline()),
+            earlier(self.it.council.deadline(), self.it.gathers_until),
+        ]
+    }
+
+    fn wants_election(&self, now: Instant) -> bool {
+        !self.raft().leads()
+            && self.raft().deadline().is_some_and(|at| at <= now)
+            && self.it.group().mode() == Mode::Open
     }
 
     fn is_busy(&self) -> bool {

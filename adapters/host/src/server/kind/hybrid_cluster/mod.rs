@@ -48,6 +48,8 @@ use std::sync::Arc;
 
 /// Two turns begin at least this long after each other. Under load more packets then share a frame and a batch of signatures.
 const PACE: Span = Span::millis(1);
+/// The same while many councils have work.
+const LOADED_PACE: Span = Span::millis(4);
 
 pub(in crate::server) struct HybridClusterNode {
     config: Config,
@@ -230,6 +232,7 @@ impl HybridClusterNode {
 
 impl Node for HybridClusterNode {
     fn take(&mut self, io: &mut Io, event: Event) {
+        self.groups.pass(io.now.mono);
         match event {
             Event::Opened(id) if id.port() == COUNCIL => self.port.opened(io, id),
             Event::Frames(id, peer, frames) => {
@@ -261,12 +264,14 @@ impl Node for HybridClusterNode {
     }
 
     fn settle(&mut self, io: &mut Io) -> Result<bool, Stopped> {
+        self.groups.pass(io.now.mono);
         if let Some(why) = self.failure.take() {
             return Err(why);
         }
         self.has_news = io.now.mono < self.turn_at;
         if !self.has_news {
-            self.turn_at = io.now.mono.after(PACE);
+            self.turn_at =
+                io.now.mono.after(if self.groups.is_loaded() { LOADED_PACE } else { PACE });
             self.turn(io)?;
         }
         Ok(!(self.must_stop && !self.has_news && self.groups.iter().all(|it| it.1.has_ended())))

@@ -1,13 +1,13 @@
 //! The life of one replica: it waits for its first generation, runs, and is recovered anew when its members change.
 
-use super::member::{Done, Left, Member, Recipe, Said, Want};
+use super::member::{Done, Left, May, Member, Recipe, Said, Want};
 use super::outlet::Outlet;
 use super::port::Unchecked;
 use crate::config::hybrid::Config;
-use crate::group::Stopped;
 use crate::group::hybrid::{Generation, MEMBERS_CHANGED, Search, StartError};
 use crate::group::hybrid_cluster::site::Site;
 use crate::group::hybrid_cluster::wire::{Carried, Standing};
+use crate::group::{Stopped, earlier};
 use crate::server::{ConnectionId, Io};
 use crate::signing::words::Names;
 use crate::start::hybrid_cluster::Seat;
@@ -349,9 +349,9 @@ impl Replica {
         &mut self,
         io: &mut Io,
         out: &mut Outlet,
-        (admitted, silent): (bool, Members),
+        (may, silent): (May, Members),
     ) -> Result<(), Stopped> {
-        if admitted {
+        if may.work {
             self.start(io, out);
         }
         self.seek(io, out);
@@ -361,7 +361,7 @@ impl Replica {
             {
                 member.done(io.now, done);
             }
-            match member.turn(io.now, admitted, silent) {
+            match member.turn(io.now, may, silent) {
                 Ok(true) => self.perform(io, out),
                 Ok(false) => self.end(io, out, Stage::Ended),
                 Err(why) if why.0 == MEMBERS_CHANGED => {
@@ -483,11 +483,10 @@ impl Replica {
         self.awaited.front().map(|it| it.0).into_iter().chain(promise).min()
     }
 
-    pub(super) fn deadline(&self) -> Option<Instant> {
-        crate::group::earlier(
-            self.member().and_then(Member::deadline),
-            self.seeking.as_ref().map(|it| it.at),
-        )
+    /// As [`Member::deadlines`].
+    pub(super) fn deadlines(&self) -> [Option<Instant>; 2] {
+        let [own, of_council] = self.member().map(Member::deadlines).unwrap_or_default();
+        [earlier(own, self.seeking.as_ref().map(|it| it.at)), of_council]
     }
 
     pub(super) fn standing(&self) -> Standing {
