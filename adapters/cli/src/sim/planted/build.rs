@@ -108,6 +108,16 @@ impl Workshop {
         Ok(self.folder.join("build").join(PROFILE).join("examples").join(name))
     }
 
+    /// Runs the host's tests that have this in their names. Returns whether one has failed.
+    ///
+    /// # Errors
+    /// The compiler's first complaint.
+    pub(super) fn fails(&self, tests: &str) -> Result<bool, String> {
+        let run =
+            |last| self.cargo("test", &["-p", "quorate-host", "--lib", "--test", "server", last]);
+        run("--no-run").map(|()| run(tests).is_err())
+    }
+
     /// Runs cargo on the copy.
     fn cargo(&self, command: &str, arguments: &[&str]) -> Result<(), String> {
         let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());

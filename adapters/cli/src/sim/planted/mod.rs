@@ -44,6 +44,8 @@ enum Fate {
     Built,
     /// What the hunts came to, and how many events are left of the median run, made short.
     Hunted(Catch, Option<u64>),
+    /// Whether its tests fail, and pass without it.
+    Tested(bool),
     /// It does not apply, or not compile: why.
     Broken(String),
 }
@@ -53,6 +55,7 @@ impl Fate {
         match self {
             Self::Built => true,
             Self::Hunted(catch, _) => catch.is_good(),
+            Self::Tested(is_seen) => *is_seen,
             Self::Broken(_) => false,
         }
     }
@@ -124,6 +127,11 @@ impl Planted {
     fn fate_of(&self, patch: &Patch, workshop: &Workshop, reach: &mut Reach) -> Fate {
         let mut fate = || -> Result<Fate, String> {
             workshop.plant(Some(patch))?;
+            if patch.machine == "server" {
+                let is_seen = workshop.fails(&patch.oracle)?;
+                workshop.plant(None)?;
+                return Ok(Fate::Tested(is_seen && !workshop.fails(&patch.oracle)?));
+            }
             let program = workshop.build()?;
             let hunter = |nth| hunt::Hunter { program: program.clone(), log: workshop.log(nth) };
             let hunts = (0..self.seeds_each).map(|nth| (nth, hunt::seeds(nth)));
@@ -219,9 +227,16 @@ fn built(patches: &[Patch], workshop: &Workshop) -> Vec<Fate> {
 fn row_of(patch: &Patch, fate: &Fate) -> Vec<String> {
     let mut row = vec![patch.name.clone(), patch.oracle.clone()];
     match fate {
-        Fate::Built => {
+        Fate::Built | Fate::Tested(_) => {
             row.extend(std::iter::repeat_n(String::new(), 5));
-            row.push("built".to_owned());
+            row.push(
+                match fate {
+                    Fate::Tested(true) => "ok",
+                    Fate::Tested(false) => "NOT SEEN",
+                    _ => "built",
+                }
+                .to_owned(),
+            );
         }
         Fate::Broken(why) => row.push(format!("FAILED: {why}")),
         Fate::Hunted(Catch { median, seen, hunts }, events) => {

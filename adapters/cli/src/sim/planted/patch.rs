@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 pub(super) struct Patch {
     /// The name of its file, without the ending.
     pub(super) name: String,
-    /// Which of the simulator's groups can show it.
+    /// Which of the simulator's groups can show it. With `server`, the oracle is a part of the names of the host's tests that do.
     pub(super) machine: String,
     /// Who should see it, separated by spaces.
     pub(super) oracle: String,
@@ -70,7 +70,8 @@ impl Patch {
         if name != file {
             return Err(format!("it is named `{name}`; name it as its file"));
         }
-        let known = "raft, replica, node, raft-node, group, partition, pbft, council, sense";
+        let known =
+            "raft, replica, node, raft-node, group, partition, pbft, council, sense, server";
         if known.split(", ").all(|it| it != machine) {
             return Err(format!("`{machine}` is no machine; write one of {known}"));
         }

@@ -2,6 +2,7 @@
 
 mod liar;
 mod rig;
+mod rules;
 mod search;
 
 use crate::harness::Computer;

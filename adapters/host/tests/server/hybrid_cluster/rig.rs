@@ -84,6 +84,10 @@ pub(crate) fn parse(file: &str) -> Config {
 #[derive(Default)]
 pub(crate) struct Wires(BTreeMap<Endpoint, (End, Option<Vec<u8>>)>);
 
+fn port(of: &Endpoint) -> u16 {
+    of.address.rsplit(':').next().unwrap().parse().unwrap()
+}
+
 /// Changes what the node with this id tells a client.
 pub(crate) type Forge<'a> = &'a mut dyn FnMut(u8, GroupId, FromNode) -> FromNode;
 
@@ -95,7 +99,6 @@ impl Wires {
         client: &mut Client<Both>,
         forge: Forge<'_>,
     ) -> bool {
-        let port = |to: &Endpoint| to.address.rsplit(':').next().unwrap().parse::<u16>().unwrap();
         let mut has_heard = false;
         for (from, (end, waiting)) in &mut self.0 {
             while let Some(frame) = end.frame() {
@@ -124,7 +127,13 @@ impl Wires {
             }
         }
         self.0.retain(|_, it| !it.0.is_closed());
-        for (to, frames) in client.take_frames() {
+        self.put(world, client.take_frames());
+        has_heard
+    }
+
+    /// Sends frames to these nodes.
+    pub(crate) fn put(&mut self, world: &mut World, all: BTreeMap<Endpoint, Vec<u8>>) {
+        for (to, frames) in all {
             match self.0.get_mut(&to) {
                 Some((_, Some(waiting))) => waiting.extend(frames),
                 Some((end, None)) => end.put(&frames),
@@ -133,7 +142,6 @@ impl Wires {
                 }
             }
         }
-        has_heard
     }
 }
 
