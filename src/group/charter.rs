@@ -1,6 +1,7 @@
 //! The charter: the state machine that PBFT replicates beside the log. It decides when an epoch of the log ends,
 //! from which entry the next one continues, and which critical commands stand at its beginning.
 
+mod backup;
 mod requests;
 
 pub use requests::{Answer, Decree, Report};

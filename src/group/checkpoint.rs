@@ -2,7 +2,7 @@
 
 use super::outbox::GroupOutbox;
 use super::point::digest_of;
-use super::{Command, Group, HashFunction, Output, Point};
+use super::{Checkpoint, Command, Group, HashFunction, Output, Point};
 use crate::id::Digest;
 use crate::machine::{Machine, Outbox, Refused};
 use crate::raft::Snapshot;
@@ -27,6 +27,27 @@ impl Taken {
 }
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
+    /// The newest certified state.
+    #[must_use]
+    pub const fn checkpoint(&self) -> &Checkpoint {
+        &self.checkpoints[0]
+    }
+
+    pub(super) fn want_state(&mut self, epoch: u32) {
+        self.wanted_epoch = self.wanted_epoch.max(epoch.min(self.opening.epoch.saturating_add(1)));
+    }
+
+    /// Whether a backup waits for a state that can be certified.
+    pub(super) fn is_state_wanted(&self) -> bool {
+        self.checkpoint().at.entry.term.epoch() < self.wanted_epoch && self.too_large_at.is_none()
+    }
+
+    /// Whether the next opening should be a checkpoint.
+    pub(super) fn needs_checkpoint(&self) -> bool {
+        let is_on_its_way = self.opening.is_checkpoint && self.opening.epoch >= self.wanted_epoch;
+        self.uses_log(4) || self.replica.is_heavy(2) || (self.is_state_wanted() && !is_on_its_way)
+    }
+
     /// Takes a snapshot of the state at an opening that is a checkpoint.
     pub(super) fn take_checkpoint<X: Outbox<Output> + ?Sized>(
         &mut self,

@@ -51,7 +51,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             points,
             time: self.left_at,
             state: taken.filter(|it| it.is_stored).map(|it| it.state),
-            is_log_long: self.uses_log(4) || self.replica.is_heavy(2),
+            is_log_long: self.needs_checkpoint(),
         }
     }
 

@@ -178,6 +178,12 @@ pub enum Input<'a, C, H> {
     },
     /// A reader waits until everything that is committed is certified. The member wishes the present epoch to end.
     Wish,
+    /// A backup waits for a certified state of this epoch or a later one. The member wishes epochs to end until there is one. Give this to
+    /// all members, because one alone ends no epoch. An epoch beyond the next one counts as the next one.
+    Certify {
+        /// The epoch.
+        epoch: u32,
+    },
 }
 
 /// What a host must do.
@@ -279,6 +285,8 @@ pub struct Group<S: StateMachine, H> {
     /// The next attempt to fetch entries begins with the member after this one.
     asked: Slot,
     taken: Option<Taken>,
+    /// The earliest epoch whose state a backup accepts.
+    wanted_epoch: u32,
     proposals: Proposals,
     now: Instant,
     /// When this member began to take part in the epoch.
@@ -361,6 +369,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             fetching: None,
             asked: me,
             taken: None,
+            wanted_epoch: 0,
             proposals: List::new(),
             now: Instant::ORIGIN,
             opened_at: Instant::ORIGIN,
@@ -514,6 +523,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
             (Input::Charter(charter), _) => self.learn(now, charter),
             (&Input::Request { client, sequence }, _) => self.expect(client, sequence),
             (Input::Wish, _) => self.is_asked_to_close = true,
+            (&Input::Certify { epoch }, _) => self.want_state(epoch),
             (&Input::Fetch { from, request }, _) => self.send_segment(from, request, out),
             (&Input::Segment { from, segment, entries }, Mode::Behind) => {
                 self.receive_segment(now, from, (segment, entries), out)?;

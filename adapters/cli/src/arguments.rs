@@ -170,6 +170,12 @@ pub(crate) enum Command {
         file: PathBuf,
         #[command(flatten)]
         group: Group,
+        /// Where nodes may lie, use this instead of --nodes: the configuration file of any node. The backup then has signatures.
+        #[arg(long, value_name = "FILE", requires = "key", conflicts_with = "nodes")]
+        council: Option<PathBuf>,
+        /// With --council: the private key file of a client, made by `quorate council key`.
+        #[arg(long, value_name = "FILE", requires = "council")]
+        key: Option<PathBuf>,
     },
     /// Begin a new group from a backup, on one node with an empty data folder; other nodes join it afterwards.
     Restore {
@@ -182,6 +188,8 @@ pub(crate) enum Command {
         /// For a node with [groups]: let the groups begin empty of which the folder has no backup.
         #[arg(long)]
         accept_missing: bool,
+        #[command(flatten)]
+        signatures: Signatures,
     },
     /// Begin a new group with the data of one stopped node, after most members have lost theirs for good. What only the
     /// others had is lost, and no former member can come back.
@@ -391,6 +399,17 @@ impl Runtime {
             Self::Tokio => "tokio",
         }
     }
+}
+
+/// The options of a restore where nodes may lie. It runs on every founder.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Signatures {
+    /// Where nodes may lie: the configuration file of a former node, whose keys must prove the backup. Restore every founder then.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) trust: Option<PathBuf>,
+    /// With --trust, on each founder but the first: the position that the first has printed.
+    #[arg(long, value_name = "N", requires = "trust", value_parser = number)]
+    pub(crate) at: Option<u64>,
 }
 
 /// The options of commands that ask a group.

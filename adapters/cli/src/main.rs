@@ -81,9 +81,11 @@ fn main() -> ExitCode {
         Command::Replace { config, join, timeout } => {
             conclude(join::replace(&config, &join, timeout))
         }
-        Command::Backup { file, group } => conclude(recover::backup(&file, &group)),
-        Command::Restore { file, config, accept_missing } => {
-            conclude(recover::restore(&file, &config, accept_missing))
+        Command::Backup { file, group, council, key } => {
+            conclude(recover::backup(&file, &group, council.as_deref().zip(key.as_deref())))
+        }
+        Command::Restore { file, config, accept_missing, signatures } => {
+            conclude(recover::restore(&file, &config, accept_missing, &signatures))
         }
         Command::Recover { config, recovery } => conclude(recover::recover(&config, &recovery)),
         Command::Keys { folder, nodes, hosts, client, role, number, days } => {

@@ -1,12 +1,14 @@
 //! `quorate backup`, `quorate restore` and `quorate recover`: the state of a group in a file, and new groups that begin with
 //! such a state or with what one node still has.
 
+mod certified;
 mod cluster;
 mod saved;
 
-use crate::arguments::{Group, Recovery};
+use crate::arguments::{Group, Recovery, Signatures};
 use crate::output::{Waiting, plain, readable, show, tell};
 use crate::verdict::{Failure, Verdict};
+use certified::Fetched;
 use quorate::hlc::Stamp;
 use quorate::id::{EntryId, GroupId, NodeId};
 use quorate::lease::Table;
@@ -39,8 +41,10 @@ const ONE: Duration = Duration::from_secs(1);
 const STANDARD: &str = "-";
 
 /// Saves the state of a running group in a file.
-pub(crate) fn backup(file: &Path, group: &Group) -> Verdict {
-    if group.number == DIRECTORY.number()
+/// Where nodes may lie, `signed` has the file of a node and the key of a client.
+pub(crate) fn backup(file: &Path, group: &Group, signed: Option<(&Path, &Path)>) -> Verdict {
+    if signed.is_none()
+        && group.number == DIRECTORY.number()
         && (file.is_dir() || file.as_os_str().as_encoded_bytes().ends_with(b"/"))
     {
         return cluster::backup(file, group);
@@ -58,8 +62,19 @@ pub(crate) fn backup(file: &Path, group: &Group) -> Verdict {
         )));
     }
     let waiting = Waiting::show("fetching the state");
-    let backup = group.asker().backup(&group.nodes, GroupId::new(group.number), group.timeout)?;
+    let backup = match signed {
+        Some(signed) => certified::backup(file, signed, group)?,
+        None => Fetched::Group(group.asker().backup(
+            &group.nodes,
+            GroupId::new(group.number),
+            group.timeout,
+        )?),
+    };
     drop(waiting);
+    let backup = match backup {
+        Fetched::Group(it) => it,
+        Fetched::Cluster(line) => return show(&line),
+    };
     let (node, bytes) = (backup.node, backup.state.len());
     let line = format!(
         "{name}: {bytes} bytes from node {node}, up to {}",
@@ -99,7 +114,26 @@ fn refuse_for_clusters(is_given: bool, flag: &str) -> Verdict {
 }
 
 /// Begins a new group from such a file, on a node with an empty data folder.
-pub(crate) fn restore(file: &Path, config: &Path, accept_missing: bool) -> Verdict {
+pub(crate) fn restore(
+    file: &Path,
+    config: &Path,
+    accept_missing: bool,
+    signatures: &Signatures,
+) -> Verdict {
+    if let Some(new) = certified::File::load(config)? {
+        if accept_missing {
+            return Err(Failure::Usage(
+                "where nodes may lie, every group needs its backup; leave out --accept-missing"
+                    .to_owned(),
+            ));
+        }
+        return certified::restore(file, (config, &new), signatures);
+    } else if signatures.trust.is_some() {
+        return Err(Failure::Usage(
+            "this node tolerates only crashes, so it checks no signatures; leave out --trust"
+                .to_owned(),
+        ));
+    }
     let (loaded, limits, asker) = load(config)?;
     if let Some(many) = cluster::load(config)? {
         return cluster::restore(file, (config, &loaded, &many), &asker, accept_missing);
@@ -208,9 +242,9 @@ fn state(limits: StateLimits) -> Beside<Table> {
 /// The configuration of the node, the limits in its file, and what asks others over TLS if the file has a certificate.
 fn load(file: &Path) -> Result<(Config, StateLimits, Asker), Failure> {
     let usage = |error: &dyn Display| Failure::Usage(error.to_string());
-    if quorate_host::config::hybrid::Config::load(file).map_err(|error| usage(&error))?.is_some() {
+    if certified::File::load(file)?.is_some() {
         let line = format!(
-            "{}: a group with `tolerates = \"byzantine\"` has no backups, because one node may lie about its state",
+            "{}: a group with `tolerates = \"byzantine\"` is not recovered from one node, which may lie about its state; restore a backup",
             file.display()
         );
         return Err(Failure::Usage(line));

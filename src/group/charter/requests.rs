@@ -80,7 +80,7 @@ pub struct Report {
     pub time: Stamp,
     /// If the epoch's opening is a checkpoint: the digest of the member's state there.
     pub state: Option<Digest>,
-    /// Whether so much of the member's log is used that the next opening should be a checkpoint.
+    /// Whether the next opening should be a checkpoint, because much of the member's log is used or a backup waits.
     pub is_log_long: bool,
 }
 

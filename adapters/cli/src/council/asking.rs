@@ -136,7 +136,7 @@ pub(super) fn no_answer_from<'a>(
     no_answer(line, tls_mismatch(&addresses, group, asker.identity()))
 }
 
-pub(super) fn failed(client: &Client, failure: &client::Failure) -> Failure {
+pub(crate) fn failed(client: &Client, failure: &client::Failure) -> Failure {
     match client.cause().cloned().map(Failure::from) {
         Some(Failure::NoAnswer(line)) => return no_answer(&line, client.tls_mismatch()),
         Some(other) => return other,

@@ -12,16 +12,27 @@ use quorate::id::GroupId;
 #[derive(Debug, Default)]
 pub struct Download {
     parts: u64,
+    is_certified: bool,
     file: Vec<u8>,
 }
 
 impl Download {
+    /// Fetches the newest certified state that a member of a hybrid group has. Check it with [`Trust`](crate::start::certified::Trust).
+    #[must_use]
+    pub fn certified() -> Self {
+        Self { is_certified: true, ..Self::default() }
+    }
+
     /// The frame of the next request.
     ///
     /// # Errors
     /// As [`frame::encode`].
     pub fn request(&self, group: GroupId) -> Result<Vec<u8>, frame::Error> {
-        diagnostics::request_under(diagnostics::BACKUP.saturating_sub(self.parts), group)
+        let number = match self.parts {
+            0 if self.is_certified => diagnostics::CERTIFIED_BACKUP,
+            parts => diagnostics::BACKUP.saturating_sub(parts),
+        };
+        diagnostics::request_under(number, group)
     }
 
     /// Takes an answer. Returns the backup once it is complete. `None` means that there is another request to send.

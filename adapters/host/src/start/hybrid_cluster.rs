@@ -2,6 +2,7 @@
 
 use super::council::recover_from;
 use super::hybrid::book_with;
+use super::restored::{self, First};
 use crate::config::hybrid;
 use crate::config::hybrid_cluster::Config;
 use crate::config::settings::Settings;
@@ -41,12 +42,16 @@ use quorate::rng::Rng;
 use quorate::rules::RulesNumber;
 use quorate::time::Now;
 use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The group in the identity of such a data folder. No other kind of node has it, so every other program refuses the folder.
 pub(super) const FOLDER: u64 = u64::MAX;
+
 /// The rules with which each group begins. Every program that knows such clusters knows these.
-const RULES: u8 = 6;
+pub(super) fn rules() -> RulesNumber {
+    RulesNumber::new(6).unwrap_or_default()
+}
 
 /// What all replicas of a node are made with.
 pub(crate) struct Own {
@@ -60,6 +65,8 @@ pub(crate) struct Own {
     boot: u64,
     pub(crate) rng: Rng,
     pub(crate) clock: CouncilClock,
+    /// The first states of the restored groups that have not started.
+    restored: BTreeMap<GroupId, First>,
 }
 
 /// What a data folder holds.
@@ -125,7 +132,7 @@ pub(crate) fn open<P: Platform>(
         address: store::address_of(node).map_err(StartError::Node)?,
         // An epoch ends whenever half of the log is used, so it is longer than that of a group with Raft alone.
         limits: platform.limits(Limits {
-            entries: 4 * LIMITS.entries,
+            entries: 16 * LIMITS.entries,
             runs: 4 * LIMITS.runs,
             ..LIMITS
         }),
@@ -134,6 +141,7 @@ pub(crate) fn open<P: Platform>(
         boot: contents.boot << 32,
         rng: Rng::new(platform.random()),
         clock: CouncilClock::default(),
+        restored: restored::read(platform, &config.directory)?,
     };
     Ok(Opened {
         own,
@@ -168,8 +176,7 @@ pub(crate) fn recover<S: Service<Command: Codec>>(
     (mut state, merges): (S, Option<Box<dyn Merges<S>>>),
     now: Now,
 ) -> Result<Served<S>, StartError> {
-    let (Seat { config, generation, names, .. }, rules) =
-        (seat, RulesNumber::new(RULES).unwrap_or_default());
+    let (Seat { config, generation, names, .. }, rules) = (seat, rules());
     let (id, members) = (GroupId::new(config.node.group.id), generation.members());
     own.boot += 1;
     state.set_rules_number(rules);
@@ -181,17 +188,21 @@ pub(crate) fn recover<S: Service<Command: Codec>>(
     });
     let alone = alone.transpose().map_err(|it| StartError::Node(OpenError::Aside(it)))?;
     let book = book_with((members, names), config, (own.id, own.address), stored.applied);
-    let mut council =
-        council((own, seat), stored, Rules::beginning_with(members, &own.limits, rules))
-            .map_err(StartError::Council)?;
+    let first = own.restored.remove(&id).filter(|_| generation.number() == 0);
+    let charter = first.as_ref().map_or_else(
+        || Ok(Rules::beginning_with(members, &own.limits, rules)),
+        |it| it.charter(members, &own.limits),
+    )?;
+    let mut council = council((own, seat), stored, charter).map_err(StartError::Council)?;
     if is_new || is_empty {
         council
             .doubt_node(is_new)
             .map_err(|it| StartError::Council(council_store::OpenError::Folder(it.0)))?;
     }
 
-    let inner =
-        GroupCore::new(group, generation, config.node.member_ids()).calling(names.0.clone());
+    let inner = GroupCore::new(group, generation, config.node.member_ids())
+        .calling(names.0.clone())
+        .restored(first.map(|it| it.snapshot));
     let record = GroupRecord::unused(book.me(), book.slot());
     let mut driver = Driver::new(&config.node, Degradable { inner, alone }, book)
         .with_short_form()

@@ -111,6 +111,7 @@ impl Lasting for hybrid::StartError {
             | Self::Settings(_)
             | Self::Removed(_)
             | Self::LostLog(_)
+            | Self::Restored(_)
             | Self::OtherHolder(..) => true,
         }
     }

@@ -1,6 +1,7 @@
 //! Recovers the member of a group from a data folder, and says why that has failed.
 
 pub mod anew;
+pub mod certified;
 pub mod cluster;
 pub mod council;
 mod error;
@@ -8,6 +9,7 @@ pub mod hybrid;
 pub(crate) mod hybrid_cluster;
 pub mod lasting;
 pub(crate) mod raft;
+mod restored;
 pub mod unmerged;
 
 pub use error::StartError;

@@ -2,7 +2,7 @@
 
 use super::{any_node, name, one_node};
 use crate::service::Service;
-use crate::wire::diagnostics::part_asked;
+use crate::wire::diagnostics::{CERTIFIED_BACKUP, part_asked};
 use crate::wire::frame::{self, Kind};
 use crate::wire::introduction::FirstFrame;
 use crate::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request};
@@ -72,7 +72,11 @@ impl Role {
     /// The role that a client needs for a request.
     pub(crate) fn needed_for<C, Q>(request: &Request<C, Q>) -> Self {
         match request.ask {
-            Ask::Status if part_asked(request.number).is_some() => Self::Administer,
+            Ask::Status
+                if part_asked(request.number).is_some() || request.number == CERTIFIED_BACKUP =>
+            {
+                Self::Administer
+            }
             Ask::Status if Transfer::asked(request.number).is_some() => Self::Administer,
             Ask::Query(_) | Ask::Status | Ask::Members => Self::Read,
             Ask::Submit(_) => Self::Lease,

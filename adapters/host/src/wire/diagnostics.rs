@@ -61,6 +61,9 @@ pub const IDENTITY: u64 = u64::MAX - 1_101;
 /// The number of the request for a [backup](crate::storage::backup). The further parts have the numbers below it.
 pub const BACKUP: u64 = u64::MAX - 10_000;
 
+/// Takes the place of [`BACKUP`] for the first part, where members may lie.
+pub(crate) const CERTIFIED_BACKUP: u64 = BACKUP + 1;
+
 /// The frame of the request for trouble.
 ///
 /// # Errors

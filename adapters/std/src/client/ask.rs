@@ -3,8 +3,10 @@
 use crate::client::{Failure, accepts, ask_node, download, exchange, exchange_in, inquire};
 use quorate::id::{GroupId, NodeId, Slot};
 use quorate_host::client::admin::{self, AdminRequest, Next, left_in, members_in};
+use quorate_host::client::backup::Download;
 use quorate_host::client::join::{Joining, NotJoined};
 use quorate_host::client::session::{KnownGroup, status_in};
+use quorate_host::start::certified::Refusal;
 use quorate_host::storage::backup::Backup;
 use quorate_host::tls::Identity;
 use quorate_host::wire::diagnostics;
@@ -133,14 +135,49 @@ impl Asker {
         group: GroupId,
         timeout: Duration,
     ) -> Result<Backup, Failure> {
+        self.fetch((nodes, group), timeout, Download::default, &|_| Ok(()))
+    }
+
+    /// Fetches the backup of a group whose members may lie, with a state of the epoch that [`certify`](crate::council::client::Client::certify) has
+    /// returned, or of a later one. Asks one node after the other, until `check` accepts its answer: use a
+    /// [`Trust`](quorate_host::start::certified::Trust) for that.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub fn certified_backup(
+        &self,
+        (nodes, group): (&[String], GroupId),
+        epoch: u32,
+        timeout: Duration,
+        check: impl Fn(&Backup) -> Result<(), Refusal>,
+    ) -> Result<Backup, Failure> {
+        self.fetch((nodes, group), timeout, Download::certified, &|it| match check(it) {
+            Ok(()) if it.last.term.epoch() < epoch => Err("has only an older state".to_owned()),
+            checked => checked.map_err(|why| format!("has answered, but {why}")),
+        })
+    }
+
+    fn fetch(
+        &self,
+        (nodes, group): (&[String], GroupId),
+        timeout: Duration,
+        begin: fn() -> Download,
+        check: &dyn Fn(&Backup) -> Result<(), String>,
+    ) -> Result<Backup, Failure> {
         let until = Instant::now().checked_add(timeout);
         let until = until.ok_or_else(|| Failure::Refused("the timeout is too long".to_owned()))?;
         let first = timeout / u32::try_from(nodes.len().max(1)).unwrap_or(u32::MAX);
         loop {
             let (mut asked, mut is_useless) = (Vec::new(), true);
             for address in nodes {
-                match download(address, group, first, until, self.identity()) {
-                    Ok(backup) => return Ok(backup),
+                match download(begin(), address, group, first, until, self.identity())
+                    .map(|it| (check(&it), it))
+                {
+                    Ok((Ok(()), backup)) => return Ok(backup),
+                    Ok((Err(why), _)) => {
+                        is_useless = false;
+                        asked.push((address.clone(), why));
+                    }
                     Err(trouble) => {
                         is_useless &= trouble.is_lasting;
                         asked.push((address.clone(), trouble.text));

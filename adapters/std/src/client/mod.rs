@@ -317,6 +317,7 @@ pub(crate) fn exchange_in(
 
 /// Fetches a backup from one node. The first part must arrive in time for another node to be asked.
 pub(crate) fn download(
+    mut download: Download,
     address: &str,
     group: GroupId,
     first: Duration,
@@ -326,7 +327,6 @@ pub(crate) fn download(
     let lost = |error: frame::Error| Trouble::lost(&error);
     let mut patience = Instant::now().checked_add(first).map_or(until, |it| it.min(until));
     let (mut connection, _) = Connection::open(address, group, patience, identity)?;
-    let mut download = Download::default();
     loop {
         connection.write(&download.request(group).map_err(lost)?, patience).map_err(lost)?;
         let reply = connection.read(frame::Kind::Reply, group, patience).map_err(lost)?;

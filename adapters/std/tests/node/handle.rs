@@ -401,6 +401,65 @@ fn the_shop_takes_commands_of_every_class_in_many_hybrid_groups() {
 }
 
 #[test]
+fn a_hybrid_group_begins_anew_with_a_backup_only_if_its_members_have_signed_it() {
+    use quorate_host::start::certified::{Position, Trust};
+    let file = |site: &Site, id| match site.config(id) {
+        ServerConfig::Hybrid(it, _) => *it,
+        _ => unreachable!(),
+    };
+    let (site, group) = (Site::of_four(), GroupId::new(1));
+    let nodes = Vec::from_iter((1..=4).map(|id| on_threads(Builder::application(site.config(id)))));
+    let shop = site.connect(Role::Lease).signed_by(keys(CLERK)).unwrap();
+    assert_eq!([shop.propose(Deliver(tea(), 10)), shop.propose(Sell(tea()))], [Ok(true), Ok(true)]);
+
+    let (former, identity) = (file(&site, 1), site.authority.client(Role::Administer).ok());
+    let (trust, id) = (Trust::of_group(former.clone()), quorate::id::ClientId::new(CLERK));
+    let client = quorate_std::council::client::Client::secured(
+        &former.council,
+        identity.as_ref(),
+        keys(CLERK),
+        id,
+        1,
+        LONG,
+    );
+    let epoch = client.unwrap().certify::<Hosted<Shop>>().unwrap();
+    let (addresses, check) =
+        (Vec::from_iter(former.node.members.iter().map(|it| it.address.clone())), |it: &_| {
+            trust.check::<Hosted<Shop>>(group, it)
+        });
+    let backup =
+        Asker::new(identity).certified_backup((&addresses, group), epoch, LONG, check).unwrap();
+    nodes.into_iter().for_each(|stop| stop());
+    let tea_at = backup.state.windows(3).position(|it| it == b"tea").unwrap();
+    let mut forged = backup.clone();
+    forged.state[tea_at + 3] += 2;
+    assert!(check(&forged).unwrap_err().to_string().contains("not certified"));
+
+    let (same_keys, setup) = (
+        site.config(1),
+        GroupSetup::new().client(CLERK, keys(CLERK).public()).election_timeout(SHORT),
+    );
+    let new =
+        (11..=14).fold(Site { setup, folder: tempfile::tempdir().unwrap(), ..site }, Site::with);
+    assert!(Trust::of_group(file(&new, 11)).check::<Hosted<Shop>>(group, &backup).is_err());
+    let at = Position::new(None, Clock::default().now().wall.unwrap()).unwrap();
+    let restore = |config| trust.restore_application::<Shop>(&config, |_| Ok(backup.clone()), at);
+    assert!(restore(same_keys).unwrap_err().to_string().contains("give each founder a new one"));
+    // The last founder takes the state from the others.
+    (11..=13).for_each(|id| restore(new.config(id)).unwrap());
+    let shop = new.connect(Role::Lease).signed_by(keys(CLERK)).unwrap();
+    for (first, stock) in [(11, 10), (12, 11)] {
+        let nodes =
+            Vec::from_iter((first..=14).map(|id| on_threads(Builder::application(new.config(id)))));
+        assert_eq!(shop.propose(Deliver(tea(), 1)), Ok(true));
+        until(|| state(&shop) == (stock, 0));
+        let last = new.connect(Role::Read).within(LONG).signed_by(keys(CLERK)).unwrap();
+        until(|| last.read(tea(), Guarantee::Signed).unwrap().answer == (stock, 0));
+        nodes.into_iter().for_each(|stop| stop());
+    }
+}
+
+#[test]
 fn a_node_has_no_handle_for_another_application() {
     let folder = tempfile::tempdir().unwrap();
     let config = GroupSetup::new().member(1, address()).node(1, folder.path()).build();

@@ -211,8 +211,6 @@ impl Processes {
 impl Drop for Processes {
     fn drop(&mut self) {
         (1..=ALL).for_each(|id| self.kill(id));
-        if std::env::var_os("KEEP").is_none() {
-            let _ = fs::remove_dir_all(&self.folder);
-        }
+        let _ = fs::remove_dir_all(&self.folder);
     }
 }

@@ -9,7 +9,7 @@ pub mod desk;
 mod directory;
 mod lane;
 pub mod operator;
-mod plan;
+pub(crate) mod plan;
 
 use super::members::KnownMembers;
 use super::session::Failure;

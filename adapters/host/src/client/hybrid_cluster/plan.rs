@@ -10,15 +10,15 @@ const AT_ONCE: u32 = 16;
 
 /// What the operator knows about the nodes.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Nodes {
+pub(crate) struct Nodes {
     /// The members of the directory that stay.
-    pub(super) staying: Members,
-    pub(super) answering: Members,
-    pub(super) replication_factor: u8,
+    pub(crate) staying: Members,
+    pub(crate) answering: Members,
+    pub(crate) replication_factor: u8,
 }
 
 /// The founders of the `new` groups, and the next moves of the others.
-pub(super) fn plan(
+pub(crate) fn plan(
     directory: &Directory,
     nodes: Nodes,
     new: &[GroupId],

@@ -39,6 +39,8 @@ pub struct GroupCore<S: Service> {
     council: Option<CouncilView>,
     /// Whether another node has proved that this one is no member any more.
     pub(super) is_left_out: bool,
+    /// The snapshot with which a restored group begins, until the group asks for it.
+    pub(super) first_state: Option<Vec<u8>>,
 }
 
 /// What the node's member of the council says, for operators.
@@ -97,12 +99,30 @@ impl CouncilView {
 impl<S: Service<Command: Codec>> GroupCore<S> {
     pub(crate) fn new(group: Group<S, LogHash>, generation: &Generation, nodes: Vec<u64>) -> Self {
         let generation = Answers::new(generation, &nodes);
-        Self { group, errands: Vec::new(), generation, nodes, council: None, is_left_out: false }
+        Self {
+            group,
+            errands: Vec::new(),
+            generation,
+            nodes,
+            council: None,
+            is_left_out: false,
+            first_state: None,
+        }
     }
 
     /// The same machine, which calls the node at each slot by another id than its seat has.
     pub(crate) fn calling(self, nodes: Vec<u64>) -> Self {
         Self { nodes, ..self }
+    }
+
+    /// The same machine, with the snapshot at which its charter [begins](Charter::beginning_at).
+    pub(crate) fn restored(self, snapshot: Option<Vec<u8>>) -> Self {
+        let is_needed = self.group.replica().raft().log().start() == EntryId::ZERO;
+        Self { first_state: snapshot.filter(|_| is_needed), ..self }
+    }
+
+    pub(super) fn generation_bytes(&self) -> &[u8] {
+        self.generation.bytes()
     }
 
     /// Answers others with a newer generation from now on.

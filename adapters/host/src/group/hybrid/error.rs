@@ -40,6 +40,8 @@ pub enum StartError {
     HeldBack(snapshot::Error),
     /// This client has spoken for this holder or for none, and the configuration file says otherwise.
     OtherHolder(ClientId, Option<Name>),
+    /// This folder, which a restore has written, is incomplete or damaged.
+    Restored(PathBuf),
 }
 
 impl fmt::Display for StartError {
@@ -67,6 +69,12 @@ impl fmt::Display for StartError {
                 f,
                 "this node has run before, but its data in {} are missing, so it no longer knows what it promised to its group; \
                  put that folder back if it was moved. If its data were lost, {REPLACE}",
+                folder.display()
+            ),
+            Self::Restored(folder) => write!(
+                f,
+                "{} is incomplete or damaged. If this node has never run, remove that folder and run `quorate restore` again. Otherwise \
+                 {REPLACE}",
                 folder.display()
             ),
             Self::Holders(error) => write!(f, "the record of the clients' holders: {error}"),

@@ -49,12 +49,45 @@ pub struct Generation {
     earlier: Vec<Self>,
 }
 
-/// The end of the council before.
+/// A state of a council with its signatures. In a generation it is the end of the council before.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-struct End {
-    members: Vec<(Slot, PublicKey)>,
-    stable: SignedStable,
-    state: Vec<u8>,
+pub(super) struct End {
+    pub(super) members: Vec<(Slot, PublicKey)>,
+    pub(super) stable: SignedStable,
+    pub(super) state: Vec<u8>,
+}
+
+/// The keys of the members in a configuration, and how many of them may lie.
+pub(super) fn trusted_in(config: &Config) -> (Vec<PublicKey>, usize) {
+    let members = &config.council.members;
+    (members.iter().filter_map(|it| it.key.parse().ok()).collect(), quorum::liars(members.len()))
+}
+
+impl End {
+    /// Whether more than `liars` of these keys have signed the state, in the council of this number.
+    pub(super) fn is_signed_by(&self, council: GroupId, keys: &[PublicKey], liars: usize) -> bool {
+        let Self { members, stable, state } = self;
+        // A signature covers the slots of all members, so the key alone says who has signed.
+        let known: Members =
+            members.iter().filter(|it| keys.contains(&it.1)).map(|it| it.0).collect();
+        let Ok(roll) = Roll::new(members) else { return false };
+        let (machine, scope) = (
+            quorate::pbft::Config::lan(Slot::new(0), roll.members(), 0),
+            roll.scope(council, 1, 0),
+        );
+        stable.stable.signers.shared(known).len() > liars
+            && Verifier::new(roll, scope, &machine).stable(stable.clone(), true).is_ok()
+            && state_digest(state) == stable.stable.checkpoint.state
+    }
+
+    /// The charter in the state.
+    pub(super) fn rules<S: Service<Command: Codec>>(&self, members: Members) -> Option<Rules<S>> {
+        council::state_in(
+            self.stable.stable.checkpoint,
+            &self.state,
+            Rules::<S>::new(members, &Limits::default()),
+        )
+    }
 }
 
 impl Generation {
@@ -101,7 +134,7 @@ impl Generation {
 
     /// This generation with those earlier ones that prove it, if it is proved. `known` is the generation of `config`. A node
     /// without one also keeps those before the first that it can check, for nodes that trust earlier members.
-    fn proved<S: Service<Command: Codec>>(
+    pub(super) fn proved<S: Service<Command: Codec>>(
         mut self,
         config: &Config,
         known: Option<u32>,
@@ -127,9 +160,7 @@ impl Generation {
 
     /// Whether more of the members in `config` have signed this than may lie.
     fn is_signed<S: Service<Command: Codec>>(&self, config: &Config) -> bool {
-        let keys =
-            Vec::from_iter(config.council.members.iter().filter_map(|it| it.key.parse().ok()));
-        let liars = quorum::liars(config.council.members.len());
+        let (keys, liars) = trusted_in(config);
         self.is_signed_by::<S>(GroupId::new(config.node.group.id), &keys, liars)
     }
 
@@ -140,19 +171,10 @@ impl Generation {
         keys: &[PublicKey],
         liars: usize,
     ) -> bool {
-        let Some(End { members, stable, state }) = &self.end else { return false };
-        // A signature covers the slots of all members, so the key alone says who has signed.
-        let known: Members =
-            members.iter().filter(|it| keys.contains(&it.1)).map(|it| it.0).collect();
-        let signers = stable.stable.signers.minus(stable.stable.signers.minus(known));
-        let Ok(roll) = Roll::new(members) else { return false };
-        let Some(before) = self.number.checked_sub(1) else { return false };
-        let machine = quorate::pbft::Config::lan(Slot::new(0), roll.members(), 0);
-        let scope = roll.scope(group_of(group, before), 1, 0);
-        let verifier = Verifier::new(roll, scope, &machine);
-        signers.len() > liars
-            && verifier.stable(stable.clone(), true).is_ok()
-            && state_digest(state) == stable.stable.checkpoint.state
+        let Some((end, before)) = self.end.as_ref().zip(self.number.checked_sub(1)) else {
+            return false;
+        };
+        end.is_signed_by(group_of(group, before), keys, liars)
             && self.rules::<S>().is_some_and(|it| {
                 (it.charter().generation(), it.charter().members()) == (self.number, self.members)
             })
@@ -160,9 +182,7 @@ impl Generation {
 
     /// The state with which the council of this generation begins.
     fn rules<S: Service<Command: Codec>>(&self) -> Option<Rules<S>> {
-        let End { stable, state, .. } = self.end.as_ref()?;
-        let rules = Rules::<S>::new(self.members, &Limits::default());
-        council::state_in(stable.stable.checkpoint, state, rules)
+        self.end.as_ref()?.rules(self.members)
     }
 
     /// The configuration in this generation, from that of a file or of an earlier generation.
@@ -361,6 +381,10 @@ impl Answers {
     pub(super) fn replace(&mut self, generation: &Generation) {
         (self.number, self.members, self.bytes) =
             (generation.number, generation.members, generation.to_bytes());
+    }
+
+    pub(super) fn bytes(&self) -> &[u8] {
+        &self.bytes
     }
 
     pub(super) fn answer(&self, request: u64) -> Option<String> {

@@ -21,6 +21,9 @@ const WAITS: Span = Span::secs(10);
 /// The most bytes of an answer. The rest of a frame is for the signature and what it covers.
 const LONGEST: usize = frame::MOST - 1_024;
 
+/// With this bit in its earliest epoch, a read has no query. It is answered once the group has certified a state for a backup.
+const FOR_BACKUP: u32 = 1 << 31;
+
 /// An answer from the state at the beginning of an epoch.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
@@ -51,9 +54,18 @@ impl<A: DeserializeOwned> Certified<A> {
     }
 }
 
+impl Certified<()> {
+    /// The bytes of a read that lets the group certify its state of this epoch or a later one, and is answered then.
+    #[must_use]
+    pub fn request_for_backup(earliest: u32) -> Option<Vec<u8>> {
+        Self::request(&(), earliest | FOR_BACKUP)
+    }
+}
+
 struct Read<S: Service<Command: Codec>> {
     request: Box<Understood<super::Rules<S>>>,
-    query: S::Query,
+    /// `None` for a backup.
+    query: Option<S::Query>,
     earliest: u32,
     until: Instant,
 }
@@ -65,20 +77,36 @@ pub(super) struct Reads<S: Service<Command: Codec>> {
     second: Option<CertifiedState<S>>,
     /// The last epoch that this member has wished to end.
     wished: Option<u32>,
+    /// The last epoch of which it has asked the group for a certified state.
+    certifies: u32,
 }
 
 impl<S: Service<Command: Codec>> Reads<S> {
     pub(super) const fn new() -> Self {
-        Self { waiting: BTreeMap::new(), second: None, wished: None }
+        Self { waiting: BTreeMap::new(), second: None, wished: None, certifies: 0 }
     }
 
     /// Takes a client's read, unless its query cannot be decoded.
     pub(super) fn push(&mut self, now: Instant, request: Box<Understood<super::Rules<S>>>) {
-        let asked = postcard::from_bytes::<Asked<(), ([u8; 8], _, _)>>(&request.signed.command);
-        if let Ok(Asked::StaleRead((_, earliest, query))) = asked {
-            let read = Read { request, query, earliest, until: now.after(WAITS) };
+        let asked = postcard::take_from_bytes::<Asked<(), ([u8; 8], u32)>>(&request.signed.command);
+        let Ok((Asked::StaleRead((_, earliest)), rest)) = asked else { return };
+        if let Ok(query) = (earliest < FOR_BACKUP).then(|| postcard::from_bytes(rest)).transpose() {
+            let read =
+                Read { request, query, earliest: earliest & !FOR_BACKUP, until: now.after(WAITS) };
             self.waiting.insert(read.request.signed.client, read);
         }
+    }
+
+    /// The epoch of which the member should now ask for a certified state, if the group is in this one.
+    pub(super) fn take_wanted_epoch(&mut self, epoch: u32) -> Option<u32> {
+        let for_backups =
+            self.waiting.values().filter(|it| it.query.is_none()).map(|it| it.earliest);
+        let wanted = for_backups
+            .filter(|it| *it <= epoch.saturating_add(1))
+            .max()
+            .filter(|it| *it > self.certifies)?;
+        self.certifies = wanted;
+        Some(wanted)
     }
 
     /// Answers the reads that can be answered. Returns whether the member should now wish the epoch to end.
@@ -89,18 +117,26 @@ impl<S: Service<Command: Codec>> Reads<S> {
         mut reply: impl FnMut(&Understood<super::Rules<S>>, Position, &dyn Fn() -> Vec<u8>),
     ) -> bool {
         let (epoch, end) = (group.opening().epoch, group.opening().end);
-        let is_needed = self.waiting.values().any(|it| it.earliest <= epoch);
+        let is_needed = self.waiting.values().any(|it| it.query.is_some() && it.earliest <= epoch);
         if is_needed && self.second.is_none() && group.certified_state().is_none() {
             self.second = group.replica().state().duplicate().map(CertifiedState::new);
         }
         let state =
             self.second.as_mut().and_then(|it| it.follow(group)).or(group.certified_state());
         self.waiting.retain(|_, read| {
-            let Some(state) = state.filter(|_| read.earliest <= epoch) else {
+            let certified = group.checkpoint().at;
+            if read.query.is_none() && read.earliest <= certified.entry.term.epoch() {
+                let at = Position { entry: certified.entry, stamp: certified.stamp };
+                reply(&read.request, at, &|| encode(at.entry.term.epoch(), &()));
+                return false;
+            }
+            let Some((state, query)) =
+                state.filter(|_| read.earliest <= epoch).zip(read.query.as_ref())
+            else {
                 return now < read.until;
             };
             let at = Position { entry: end.entry, stamp: end.stamp };
-            reply(&read.request, at, &|| encode(epoch, &state.answer(&read.query)));
+            reply(&read.request, at, &|| encode(epoch, &state.answer(query)));
             false
         });
         // Without a second state, only the moment at which an epoch begins has a certified one.
@@ -108,7 +144,8 @@ impl<S: Service<Command: Codec>> Reads<S> {
             it.earliest == epoch.saturating_add(1)
                 || (it.earliest <= epoch && self.second.is_none())
         };
-        self.waiting.values().any(needs_opening) && self.wished.replace(epoch) != Some(epoch)
+        self.waiting.values().filter(|it| it.query.is_some()).any(needs_opening)
+            && self.wished.replace(epoch) != Some(epoch)
     }
 }
 

@@ -78,6 +78,11 @@ impl<S: Service<Command: Codec>> Rules<S> {
         Self(Charter::with_rules(members, limits, rules))
     }
 
+    /// As [`Charter::beginning_at`].
+    pub(crate) fn beginning_at(self, snapshot: &[u8]) -> Result<Self, Malformed> {
+        self.0.beginning_at(snapshot).map(Self)
+    }
+
     /// The charter.
     #[must_use]
     pub const fn charter(&self) -> &Charter<S::Command, LogHash> {

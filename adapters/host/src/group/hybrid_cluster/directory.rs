@@ -188,7 +188,7 @@ impl Directory {
         done(nodes.len())
     }
 
-    fn create(&mut self, groups: &[(GroupId, Members)]) -> Response {
+    pub(crate) fn create(&mut self, groups: &[(GroupId, Members)]) -> Response {
         let new: BTreeMap<_, _> =
             groups.iter().copied().filter(|it| !self.groups.contains_key(&it.0)).collect();
         let is_valid = |(group, founders): (&GroupId, &Members)| {

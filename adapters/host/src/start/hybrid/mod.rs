@@ -171,7 +171,14 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     if !generation.members().contains(seated.as_ref().unwrap_or(file).council.me) {
         return Err(StartError::NoMember);
     }
-    let rules = Rules::new(generation.members(), &Limits::default());
+    let first = super::restored::read(platform, config)?
+        .into_values()
+        .next()
+        .filter(|_| generation.number() == 0);
+    let (members, limits) = (generation.members(), Limits::default());
+    let rules = first
+        .as_ref()
+        .map_or_else(|| Ok(Rules::new(members, &limits)), |it| it.charter(members, &limits))?;
     let is_empty = replica.raft().log().last() == EntryId::ZERO;
     let held_back = held_back(platform, &config.council.data)?;
     let group = Group::new(replica).map_err(StartError::Group)?;
@@ -212,7 +219,8 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     let (stored, members) =
         (store.book(), (generation.members(), &Names(config.node.member_ids())));
     let book = book_with(members, &config, (stored.me(), stored.address()), stored.applied);
-    let core = GroupCore::new(group, &generation, config.node.member_ids());
+    let core = GroupCore::new(group, &generation, config.node.member_ids())
+        .restored(first.map(|it| it.snapshot));
     let (generation, present) = (generation.number(), generation);
     Ok(Opened { core, store, book, council, config, generation, held_back, present })
 }

@@ -79,3 +79,13 @@ fn idle_groups_send_nothing() {
     let (one, many) = (traffic(1), traffic(20));
     assert!(one > 0 && many < one * 11 / 10, "{one} and {many} bytes");
 }
+
+#[test]
+fn critical_commands_go_on_while_the_clocks_are_set_back() {
+    let mut rig = Rig::with_groups(4, 4, 1);
+    for ahead in [3_600_000, 0] {
+        (1..=4).for_each(|id| rig.world[id].clock_ahead = ahead);
+        rig.world.pass(100);
+        assert!(rig.acquires(ANN, 1));
+    }
+}

@@ -211,6 +211,28 @@ impl Client {
         self.read_from::<S>(query, present.number.saturating_add(1))
     }
 
+    /// Lets the group certify a state that shows every command that has stayed and was answered before the call. Returns its epoch. The members
+    /// then give it as a [backup](crate::ask::Asker::certified_backup).
+    ///
+    /// # Errors
+    /// [`Failure`]. Members of an older version do not answer.
+    pub fn certify<S: Service<Command: Codec>>(&mut self) -> Result<u32, Failure> {
+        let (_, Answered::Read(present)) = self.ask::<Rules<S>>(&Asked::Read(()))? else {
+            return Err(Failure::Meaningless);
+        };
+        let earliest = present.number.saturating_add(1);
+        self.send::<Rules<S>>(Kind::StaleRead, Certified::request_for_backup(earliest))
+            .map(|_| earliest)
+    }
+
+    /// Sends the next requests to another group, if this is the client of a cluster.
+    #[doc(hidden)]
+    pub fn turn_to(&mut self, group: GroupId) {
+        if let Way::Cluster(it) = &mut self.way {
+            it.turn_to(group);
+        }
+    }
+
     fn read_from<S: Service<Command: Codec>>(
         &mut self,
         query: &S::Query,

@@ -96,6 +96,7 @@ impl<S: Service<Command: Codec>> Transport<S> for Connections {
 /// A client of one group, without the type of its state.
 pub(super) trait OneGroup: Send {
     fn ask(&mut self, kind: Kind, asked: Vec<u8>) -> Ended;
+    fn turn_to(&mut self, group: GroupId);
     /// That of the last request.
     fn failure(&self) -> Option<&Failure>;
 }
@@ -119,6 +120,10 @@ impl<S: Service<Command: Codec>> OneGroup for InGroup<S> {
         let outcome = self.client.finish(&mut self.connections, ticket);
         self.failure = outcome.as_ref().err().cloned();
         outcome.ok()
+    }
+
+    fn turn_to(&mut self, group: GroupId) {
+        self.group = group;
     }
 
     fn failure(&self) -> Option<&Failure> {

@@ -319,10 +319,16 @@ impl<S: Service> Member<S> {
     /// The last state of a council that [has ended](Council::has_ended), with its proof.
     #[must_use]
     pub(crate) fn last_state(&self) -> Option<(&SignedStable, &[u8])> {
-        let stable = self.vault.stable().filter(|_| self.council.has_ended())?;
-        let last = stable.stable.checkpoint;
-        let (checkpoint, bytes) = self.states.get(&self.council.executed())?;
-        (*checkpoint == last).then_some((stable, bytes))
+        let is_last =
+            |it: &(&SignedStable, _)| it.0.stable.checkpoint.index == self.council.executed();
+        self.stable_state().filter(|it| self.council.has_ended() && is_last(it))
+    }
+
+    /// The state at the stable checkpoint, with its proof.
+    pub(crate) fn stable_state(&self) -> Option<(&SignedStable, &[u8])> {
+        let stable = self.vault.stable()?;
+        let (checkpoint, bytes) = self.states.get(&stable.stable.checkpoint.index)?;
+        (*checkpoint == stable.stable.checkpoint).then_some((stable, bytes))
     }
 
     /// Whether the log is empty and the member waits for the answers of the others.

@@ -1,5 +1,6 @@
 //! The member: a node with its log, and beside it a member of the council that governs the log.
 
+mod backup;
 mod clients;
 mod ending;
 mod gathering;
@@ -443,6 +444,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         while let Some((from, place)) = self.chunks.take_due(now.mono) {
             self.send_chunk(now, from, place, effects);
         }
+        self.give_backups(inbox);
         let goes_on = self.node.turn(now, inbox)?;
         let mut all = Vec::new();
         if self.council.deadline().is_some_and(|at| at <= self.clock.at(now).mono) {
@@ -503,6 +505,12 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
                     }
                     Errand::EndTurn => self.council.end_turn(),
                     Errand::State(checkpoint) => {
+                        if let Some(state) =
+                            self.node.step_core(|core, _| core.inner_mut().first_state.take())
+                        {
+                            self.feed(now, Input::State(&state));
+                            continue;
+                        }
                         self.copies.want(Some(checkpoint));
                         // All are asked, because some may lie and others may not have it.
                         effects.push(Effect::Send(self.others, Packet::NeedState(checkpoint)));
@@ -540,6 +548,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         });
         if wishes {
             self.feed(now, Input::Wish);
+        }
+        if let Some(epoch) = self.reads.take_wanted_epoch(self.group().opening().epoch) {
+            self.feed(now, Input::Certify { epoch });
         }
     }
 

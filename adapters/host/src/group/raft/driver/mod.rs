@@ -804,7 +804,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 self.reply_part(connection, number, part, io);
             }
             Ask::Status if part_asked(number).is_some() && self.has_epochs() => {
-                let why = "belongs to a group that tolerates lying members, and gives no backup";
+                let why = "belongs to a group that tolerates lying members, whose backups have signatures; use --council and --key";
                 self.reply(connection, number, ReplyBody::Rejected(why.to_owned()), io);
             }
             Ask::Status if part_asked(number).is_some() => {
@@ -899,6 +899,26 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 }
             }
         }
+    }
+
+    /// Sends a client the first part of a certified backup, and keeps the others for it.
+    pub(crate) fn give_certified(
+        &mut self,
+        connection: u64,
+        backup: Option<Backup>,
+        io: &mut impl Io,
+    ) {
+        let number = diagnostics::CERTIFIED_BACKUP;
+        if backup.is_none() {
+            return self.reply(
+                connection,
+                number,
+                ReplyBody::Busy("has no certified state at present".to_owned()),
+                io,
+            );
+        }
+        let part = self.backup.begin(connection, || backup);
+        self.reply_part(connection, number, part, io);
     }
 
     /// Sends a client a part of a backup.

@@ -1,0 +1,36 @@
+//! Certified states as backups, and new groups that begin with one.
+
+use super::{Charter, Command};
+use crate::bounded::List;
+use crate::codec::{Codec, Malformed};
+use crate::group::opening::{Checkpoint, Opening};
+use crate::group::point::{HashFunction, Point, digest_of};
+use crate::hlc::Stamp;
+use crate::id::EntryId;
+
+impl<C: Command, H: HashFunction> Charter<C, H> {
+    /// Whether this is the snapshot of one of the [certified states](Self::checkpoints).
+    #[must_use]
+    pub fn certifies(&self, snapshot: &[u8]) -> bool {
+        let state = digest_of::<H>(snapshot);
+        self.checkpoints.iter().any(|it| it.state == state)
+    }
+
+    /// The charter of a new group whose log begins after this snapshot. All founders need the same one, also after a restart. Each begins
+    /// with an empty log, and asks for the snapshot with [`Output::State`](crate::group::Output::State).
+    ///
+    /// The snapshot must name the founders as its voters. It must have no sessions, because the new council counts critical commands anew.
+    ///
+    /// # Errors
+    /// [`Malformed`] if the bytes are no snapshot.
+    pub fn beginning_at(self, snapshot: &[u8]) -> Result<Self, Malformed> {
+        let ((entry, stamp), state) =
+            (<(EntryId, Stamp)>::decode(&mut &*snapshot)?, digest_of::<H>(snapshot));
+        let (at, epoch) = (
+            Point { entry, stamp, digest: state },
+            entry.term.epoch().checked_add(1).ok_or(Malformed)?,
+        );
+        let opening = Opening::new::<H>(epoch, at, stamp, List::new(), false);
+        Ok(Self { opening, checkpoints: [Checkpoint { at, state }; 2], ..self })
+    }
+}
