@@ -140,7 +140,7 @@ pub(crate) fn open<P: Platform>(
         degraded: settings.degraded,
         boot: contents.boot << 32,
         rng: Rng::new(platform.random()),
-        clock: CouncilClock::default(),
+        clock: CouncilClock::new(),
         restored: restored::read(platform, &config.directory)?,
     };
     Ok(Opened {

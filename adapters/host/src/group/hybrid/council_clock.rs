@@ -8,10 +8,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// How many microseconds it has lost. Clones share that.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct CouncilClock(Arc<AtomicU64>);
 
 impl CouncilClock {
+    pub(crate) fn new() -> Self {
+        Self(Arc::default())
+    }
+
     pub(crate) fn lag(&self) -> Span {
         Span::micros(self.0.load(Ordering::Relaxed))
     }

@@ -189,7 +189,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             clients: clients::Listing::default(),
             reads: Reads::new(),
             withheld: None,
-            clock: CouncilClock::default(),
+            clock: CouncilClock::new(),
             decreed: (0, Instant::ORIGIN),
             gathers_until: None,
             holds_wishes: false,

@@ -128,7 +128,7 @@ mod tests {
     }
 
     fn gate() -> Gate {
-        Gate::new(at(0), CouncilClock::default(), Span::secs(1))
+        Gate::new(at(0), CouncilClock::new(), Span::secs(1))
     }
 
     #[test]
