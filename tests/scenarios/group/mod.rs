@@ -8,6 +8,7 @@ mod fetching;
 mod leases;
 mod proposals;
 mod reads;
+mod review;
 mod room;
 mod sessions;
 mod states;
