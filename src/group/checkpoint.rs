@@ -34,6 +34,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     pub(super) fn want_state(&mut self, epoch: u32) {
+        self.measure_state_again();
         self.wanted_epoch = self.wanted_epoch.max(epoch.min(self.opening.epoch.saturating_add(1)));
     }
 
@@ -53,21 +54,27 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         &mut self,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let applied = self.replica.applied().entry.index;
         if !self.lacks_checkpoint() {
             // Normal commands may have made the state smaller before the log was full.
-            if self.too_large_at.is_some_and(|at| at != applied)
-                && (self.uses_log(1) || self.replica.has_no_bytes_left())
+            if self.too_large_at.is_some() && (self.uses_log(1) || self.replica.has_no_bytes_left())
             {
-                self.too_large_at = (!self.replica.fits_snapshot()).then_some(applied);
+                self.measure_state_again();
             }
             return;
         }
         let snapshot = self.replica.take_checkpoint(out);
-        self.too_large_at = snapshot.is_none().then_some(applied);
+        self.too_large_at = snapshot.is_none().then_some(self.replica.applied().entry.index);
         if let Some(snapshot) = snapshot {
             let state = digest_of::<H>(self.replica.bytes_of(&snapshot));
             self.taken = Some(Taken { snapshot, state, is_stored: false });
+        }
+    }
+
+    /// Finds out whether a state that was too large has become small enough.
+    fn measure_state_again(&mut self) {
+        let applied = self.replica.applied().entry.index;
+        if self.too_large_at.is_some_and(|at| at != applied) {
+            self.too_large_at = (!self.replica.fits_snapshot()).then_some(applied);
         }
     }
 

@@ -110,8 +110,6 @@ use watch::Steady;
 
 /// How long an epoch usually lasts at least, so that normal commands progress and critical ones form batches.
 const SHORTEST: Span = Span::millis(100);
-/// An epoch ends at once if the next opening is full, except for one of so many.
-const UNHURRIED: u32 = 8;
 /// How many replica steps one step of the group takes at most.
 const SUBSTEPS: usize = 8;
 
@@ -334,7 +332,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// by heartbeats alone, and a critical command needs no leader.
     ///
     /// The host must wake a quiesced follower with [`replica::Input::Suspect`] of its leader when a client or the council has a request,
-    /// and when the leader's node is silent.
+    /// and when the leader's node is silent. A leader quiesces without a follower that is silent. The host must wake that leader later, with a
+    /// suspicion of itself, because the follower may be quiesced too.
     ///
     /// # Errors
     /// As [`new`](Self::new).
@@ -677,8 +676,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         (self.is_closing || self.expected.is_some()) && self.taken.is_none_or(|it| it.is_stored)
     }
 
+    /// An epoch ends at once if the next opening is full, except for one of `2n + 1`. That period shares no factor with the number of
+    /// members, so each of them leads such an epoch in turn.
     fn may_leave_at(&self) -> Instant {
-        let is_hurried = self.is_crowded && !self.opening.epoch.is_multiple_of(UNHURRIED);
+        let period = self.members.len().saturating_mul(2).saturating_add(1);
+        let is_hurried = self.is_crowded && !(self.opening.epoch as usize).is_multiple_of(period);
         if is_hurried { self.opened_at } else { self.opened_at.after(SHORTEST) }
     }
 

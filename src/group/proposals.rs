@@ -4,7 +4,8 @@
 //! proposals, so a report needs only the last entry of each. The timestamps show where they end, also after a restart: those of one proposal
 //! are consecutive, and the leader skips one after it.
 //!
-//! Programs that know no rules 6 commit any entry. Below these, each entry therefore counts as a proposal.
+//! Programs that know no rules 6 commit any entry. Below these, and with a state that has no rules number, each entry therefore
+//! counts as a proposal.
 
 use super::{Command, Group, HashFunction, WINDOW};
 use crate::bounded::List;
@@ -67,8 +68,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             _ if knows_all => 0,
             _ => half,
         };
-        raft.leads()
-            .then(|| most.saturating_sub(uncommitted).min(raft.config().limits.batch.max(half)))
+        raft.leads().then(|| most.saturating_sub(uncommitted).min(raft.config().limits.batch))
     }
 
     /// Those of earlier terms count as committed.

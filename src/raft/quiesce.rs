@@ -56,7 +56,7 @@ impl Raft {
     }
 
     /// The followers without which the group does not quiesce. Among liars these are not the ones that have long been silent, as long as
-    /// the others are a quorum. Otherwise one node could keep all groups awake. Such a follower wakes the group when it asks for votes.
+    /// the others are a quorum. Otherwise one node that is down would keep all groups awake, and a step costs more here.
     fn awaited_followers(&self) -> Members {
         let all = self.log_receivers();
         let (Role::Leader(leading), true) = (&self.role, self.has_liars()) else { return all };

@@ -6,7 +6,8 @@ use crate::codec::{Codec, Malformed};
 use crate::group::opening::{Checkpoint, Opening};
 use crate::group::point::{HashFunction, Point, digest_of};
 use crate::hlc::Stamp;
-use crate::id::EntryId;
+use crate::id::{EntryId, Index};
+use crate::replica::base_of;
 
 impl<C: Command, H: HashFunction> Charter<C, H> {
     /// Whether this is the snapshot of one of the [certified states](Self::checkpoints).
@@ -22,8 +23,11 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
     /// The snapshot must name the founders as its voters. It must have no sessions, because the new council counts critical commands anew.
     ///
     /// # Errors
-    /// [`Malformed`] if the bytes are no snapshot.
+    /// [`Malformed`] if the bytes are no snapshot, or one from before the first entry.
     pub fn beginning_at(self, snapshot: &[u8]) -> Result<Self, Malformed> {
+        if base_of(snapshot)?.snapshot.boundary.index == Index::ZERO {
+            return Err(Malformed);
+        }
         let ((entry, stamp), state) =
             (<(EntryId, Stamp)>::decode(&mut &*snapshot)?, digest_of::<H>(snapshot));
         let (at, epoch) = (

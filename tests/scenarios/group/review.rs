@@ -108,7 +108,7 @@ fn a_backup_gets_a_state_that_was_too_large_before() {
     assert!(certify_next(&mut world), "the state is small again");
 }
 
-/// The follower has quiesced before its messages are lost, so it runs no timer and asks for no votes.
+/// The follower has quiesced before its messages are lost, so it runs no timer and asks for no votes. The host wakes the leader.
 #[test]
 fn a_quiesced_follower_that_was_cut_off_for_a_moment_catches_up() {
     let mut world = World::new(SMALL, custody);
@@ -121,7 +121,9 @@ fn a_quiesced_follower_that_was_cut_off_for_a_moment_catches_up() {
     assert!(propose(&mut world, leader, 2));
     world.run(400);
     world.passes = Box::new(|_, _, _| true);
-    world.run(60_000);
+    world
+        .step(leader, Input::Replica(replica::Input::Suspect(raft_of(&world, leader).config().me)));
+    world.run(1_000);
     assert_eq!(raft_of(&world, cut).commit(), raft_of(&world, leader).commit());
 }
 

@@ -390,7 +390,9 @@ fn the_shop_takes_commands_of_every_class_in_many_hybrid_groups() {
     until(|| reader.read(tea(), Guarantee::Signed).unwrap().answer == (3, 0));
 
     nodes.drain(2..).for_each(|stop| stop());
-    until(|| second.within(SHORT).read(tea(), Guarantee::PossiblyStale).is_ok_and(|it| it.age.is_some()));
+    until(|| {
+        second.within(SHORT).read(tea(), Guarantee::PossiblyStale).is_ok_and(|it| it.age.is_some())
+    });
     assert_eq!(second.propose(Visit), Ok(true));
     assert_eq!(
         second.within(SHORT).propose(Deliver(tea(), 0)),
@@ -406,12 +408,14 @@ fn the_shop_takes_commands_of_every_class_in_many_hybrid_groups() {
 #[ignore = "it measures"]
 fn how_much_a_liar_in_one_group_slows_another() {
     let one = Site::of_four();
-    let site = Site { setup: one.setup.many_groups(), authority: Authority::generate(0).unwrap(), ..one };
+    let site =
+        Site { setup: one.setup.many_groups(), authority: Authority::generate(0).unwrap(), ..one };
     let (lies, is_over) = (Arc::new(AtomicBool::new(false)), AtomicBool::new(false));
     let nodes = Vec::from_iter((1..=4).map(|id| {
         let lies = Arc::clone(&lies);
         let liar: quorate_host::server::Liar = Box::new(move |config, to, bytes| {
-            let count = if config.node.group.id == 2 && lies.load(Ordering::Relaxed) { 50 } else { 0 };
+            let count =
+                if config.node.group.id == 2 && lies.load(Ordering::Relaxed) { 50 } else { 0 };
             let changed = |nth: usize| {
                 let mut it = bytes.to_vec();
                 it[bytes.len() * nth / 50] ^= 1;
@@ -419,14 +423,20 @@ fn how_much_a_liar_in_one_group_slows_another() {
             };
             (0..count).map(changed).chain([(to, bytes.to_vec())]).collect()
         });
-        on_threads(Builder::application(site.config(id)).lying_in_all_groups((id == 4).then_some(liar)))
+        on_threads(
+            Builder::application(site.config(id)).lying_in_all_groups((id == 4).then_some(liar)),
+        )
     }));
-    let (operator, two) = (site.connect(Role::Administer).signed_by(keys(OPERATOR)).unwrap(), GroupId::new(2));
+    let (operator, two) =
+        (site.connect(Role::Administer).signed_by(keys(OPERATOR)).unwrap(), GroupId::new(2));
     operator.operate(|it| it.create(GroupId::new(1), two)).unwrap();
     let first = site.connect(Role::Lease).signed_by(keys(CLERK)).unwrap();
     let rate = |command: shop::Command| {
         let began = Instant::now();
-        let count = (0..).take_while(|_| began.elapsed().as_secs() < 2).filter(|_| first.propose(command.clone()).is_ok()).count();
+        let count = (0..)
+            .take_while(|_| began.elapsed().as_secs() < 2)
+            .filter(|_| first.propose(command.clone()).is_ok())
+            .count();
         count as f64 / began.elapsed().as_secs_f64()
     };
     thread::scope(|scope| {
@@ -439,7 +449,9 @@ fn how_much_a_liar_in_one_group_slows_another() {
         for is_lying in [false, true].repeat(3) {
             lies.store(is_lying, Ordering::Relaxed);
             let [normal, critical] = [Sell(tea()), Deliver(tea(), 1)].map(rate);
-            println!("lying: {is_lying:5}, in group 1: {normal:.0} normal or {critical:.1} critical commands a second");
+            println!(
+                "lying: {is_lying:5}, in group 1: {normal:.0} normal or {critical:.1} critical commands a second"
+            );
             assert!(normal > 0.0 && critical > 0.0);
         }
         is_over.store(true, Ordering::Relaxed);

@@ -93,6 +93,8 @@ impl<S: Service<Command: Codec>> Reads<S> {
         if let Ok(query) = (earliest < FOR_BACKUP).then(|| postcard::from_bytes(rest)).transpose() {
             let read =
                 Read { request, query, earliest: earliest & !FOR_BACKUP, until: now.after(WAITS) };
+            // The group may have given up, because its state was too large.
+            self.certifies = if read.query.is_none() { 0 } else { self.certifies };
             self.waiting.insert(read.request.signed.client, read);
         }
     }

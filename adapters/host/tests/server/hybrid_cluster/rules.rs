@@ -3,7 +3,7 @@
 use super::rig::{ANN, BOB, Command, Line, Response, Rig, WITHIN, Wires, acquire, group};
 use crate::harness::Computer;
 use crate::harness::files::Both;
-use quorate::id::{ClientId, GroupId};
+use quorate::id::{ClientId, GroupId, Members};
 use quorate::replica;
 use quorate::time::Span;
 use quorate_host::client::group::SignedRequest;
@@ -15,7 +15,7 @@ use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::inbox::Inbox;
 use quorate_host::wire::protocol::{Ask, Hello, Request};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 
 fn restart_as(rig: &mut Rig, id: u8, liar: Liar) {
     let computer = rig.world.crash(id);
@@ -105,35 +105,56 @@ fn k6_an_idle_group_replaces_a_dead_leader_and_is_idle_again_without_it() {
     assert!(is_idle(&rig, 1..=4) && others.into_iter().all(|id| last(id) == last(dead)));
 }
 
-/// The leader's node still sends frames, so only a request can show that the leader does nothing.
-#[test]
-fn k6_a_request_wakes_the_followers_of_a_mute_leader() {
-    let (mut rig, mute) = (Rig::empty(4, 4), [(); 4].map(|()| Arc::new(AtomicBool::new(false))));
-    for (id, is_mute) in (1..).zip(mute.clone()) {
+/// An idle group and the node of its leader. That sends no message of Raft to the members whose bits the number has.
+fn with_lossy_leader() -> (Rig, u8, Arc<AtomicU32>) {
+    let (mut rig, all) = (Rig::empty(4, 4), [(); 4].map(|()| Arc::new(AtomicU32::new(0))));
+    for (id, missed) in (1..).zip(all.clone()) {
         let liar: Liar = Box::new(move |config, to, bytes| {
-            let is_raft = || {
-                config.node.group.id == 1
-                    && matches!(Packet::<Command>::from_bytes(bytes), Some(Packet::Log(_)))
-            };
-            if is_mute.load(Ordering::Relaxed) && is_raft() {
-                Vec::new()
-            } else {
-                vec![(to, bytes.to_vec())]
-            }
+            let is_raft = config.node.group.id == 1
+                && matches!(Packet::<Command>::from_bytes(bytes), Some(Packet::Log(_)));
+            let missed = if is_raft { missed.load(Ordering::Relaxed) } else { 0 };
+            vec![(to.minus(Members::from_bits(missed)), bytes.to_vec())]
         });
         rig.start_as(id, Computer::new(id), Some(liar));
     }
     rig.operate(1, |it| it.create(group(1), group(1))).unwrap();
     rig.world.pass(2_000);
     assert!(is_idle(&rig, 1..=4));
-    let liar = rig.leader(1, 1..=4).unwrap();
-    mute[usize::from(liar) - 1].store(true, Ordering::Relaxed);
+    let leader = rig.leader(1, 1..=4).unwrap();
+    (rig, leader, Arc::clone(&all[usize::from(leader) - 1]))
+}
 
-    let others = (1..=4).filter(move |it| *it != liar);
-    let end = rig.world.connect(7_000 + u16::from(others.clone().next().unwrap()));
+/// Gives a node a normal request for group 1, and waits for two seconds.
+fn submit(rig: &mut Rig, id: u8) {
+    let end = rig.world.connect(7_000 + u16::from(id));
     end.send(Kind::Hello, group(1), &Hello::Client);
     let open = replica::Request::<Command>::Open { client: ClientId::new(1_000) };
     end.send(Kind::Request, group(1), &Request { number: 1, ask: Ask::<_, ()>::Submit(open) });
     rig.world.pass(2_000);
-    assert!(rig.leader(1, others).is_some());
+}
+
+/// The leader's node still sends frames, so only a request can show that the leader does nothing.
+#[test]
+fn k6_a_request_wakes_the_followers_of_a_mute_leader() {
+    let (mut rig, liar, missed) = with_lossy_leader();
+    missed.store(u32::MAX, Ordering::Relaxed);
+    submit(&mut rig, liar % 4 + 1);
+    assert!(rig.leader(1, (1..=4).filter(|it| *it != liar)).is_some());
+}
+
+#[test]
+fn k6_an_idle_follower_gets_the_entries_that_it_has_missed() {
+    let (mut rig, leader, missed) = with_lossy_leader();
+    let (follower, last) = (leader % 4 + 1, |rig: &Rig, id: u8| {
+        rig.world[id].server.raft_in(group(1)).unwrap().log().last()
+    });
+    missed.store(
+        Members::only(rig.world[follower].server.raft_in(group(1)).unwrap().config().me).bits(),
+        Ordering::Relaxed,
+    );
+    submit(&mut rig, leader);
+    assert!(last(&rig, follower) < last(&rig, leader) && is_idle(&rig, 1..=4));
+    missed.store(0, Ordering::Relaxed);
+    rig.world.pass(6_000);
+    assert!(last(&rig, follower) == last(&rig, leader) && is_idle(&rig, 1..=4));
 }

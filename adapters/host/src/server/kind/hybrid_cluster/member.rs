@@ -133,6 +133,7 @@ impl<S: Service<Command: Codec>> Recipe for Of<S> {
             held: BTreeMap::new(),
             is_asked: false,
             is_swept: false,
+            lagging: Members::NONE,
             wishes_from: Some(Instant::ORIGIN),
         }))
     }
@@ -208,16 +209,28 @@ struct Running<S: Service<Command: Codec>> {
     /// Whether a client or the council has had a request since the last turn.
     is_asked: bool,
     is_swept: bool,
+    /// The followers that lacked entries when this leader was last awake.
+    lagging: Members,
     /// From when on it may wish an epoch to end. `None` while too many nodes are silent.
     wishes_from: Option<Instant>,
 }
 
 impl<S: Service<Command: Codec>> Running<S> {
-    /// Wakes a quiesced member that has a reason to doubt its leader, or a leader that may have no quorum (K6).
+    /// Wakes a quiesced member that has a reason to doubt its leader, or a leader that may have no quorum (K6). At a sweep, a leader also
+    /// tries again to reach the followers that it has left behind.
     fn watch(&mut self, now: Now, silent: Members) {
+        let raft = self.raft();
+        if !raft.is_quiesced() {
+            self.lagging = raft
+                .peers()
+                .filter(|it| it.1.matched < raft.log().last().index)
+                .map(|it| it.0)
+                .collect();
+        }
+        let has_left_behind = take(&mut self.is_swept) && !self.lagging.minus(silent).is_empty();
         let (raft, [members, _]) = (self.raft(), self.it.group().members());
         let doubts = match raft.leads() {
-            true => silent.shared(members).len() > quorum::liars(members.len()),
+            true => has_left_behind || silent.shared(members).len() > quorum::liars(members.len()),
             false => self.is_asked || raft.leader().is_some_and(|it| silent.contains(it)),
         };
         self.is_asked = false;
@@ -342,7 +355,7 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
         }
         Lifecycle::check(&self.it)?;
         self.it.node.defers_tick = !may.campaign && self.wants_election(now.mono);
-        if take(&mut self.is_swept) && !self.it.node.defers_tick {
+        if self.is_swept && !self.it.node.defers_tick {
             self.inbox.events.push(driver::Event::Tick);
         }
         let goes_on = self.it.turn(now, &mut self.inbox, &mut self.effects)?;
