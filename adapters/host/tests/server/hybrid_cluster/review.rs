@@ -1,0 +1,149 @@
+//! Faults that are rare in the random search: wrong clocks, files that differ, timers that spin, and backups from a liar.
+
+use super::rig::{self, ANN, Line, OPERATOR, Rig, WITHIN, Wires, acquire, group};
+use crate::harness::Computer;
+use crate::harness::files::{Both, both};
+use quorate::client::broadcast;
+use quorate::id::{GroupId, NodeId};
+use quorate::time::Span;
+use quorate_host::client::backup::Download;
+use quorate_host::client::hybrid_cluster::Client;
+use quorate_host::client::hybrid_cluster::operator::Operator;
+use quorate_host::config::hybrid_cluster::Config;
+use quorate_host::group::hybrid::Certified;
+use quorate_host::group::hybrid_cluster::directory::DIRECTORY;
+use quorate_host::start::certified::{Position, Trust};
+use quorate_host::storage::backup::Backup;
+use quorate_host::wire::frame::Kind;
+use quorate_host::wire::protocol::{Hello, Reply};
+
+#[track_caller]
+fn assert_running(rig: &Rig, ids: impl IntoIterator<Item = u8>) {
+    let ended = ids.into_iter().filter_map(|id| Some((id, rig.world[id].stopped.clone()?)));
+    assert_eq!(Vec::from_iter(ended), []);
+}
+
+/// A node whose timer spins has a deadline in every millisecond.
+#[track_caller]
+fn assert_calm(rig: &mut Rig, ids: impl IntoIterator<Item = u8>) {
+    rig.world.pass(3_000);
+    for id in ids {
+        let is_due = |_: &u32| {
+            rig.world.pass(1);
+            let soon = rig.world.now().mono.after(Span::millis(1));
+            rig.world[id].server.deadline().is_some_and(|at| at <= soon)
+        };
+        let turns = (0..300).filter(is_due).count();
+        assert!(turns < 200, "node {id} takes {turns} turns in 300 ms");
+    }
+}
+
+#[test]
+fn a_group_is_created_while_one_of_four_nodes_is_down() {
+    let mut rig = Rig::with_groups(4, 4, 1);
+    rig.world.crash(4);
+    assert_eq!(rig.operate(1, |it| it.create(group(2), group(2))), Ok(1));
+    assert!(rig.acquires(ANN, 2));
+}
+
+#[test]
+fn no_node_ends_at_a_change_of_members_after_the_clocks_were_set_back() {
+    let mut rig = Rig::with_groups(4, 4, 2);
+    for ahead in [3_600_000, 0] {
+        (1..=4).for_each(|id| rig.world[id].clock_ahead = ahead);
+        rig.world.pass(100);
+        for number in 1..=2 {
+            rig.critical(ANN, group(number), acquire(ANN, Span::secs(3_600))).unwrap();
+        }
+    }
+    let added = rig.add(5);
+    assert_running(&rig, 1..=5);
+    assert!(added.is_ok(), "{added:?}");
+}
+
+#[test]
+fn a_node_whose_clock_is_behind_does_not_end_at_a_move() {
+    let mut rig = Rig::empty(4, 4);
+    (1..=4).for_each(|id| rig.start(id, Computer::new(id)));
+    (1..=3).for_each(|id| rig.world[id].clock_ahead = 3_000);
+    rig.operate(1, |it| it.create(group(1), group(3))).unwrap();
+    rig.start(5, Computer::new(5));
+    rig.world[5].clock_ahead = 3_000;
+    let added = rig.operate(5, |it| it.add_node(NodeId::new(5), &mut drop));
+    rig.world.pass(2_000);
+    assert_running(&rig, 1..=5);
+    assert!(added.is_ok(), "{added:?}");
+}
+
+/// The file of a new node lists the founders and the node itself.
+#[test]
+fn the_default_replication_factor_is_the_same_with_the_file_of_a_new_node() {
+    let mut rig = Rig::with_groups(4, 4, 2);
+    let file = rig::parse(&rig::file(5, 1..=5, 4).replace("replication_factor = 4\n", ""));
+    rig.start(5, Computer::new(5));
+    let mut client =
+        Client::<Both>::new(&file, None, crate::harness::computer::keys(OPERATOR), 99).unwrap();
+    let mut wires = Wires::default();
+    let mut line = Line(&mut rig.world, &mut wires);
+    let mut operator = Operator::new(&mut client, &mut line, WITHIN);
+    operator.add_node(NodeId::new(5), &mut drop).unwrap();
+    assert_eq!(operator.remove_node(NodeId::new(2), &mut drop).map(drop), Ok(()));
+}
+
+#[test]
+fn no_timer_spins_at_a_removed_node_or_without_a_quorum() {
+    let mut rig = Rig::with_groups(5, 4, 3);
+    rig.remove(5).unwrap();
+    assert_calm(&mut rig, 1..=5);
+    rig.restart(5);
+    assert_calm(&mut rig, 1..=5);
+    (3..=4).for_each(|id| drop(rig.world.crash(id)));
+    assert!(rig.critical(ANN, group(1), acquire(ANN, WITHIN)).is_err());
+    assert_calm(&mut rig, [1, 2, 5]);
+    rig.restart(1);
+    assert_calm(&mut rig, [1, 2, 5]);
+}
+
+/// The certified backup that node 1 gives.
+fn backup(rig: &mut Rig, group: GroupId) -> Backup {
+    let epoch = rig.world[1].server.raft_in(group).unwrap().log().last().term.epoch();
+    let (mut client, mut wires) = (rig.client(ANN, 1), Wires::default());
+    let asked = (broadcast::Kind::StaleRead, Certified::request_for_backup(epoch + 1).unwrap());
+    let ticket = client.ask(rig.world.now(), group, asked, WITHIN);
+    client.finish(&mut Line(&mut rig.world, &mut wires), ticket).unwrap();
+    rig.world.pass(1_000);
+    let (end, mut download) = (rig.world.connect(7_001), Download::certified());
+    end.send(Kind::Hello, group, &Hello::Client);
+    rig.world.pass(10);
+    end.arrived();
+    end.put(&download.request(group).unwrap());
+    rig.world.pass(10);
+    let Reply { body, .. } = end.take(Kind::Reply, group);
+    download.hear(body).ok().flatten().unwrap()
+}
+
+/// No signature covers the settings in the head of a backup.
+#[test]
+fn a_backup_that_passes_the_check_can_be_restored() {
+    let mut rig = Rig::with_groups(4, 4, 1);
+    assert!(rig.acquires(ANN, 1));
+    let trust = Trust::of_cluster(rig.config(1), &backup(&mut rig, DIRECTORY)).unwrap();
+    let truth = backup(&mut rig, group(1));
+    let at = Position::new(None, rig.world.now().wall.unwrap()).unwrap();
+    for (nth, (timeout, factor)) in
+        [(truth.election_timeout_ms, 4), (0, 4), (u64::MAX, 4), (150, 0)].into_iter().enumerate()
+    {
+        let mut lie = truth.clone();
+        (lie.election_timeout_ms, lie.replication_factor) = (timeout, factor);
+        let lie = Backup::from_bytes(&lie.to_bytes()).unwrap();
+        if trust.check::<Both>(group(1), &lie).is_ok() {
+            let folder =
+                std::env::temp_dir().join(format!("quorate-head-{}-{nth}", std::process::id()));
+            let new =
+                Config::parse("node.toml", &rig::file(11, 11..=14, 4), &folder).unwrap().unwrap();
+            let restored = trust.restore_cluster(&new, |_| Ok(lie.clone()), both, at);
+            let _ = std::fs::remove_dir_all(folder);
+            assert_eq!(restored, Ok(()), "with a timeout of {timeout} ms and {factor} replicas");
+        }
+    }
+}
