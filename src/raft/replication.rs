@@ -125,7 +125,7 @@ impl Raft {
         if self.log.term_at(held) == Some(self.term) {
             match &mut self.liars {
                 Liars::Some { holds_more, .. } if held < self.log.last().index => {
-                    *holds_more = held > self.commit
+                    *holds_more = held > self.commit;
                 }
                 _ => self.commit_to(held),
             }

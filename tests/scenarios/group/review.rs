@@ -129,7 +129,7 @@ fn a_quiesced_follower_that_was_cut_off_for_a_moment_catches_up() {
 
 fn backup_of(replica: &Replica<Custody>) -> Vec<u8> {
     let mut bytes = Vec::new();
-    replica.write_backup_as(|it| Some(it.clone()), (0, Members::first(4)), &mut bytes).unwrap();
+    replica.write_backup_as(|it| Some(*it), (0, Members::first(4)), &mut bytes).unwrap();
     bytes
 }
 

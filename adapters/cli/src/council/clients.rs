@@ -58,6 +58,19 @@ fn public_key(text: &str) -> Result<PublicKey, String> {
 
 pub(crate) fn run(change: Change) -> Verdict {
     let Change { id, public_key, holder, remove, config, group, key, identity, timeout } = change;
+    if let Some((file, public_key)) = crate::cluster::load(&config)?.zip(public_key)
+        && !file
+            .directory
+            .council
+            .clients
+            .iter()
+            .any(|it| it.id == u64::from(id) && it.key.parse().ok() == Some(public_key))
+    {
+        return Err(Failure::Usage(format!(
+            "in a cluster a client connects with the key in the files of the nodes; put this key into [[client]] {id} of all files, and \
+             restart the nodes one after the other first"
+        )));
+    }
     let _waiting = Waiting::show("waiting for an answer");
     let mut operator =
         match super::asking::in_cluster((&config, group), identity.as_ref(), &key, timeout)? {

@@ -163,12 +163,12 @@ pub(super) fn restore(
     let former = File::expect(trust.as_ref().ok_or_else(|| Failure::Usage(needed.to_owned()))?)?;
     let now = Clock::default().now().wall.ok_or(quorate_host::storage::backup::Error::Clock)?;
     let position = Position::new(*at, now)?;
-    let what =
+    let (position, what) =
         match (new, former) {
             (File::Group(new), File::Group(former)) => {
                 let backup = read_backup(from)?;
-                Trust::of_group(former).restore_group(new, &backup, state(), position)?;
-                format!("group {} up to {}", backup.group, written(backup.last, backup.at))
+                let at = Trust::of_group(former).restore_group(new, &backup, state(), position)?;
+                (at, format!("group {} up to {}", backup.group, written(backup.last, backup.at)))
             }
             (File::Cluster(new), File::Cluster(former)) => {
                 let load = |group| {
@@ -176,8 +176,10 @@ pub(super) fn restore(
                         .map_err(|error| format!("{}: {error}", file_of(from, group).display()))
                 };
                 let trust = Trust::of_cluster(former, &load(DIRECTORY).map_err(Failure::Usage)?)?;
-                trust.restore_cluster(new, load, state, position)?;
-                format!("{} groups", trust.groups().len())
+                (
+                    trust.restore_cluster(new, load, state, position)?,
+                    format!("{} groups", trust.groups().len()),
+                )
             }
             _ => return Err(Failure::Usage(
                 "only one of --config and --trust has [groups]; restore into the same kind of node"
@@ -189,8 +191,7 @@ pub(super) fn restore(
         "lost: everything that was acknowledged after the backup; a holder may still use a lease from that time until it runs out",
     )?;
     show(&format!(
-        "run the same command on every other founder within an hour, with its own file and with --at {}",
-        position.number()
+        "run the same command on every other founder within an hour, with its own file and with --at {position}"
     ))?;
     show(&format!("then start each: quorate serve --config {}", file.display()))
 }

@@ -23,6 +23,12 @@ impl Download {
         Self { is_certified: true, ..Self::default() }
     }
 
+    /// Whether it was made by [`certified`](Self::certified).
+    #[must_use]
+    pub const fn is_certified(&self) -> bool {
+        self.is_certified
+    }
+
     /// The frame of the next request.
     ///
     /// # Errors

@@ -169,7 +169,7 @@ pub(super) fn read(
         return Err(wrong(groups, why));
     }
     let timeout = read_shared(file, groups.get_ref())?;
-    let factor = read_factor(file)?.unwrap_or(node.members.len().min(NODES) as u8);
+    let factor = read_factor(file)?.unwrap_or(LEAST as u8);
     node.group.heartbeat_timeout_ms = timeout.or(node.group.heartbeat_timeout_ms);
     (node.group.id, node.group.replication_factor, node.group.evict_after_ms) = (0, None, None);
     let Some(mut directory) = hybrid::read(node, file, source)? else { return Ok(None) };

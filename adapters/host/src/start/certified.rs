@@ -25,6 +25,8 @@ use std::fmt;
 
 /// For how long the other founders may use the position of the first.
 const VALID: Span = Span::secs(3_600);
+/// The bits of a position that name the founders. They move it by at most 66 ms.
+const MARK: u64 = 0xffff;
 
 /// Why a backup is not believed, or not restored. It says what to do.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -44,10 +46,13 @@ fn refusal(why: impl fmt::Display) -> Refusal {
 
 /// Where the log of a new group begins: a time in microseconds since 1970. So its fencing tokens are above those of the former group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Position(Index);
+pub struct Position {
+    micros: u64,
+    is_given: bool,
+}
 
 impl Position {
-    /// The present time for the first founder. The others give its [`number`](Self::number).
+    /// The present time for the first founder. The others give the number that its restore has returned.
     ///
     /// # Errors
     /// If the number is no time of the last hour. It may then be that of an earlier restore, whose tokens would be given again.
@@ -57,13 +62,16 @@ impl Position {
         let at = Some(number.unwrap_or(now))
             .filter(|it| (now.saturating_sub(VALID.as_micros())..=now + ahead).contains(it));
         let why = "the position is no time of the last hour; check the clocks, and restore all founders anew";
-        at.map(|it| Self(Index::new(it))).ok_or_else(|| refusal(why))
+        at.map(|it| Self { micros: it, is_given: number.is_some() }).ok_or_else(|| refusal(why))
     }
 
-    /// Returns the number.
-    #[must_use]
-    pub const fn number(self) -> u64 {
-        self.0.number()
+    /// The last bits come from the keys of the founders. So the number of an earlier restore, which had other founders, is noticed.
+    fn for_founders(self, file: &hybrid::Config) -> Result<Index, Refusal> {
+        let keys = String::from_iter(file.council.members.iter().map(|it| it.key.to_lowercase()));
+        let mark = quorate::codec::digest(keys.as_bytes()) & MARK;
+        let at = self.micros - (self.micros.wrapping_sub(mark) & MARK);
+        let why = "the position was made for other founders; all files must list the same members, and a new restore needs a new position";
+        if self.is_given && at != self.micros { Err(refusal(why)) } else { Ok(Index::new(at)) }
     }
 }
 
@@ -141,7 +149,7 @@ impl Trust {
         outcome.map_err(|why| about(group, &why))
     }
 
-    /// Lets the node with the file `new` found a group with the state of a backup. `state` is the empty state.
+    /// Lets the node with the file `new` found a group with the state of a backup. `state` is the empty state. Returns the number of the position.
     ///
     /// # Errors
     /// [`Refusal`]. The data folder must have nothing but the node's key.
@@ -151,11 +159,13 @@ impl Trust {
         backup: &Backup,
         state: S,
         at: Position,
-    ) -> Result<(), Refusal> {
+    ) -> Result<u64, Refusal> {
         self.check_founder(new)?;
+        let at = at.for_founders(new)?;
         let backup = self.checked::<S>(GroupId::new(self.file.node.group.id), backup)?;
         let first = first(replica(new, &backup, state)?, (at, founders(new)), |_| ())?;
         restored::write(&Os, new, [(GroupId::new(new.node.group.id), first)].into())
+            .map(|()| at.number())
             .map_err(refusal)
     }
 
@@ -170,13 +180,14 @@ impl Trust {
         mut load: impl FnMut(GroupId) -> Result<Backup, String>,
         state: impl Fn() -> S,
         at: Position,
-    ) -> Result<(), Refusal> {
+    ) -> Result<u64, Refusal> {
         let (file, why) = (
             &new.directory,
             "the backups are of a single group; give the file of a node without [groups]",
         );
         let (_, former, of_directory) = self.cluster.as_ref().ok_or_else(|| refusal(why))?;
         self.check_founder(file)?;
+        let at = at.for_founders(file)?;
         let (directory, mut all) = (directory_of(new, former)?, BTreeMap::new());
         for (group, placement) in &directory.groups {
             // A node checks the groups of the others too, so that all founders succeed or none.
@@ -190,7 +201,7 @@ impl Trust {
             |it| *it = directory,
         )?;
         all.insert(DIRECTORY, First { rules: super::hybrid_cluster::rules(), ..first });
-        restored::write(&Os, file, all).map_err(refusal)
+        restored::write(&Os, file, all).map(|()| at.number()).map_err(refusal)
     }
 
     /// [`restore_group`](Self::restore_group) or [`restore_cluster`](Self::restore_cluster), for the node of an [`Application`].
@@ -202,7 +213,7 @@ impl Trust {
         new: &ServerConfig,
         mut load: impl FnMut(GroupId) -> Result<Backup, String>,
         at: Position,
-    ) -> Result<(), Refusal> {
+    ) -> Result<u64, Refusal> {
         let (state, group) = (|| Hosted::<A>::new(true), GroupId::new(self.file.node.group.id));
         match new {
             ServerConfig::Hybrid(new, _) => {
@@ -262,13 +273,13 @@ fn replica<S: Service>(
 /// The first state of a group with these voters.
 fn first<S: Service>(
     mut replica: Replica<S>,
-    (at, voters): (Position, Members),
+    (at, voters): (Index, Members),
     prepare: impl FnOnce(&mut S),
 ) -> Result<First, Refusal> {
-    if at.0 <= replica.applied().entry.index {
+    if at <= replica.applied().entry.index {
         return Err(refusal(backup::Error::Clock));
     }
-    let Ok(()) = replica.begin_group(at.0, |it| {
+    let Ok(()) = replica.begin_group(at, |it| {
         prepare(it);
         Ok::<_, std::convert::Infallible>(())
     });

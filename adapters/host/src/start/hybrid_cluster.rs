@@ -194,6 +194,7 @@ pub(crate) fn recover<S: Service<Command: Codec>>(
         |it| it.charter(members, &own.limits),
     )?;
     let mut council = council((own, seat), stored, charter).map_err(StartError::Council)?;
+    council.origin = first.as_ref().map(First::digest);
     if is_new || is_empty {
         council
             .doubt_node(is_new)
@@ -251,7 +252,11 @@ fn group<S: Service<Command: Codec>>(
         .iter()
         .try_for_each(|(write, entries)| replica.replay(write, entries))
         .map_err(damaged)?;
-    if let Some(behind) = replica.clock().ahead_by(now).filter(|ahead| *ahead > max_offset) {
+    // Only the start of the node is refused. Later replicas wait for the clock, as one that runs does.
+    let is_first = own.boot as u32 == 1;
+    if let Some(behind) =
+        replica.clock().ahead_by(now).filter(|ahead| is_first && *ahead > max_offset)
+    {
         return Err(StartError::Node(OpenError::Clock { behind }));
     }
     let group = Group::quiescing(replica)

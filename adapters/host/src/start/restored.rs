@@ -3,10 +3,11 @@
 use crate::config::hybrid::Config;
 use crate::group::hybrid::{Rules, StartError};
 use crate::service::Service;
+use crate::signing::state_digest;
 use crate::storage::platform::Platform;
 use crate::storage::small_value;
 use quorate::codec::Codec;
-use quorate::id::{GroupId, Members};
+use quorate::id::{Digest, GroupId, Members};
 use quorate::limits::Limits;
 use quorate::rules::RulesNumber;
 use std::collections::BTreeMap;
@@ -22,6 +23,10 @@ pub(crate) struct First {
 }
 
 impl First {
+    pub(super) fn digest(&self) -> Digest {
+        state_digest(&self.snapshot)
+    }
+
     pub(super) fn charter<S: Service<Command: Codec>>(
         &self,
         members: Members,

@@ -180,7 +180,9 @@ impl Store {
     }
 
     fn remove(&mut self, journal: &mut Journal, is_meant: impl Fn(u8, (u32, u64)) -> bool) {
-        for (list, _) in self.lists.extract_if(.., |list, place| is_meant(list.0, *place)) {
+        let meant = self.lists.iter().filter(|(list, place)| is_meant(list.0, **place));
+        for list in Vec::from_iter(meant.map(|it| *it.0)) {
+            self.lists.remove(&list);
             journal.write(key(self.group, self.slot, list), true, Vec::new());
         }
     }

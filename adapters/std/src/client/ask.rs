@@ -140,7 +140,7 @@ impl Asker {
 
     /// Fetches the backup of a group whose members may lie, with a state of the epoch that [`certify`](crate::council::client::Client::certify) has
     /// returned, or of a later one. Asks one node after the other, until `check` accepts its answer: use a
-    /// [`Trust`](quorate_host::start::certified::Trust) for that.
+    /// [`Trust`](quorate_host::start::certified::Trust) for that. Each node has an equal share of the timeout.
     ///
     /// # Errors
     /// [`Failure`].

@@ -334,7 +334,8 @@ pub(crate) fn download(
         if let Some(backup) = download.hear(body)? {
             return Ok(backup);
         }
-        patience = until;
+        // A node that may lie must not use up the time of the others.
+        patience = if download.is_certified() { patience } else { until };
     }
 }
 

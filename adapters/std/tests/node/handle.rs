@@ -501,11 +501,24 @@ fn a_hybrid_group_begins_anew_with_a_backup_only_if_its_members_have_signed_it()
     let new =
         (11..=14).fold(Site { setup, folder: tempfile::tempdir().unwrap(), ..site }, Site::with);
     assert!(Trust::of_group(file(&new, 11)).check::<Hosted<Shop>>(group, &backup).is_err());
-    let at = Position::new(None, Clock::default().now().wall.unwrap()).unwrap();
-    let restore = |config| trust.restore_application::<Shop>(&config, |_| Ok(backup.clone()), at);
-    assert!(restore(same_keys).unwrap_err().to_string().contains("give each founder a new one"));
-    // The last founder takes the state from the others.
-    (11..=13).for_each(|id| restore(new.config(id)).unwrap());
+    let restore = |config, at| {
+        let at = Position::new(at, Clock::default().now().wall.unwrap()).unwrap();
+        trust
+            .restore_application::<Shop>(&config, |_| Ok(backup.clone()), at)
+            .map_err(|it| it.to_string())
+    };
+    assert!(restore(same_keys, None).unwrap_err().contains("give each founder a new one"));
+    let at = restore(new.config(11), None).unwrap();
+    assert!(restore(new.config(12), Some(at - 1)).unwrap_err().contains("other founders"));
+    (12..=13).for_each(|id| assert_eq!(restore(new.config(id), Some(at)), Ok(at)));
+    let restored =
+        Vec::from_iter((11..=13).map(|id| on_threads(Builder::application(new.config(id)))));
+    let forgotten = Node::run(Builder::<Hosted<Shop>>::application(new.config(14))).unwrap().wait();
+    assert!(forgotten.unwrap_err().to_string().contains("begun with another state"));
+    restored.into_iter().for_each(|stop| stop());
+    std::fs::remove_dir_all(new.folder.path().join("14")).unwrap();
+    restore(new.config(14), Some(at)).unwrap();
+
     let shop = new.connect(Role::Lease).signed_by(keys(CLERK)).unwrap();
     for (first, stock) in [(11, 10), (12, 11)] {
         let nodes =

@@ -97,7 +97,7 @@ impl Lane {
 
     /// Ends the requests that have waited since this time or before, and were not sent.
     pub(super) fn refuse(&mut self, why: &str, until: Instant) {
-        while let Some(it) = self.queue.pop_front_if(|it| it.since <= until) {
+        for it in self.queue.drain(..self.queue.partition_point(|it| it.since <= until)) {
             self.ended.push((it.ticket, Err(Failure::Refused(why.to_owned()))));
         }
     }
@@ -159,7 +159,10 @@ impl Lane {
                     }
                 }
             }
-            let Some(next) = self.queue.pop_front_if(|_| self.current.is_none()) else { return };
+            let Some(next) = self.current.is_none().then(|| self.queue.pop_front()).flatten()
+            else {
+                return;
+            };
             caller.within(next.since.after(next.within).since(now.mono));
             self.current = Some((next.ticket, now.mono, next.within));
             caller.ask(now, next.kind, &next.asked, &mut self.calls);

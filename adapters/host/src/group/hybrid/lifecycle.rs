@@ -89,6 +89,12 @@ impl Lifecycle {
                 "this node has taken part before, but its log is empty: its data were lost, and it must not go on as it is; {REPLACE}"
             )));
         }
+        if member.council.has_other_origin() {
+            return Err(Stopped::for_good(
+                "other founders have begun with another state than this node; empty its data folder except for `council/key`, and run \
+                 `quorate restore` on every founder with the same backup and the same --at",
+            ));
+        }
         member.council.failure_to_join().map_or(Ok(()), |failed| Err(failed.into()))
     }
 

@@ -224,7 +224,8 @@ impl Directory {
             return Response::Invalid;
         }
         let before = self.removed.len();
-        self.removed.extend(self.groups.extract_if(first..=last, |_, _| true).map(|it| it.0));
+        self.removed.extend(self.groups.range(first..=last).map(|it| *it.0));
+        self.groups.retain(|it, _| !(first..=last).contains(it));
         done(self.removed.len() - before)
     }
 

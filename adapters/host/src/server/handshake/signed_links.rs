@@ -80,11 +80,13 @@ impl SignedLinks {
         config: &Config,
         name: &ServerName<'static>,
     ) {
-        for (to, _) in
-            self.members.extract_if(.., |to, it| config.address(*to) != Some(&it.address))
-        {
-            io.close_link(LinkId::Member(to));
-        }
+        self.members.retain(|to, it| {
+            let stays = config.address(*to) == Some(&it.address);
+            if !stays {
+                io.close_link(LinkId::Member(*to));
+            }
+            stays
+        });
         for member in config.members.iter().filter(|it| Slot::new(it.slot) != config.me) {
             let (to, address, name) =
                 (Slot::new(member.slot), member.address.clone(), name.clone());

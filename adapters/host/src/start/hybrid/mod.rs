@@ -3,6 +3,7 @@
 mod history;
 mod holders;
 
+use super::restored::First;
 use crate::clock::random;
 use crate::config::hybrid::Config;
 use crate::config::settings::Settings;
@@ -154,12 +155,20 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
 ) -> Result<Opened<S, P::Disk>, StartError> {
     let is_new = history::is_new(platform, config)?;
     // A new folder records the node's slot, which the group may have chosen.
-    let entered = if is_new { newest_generation(platform, config)? } else { None };
-    let entered = entered.map(|it| it.config::<S>(config)).transpose()?;
+    let known = newest_generation(platform, config)?;
+    let entered = known.as_ref().filter(|_| is_new).map(|it| it.config::<S>(config)).transpose()?;
+    // A clock that is behind the log refuses a start. It must not end a running node whose members change.
+    let has_run = |number: u32| {
+        number == 0 || platform.has(&config.council.data.join(number.to_string())).unwrap_or(true)
+    };
+    let checked = Now {
+        wall: now.wall.filter(|_| known.as_ref().is_none_or(|it| has_run(it.number()))),
+        ..now
+    };
     let AmongLiars { replica, store, newest } =
-        store::open_among_liars(platform, &entered.as_ref().unwrap_or(config).node, state, now)
+        store::open_among_liars(platform, &entered.as_ref().unwrap_or(config).node, state, checked)
             .map_err(StartError::Node)?;
-    let generation = match newest_generation(platform, config)? {
+    let generation = match known {
         Some(generation) => generation,
         // It is written down when the group begins, so that nodes which are added to the file later do not count as founders.
         None => {
@@ -211,6 +220,7 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
         rules,
     );
     let mut council = council.map_err(StartError::Council)?;
+    council.0.origin = first.as_ref().map(First::digest);
     let listed = council.0.council().state().charter().clients();
     holders::check(platform, &config, listed, group.replica().raft().log().start())?;
     if is_empty || is_new {

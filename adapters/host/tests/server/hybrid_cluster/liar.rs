@@ -29,9 +29,12 @@ use std::sync::{Arc, Mutex};
 const CHANGED_UP_TO: usize = 1_000;
 const REMEMBERED: usize = 32;
 
-/// The signer of each node in each group, with the number of its council.
+/// The number of a council, and a signer for it.
+type InCouncil = (GroupId, Arc<Signer>);
+
+/// The signer of each node in each group.
 #[derive(Clone, Default)]
-pub(super) struct Signers(Arc<Mutex<BTreeMap<(u8, GroupId), (GroupId, Arc<Signer>)>>>);
+pub(super) struct Signers(Arc<Mutex<BTreeMap<(u8, GroupId), InCouncil>>>);
 
 pub(super) fn signer(id: u8, Config { council, .. }: &Config) -> Signer {
     let roll = council.roll().unwrap();

@@ -143,7 +143,11 @@ fn a_backup_that_passes_the_check_can_be_restored() {
                 Config::parse("node.toml", &rig::file(11, 11..=14, 4), &folder).unwrap().unwrap();
             let restored = trust.restore_cluster(&new, |_| Ok(lie.clone()), both, at);
             let _ = std::fs::remove_dir_all(folder);
-            assert_eq!(restored, Ok(()), "with a timeout of {timeout} ms and {factor} replicas");
+            assert_eq!(
+                restored.map(drop),
+                Ok(()),
+                "with a timeout of {timeout} ms and {factor} replicas"
+            );
         }
     }
 }

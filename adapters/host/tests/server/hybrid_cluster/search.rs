@@ -443,7 +443,7 @@ fn one_liar_and_random_faults_give_no_lease_twice_and_stop_no_group() {
     let number =
         |name, default| std::env::var(name).map_or(default, |it| it.parse::<u64>().unwrap());
     let fails = |seed: &u64| {
-        let failure = failure(*seed, usize::from(seed % 4 > 0));
+        let failure = failure(*seed, usize::from(!seed.is_multiple_of(4)));
         println!("seed {seed}: {}", failure.as_deref().unwrap_or("clean"));
         failure.is_some()
     };

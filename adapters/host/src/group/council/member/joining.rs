@@ -12,6 +12,8 @@
 //! - **The member of a [hybrid](crate::group::hybrid) node with a [new](NewMark) data folder stops at any message of its own**, also at one
 //!   from before a change of the members. The node votes in Raft without signing, but only after this member has begun, and so has
 //!   sent its status to all. The member removes the mark before it signs anything, so no crash leaves a signature beside the mark.
+//! - **An answer counts only if its member has begun with the same backup, or both with none.** Otherwise two halves could each sign reads
+//!   of another state.
 //!
 //! The question is a request for the payload with the digest [`QUESTION`], and the answer is that payload.
 //! Members of the first release ignore the question. They count as having answered after one timeout. That release has no
@@ -38,7 +40,7 @@ use std::sync::{Arc, PoisonError};
 /// The digest in the question. No payload has it.
 pub(crate) const QUESTION: Digest = Digest::new(*b"quorate: what do you have of me?");
 
-/// What a member answers. An `Option<Scoped>` follows it, which older programs neither send nor read.
+/// What a member answers. An `Option<Scoped>` follows it, and then the digest of a restored state. Older programs neither send nor read these.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Introduction {
     /// The newest message that the one that asks has signed.
@@ -58,6 +60,8 @@ pub(super) struct Joining<S: Service> {
     /// When each other member was first heard.
     heard: BTreeMap<Slot, Instant>,
     answers: BTreeMap<Slot, Introduction>,
+    /// The members that have begun with another state.
+    strangers: Members,
     /// The newest request of each client that has arrived meanwhile, with its sender.
     requests: BTreeMap<ClientId, (Slot, Understood<S>)>,
 }
@@ -71,6 +75,7 @@ impl<S: Service> Joining<S> {
             failure: None,
             heard: BTreeMap::new(),
             answers: BTreeMap::new(),
+            strangers: Members::NONE,
             requests: BTreeMap::new(),
         }
     }
@@ -103,6 +108,12 @@ impl<S: Service> Member<S> {
     /// Why the member has stopped instead of taking part, if its disk is the reason.
     pub(crate) fn failure_to_join(&self) -> Option<DiskFailed> {
         self.joining.as_ref()?.failure.clone().map(DiskFailed)
+    }
+
+    /// Whether a correct member has begun with another state than this one, which has not taken part yet.
+    pub(crate) fn has_other_origin(&self) -> bool {
+        let liars = quorum::liars(self.council.pbft().config().members.len());
+        self.joining.as_ref().is_some_and(|it| it.strangers.len() > liars)
     }
 
     /// Whether this member has signed the message, and its disk would remember that.
@@ -148,15 +159,20 @@ impl<S: Service> Member<S> {
                     return;
                 };
                 let present = answer.signed.map(|it| Scoped::new(it, self.verifier.scope()));
-                let seen = postcard::from_bytes::<Option<Scoped>>(rest).ok().flatten();
+                let (seen, rest) =
+                    postcard::take_from_bytes::<Option<Scoped>>(rest).unwrap_or_default();
                 if present.iter().chain(&seen).any(|it| self.proves_loss(it)) {
                     self.has_lost_disk = true;
                     // The machine stops for good.
                     self.feed(now, Input::PersistFailed, effects);
                     return;
                 }
-                if let Some(joining) = &mut self.joining {
-                    joining.answers.insert(from, answer);
+                match &mut self.joining {
+                    Some(it) if postcard::from_bytes(rest).ok() == self.origin => {
+                        drop(it.answers.insert(from, answer))
+                    }
+                    Some(it) => it.strangers = it.strangers.with(from),
+                    None => {}
                 }
             }
             Heard::Request(it) => {
@@ -223,7 +239,8 @@ impl<S: Service> Member<S> {
         let answer =
             Introduction { signed: self.message_of(to), former: self.verifier.former_keys() };
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner).get(&to).copied();
-        let Ok(bytes) = postcard::to_stdvec(&(answer, seen)) else { return };
+        let Ok(mut bytes) = postcard::to_stdvec(&(answer, seen)) else { return };
+        bytes.extend(self.origin.and_then(|it| postcard::to_stdvec(&it).ok()).unwrap_or_default());
         if self.may_serve(now, to, bytes.len()) {
             let packet = Arc::new(Packet::Payload(QUESTION, bytes));
             effects.push(Effect::Send(Members::only(to), packet));

@@ -95,6 +95,8 @@ pub struct Member<S: Service> {
     hears_more: bool,
     /// Set if it proposes only when its host says so.
     pub(crate) gathers: bool,
+    /// The digest of the backup with which this council began, if it did.
+    pub(crate) origin: Option<Digest>,
     /// What each member was sent lately because it had asked for it.
     served: BTreeMap<Slot, Served>,
     /// How much each client was sent lately in reply to stale reads.
@@ -232,6 +234,7 @@ impl<S: Service> Member<S> {
             asked_at: Instant::ORIGIN,
             hears_more: false,
             gathers: false,
+            origin: None,
             served: BTreeMap::new(),
             stale: BTreeMap::new(),
             votes: Mutex::default(),

@@ -161,6 +161,8 @@ pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     pub(crate) gathers_until: Option<Instant>,
     /// Set while the host knows that no wish could be ordered, or that an election is about to make it needless.
     pub(crate) holds_wishes: bool,
+    /// Set while the host hears too few members for a quorum. The council's timers then rest.
+    pub(crate) is_cut_off: bool,
 }
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
@@ -193,6 +195,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             decreed: (0, Instant::ORIGIN),
             gathers_until: None,
             holds_wishes: false,
+            is_cut_off: false,
         }
     }
 
@@ -447,7 +450,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         self.give_backups(inbox);
         let goes_on = self.node.turn(now, inbox)?;
         let mut all = Vec::new();
-        if self.council.deadline().is_some_and(|at| at <= self.clock.at(now).mono) {
+        if !self.is_cut_off
+            && self.council.deadline().is_some_and(|at| at <= self.clock.at(now).mono)
+        {
             self.council.tick(self.clock.at(now), &mut all);
         }
         self.go_on(now, all, effects);
@@ -540,6 +545,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     }
 
     fn serve_reads(&mut self, now: Now, effects: &mut Vec<Effect<S::Command>>) {
+        if self.council.doubts_node() {
+            return;
+        }
         let (group, council) = (self.node.driver.core().inner().group(), &mut self.council);
         let wishes = self.reads.serve(now.mono, group, |request, at, answer| {
             effects.extend(

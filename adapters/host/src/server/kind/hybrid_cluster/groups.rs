@@ -149,9 +149,11 @@ impl Groups {
             postcard::to_stdvec(&self.directory).unwrap_or_default(),
         );
         let seats = self.seats(out);
-        for (group, mut it) in self.all.extract_if(.., |group, it| {
-            *group != DIRECTORY && seats.get(group) != Some(&it.replica.slot())
-        }) {
+        let gone = self
+            .iter()
+            .filter(|(group, it)| *group != DIRECTORY && seats.get(group) != Some(&it.slot()));
+        for group in Vec::from_iter(gone.map(|it| it.0)) {
+            let Some(mut it) = self.all.remove(&group) else { continue };
             self.gate.note(group, false);
             self.timers
                 .iter_mut()
@@ -292,7 +294,7 @@ impl Groups {
             requeue(queue, group, timer, at);
         }
         requeue(&mut self.awaited, group, awaits, replica.awaits(out.journal.durable));
-        self.gate.note(group, replica.member().is_some_and(Member::is_busy));
+        self.gate.note(group, replica.member().is_some_and(Member::works));
         if replica.may_start() || replica.member().is_some_and(Member::holds_commands) {
             self.gate.for_work.join(group);
         }

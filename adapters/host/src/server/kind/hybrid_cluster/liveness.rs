@@ -12,6 +12,8 @@ pub(super) struct Liveness {
     /// The nodes that have got a frame since the last look.
     reached: Members,
     look_at: Instant,
+    /// Whether a silent node was heard since then.
+    has_returned: bool,
 }
 
 impl Liveness {
@@ -22,6 +24,7 @@ impl Liveness {
             silent: Members::NONE,
             reached: Members::NONE,
             look_at: Instant::ORIGIN,
+            has_returned: false,
         }
     }
 
@@ -33,6 +36,7 @@ impl Liveness {
 
     pub(super) fn hear(&mut self, now: Instant, node: Slot) {
         self.heard.entry(node).and_modify(|it| *it = now);
+        self.has_returned |= self.silent.contains(node);
         self.silent = self.silent.without(node);
     }
 
@@ -40,7 +44,7 @@ impl Liveness {
         self.reached = self.reached.and(nodes);
     }
 
-    /// Returns the nodes that need a frame, and whether a node has fallen silent.
+    /// Returns the nodes that need a frame, and whether a node has fallen silent or has returned.
     pub(super) fn look(&mut self, now: Instant) -> (Members, bool) {
         if now < self.look_at {
             return (Members::NONE, false);
@@ -59,7 +63,10 @@ impl Liveness {
             .minus(self.silent);
         let all: Members = self.heard.keys().copied().collect();
         self.silent = self.silent.and(fallen).shared(all);
-        (all.minus(std::mem::replace(&mut self.reached, Members::NONE)), !fallen.is_empty())
+        (
+            all.minus(std::mem::replace(&mut self.reached, Members::NONE)),
+            std::mem::take(&mut self.has_returned) || !fallen.is_empty(),
+        )
     }
 
     pub(super) const fn deadline(&self) -> Instant {

@@ -100,10 +100,12 @@ pub(super) trait Recipe: Send + Sync {
     ) -> Option<Generation>;
 }
 
+type NewMerges<S> = fn() -> Box<dyn Merges<S>>;
+
 /// The recipe of groups with the state `S`.
 pub(in crate::server) struct Of<S: Service> {
     pub(in crate::server) state: Box<dyn Fn() -> S + Send + Sync>,
-    pub(in crate::server) merges: Option<fn() -> Box<dyn Merges<S>>>,
+    pub(in crate::server) merges: Option<NewMerges<S>>,
 }
 
 impl<S: Service<Command: Codec>> Recipe for Of<S> {
@@ -182,6 +184,8 @@ pub(super) trait Member: Send {
     fn wants_election(&self, now: Instant) -> bool;
     /// Whether the council has work.
     fn is_busy(&self) -> bool;
+    /// The same, and it has a quorum to do it.
+    fn works(&self) -> bool;
     /// Whether critical commands wait to be admitted.
     fn holds_commands(&self) -> bool;
     /// Takes a newer generation that is proved. It `enters` that one, or only learns of it.
@@ -246,6 +250,7 @@ impl<S: Service<Command: Codec>> Running<S> {
         let has_quorum = silent.shared(members).len() <= quorum::liars(members.len());
         self.wishes_from =
             has_quorum.then(|| self.wishes_from.unwrap_or(now.after(timeout.times(3))));
+        self.it.is_cut_off = !has_quorum;
         self.it.holds_wishes = self.wishes_from.is_none_or(|at| now < at);
     }
 
@@ -425,7 +430,10 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
     fn deadlines(&self) -> [Option<Instant>; 2] {
         [
             earlier(self.it.deadline_of_log(), self.lifecycle.deadline()),
-            earlier(self.it.council.deadline(), self.it.gathers_until),
+            earlier(
+                self.it.council.deadline().filter(|_| !self.it.is_cut_off),
+                self.it.gathers_until,
+            ),
         ]
     }
 
@@ -441,6 +449,10 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
             || council.council().waiting() > 0
             || self.it.group().mode() != Mode::Open
             || !self.it.has_all_clients()
+    }
+
+    fn works(&self) -> bool {
+        !self.it.is_cut_off && self.is_busy()
     }
 
     fn holds_commands(&self) -> bool {

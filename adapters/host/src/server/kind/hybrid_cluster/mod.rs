@@ -206,8 +206,8 @@ impl HybridClusterNode {
             self.port.verification.run(io);
         }
         self.hear_valid(io);
-        let (pinged, has_fallen) = self.liveness.look(io.now.mono);
-        if has_fallen {
+        let (pinged, has_changed) = self.liveness.look(io.now.mono);
+        if has_changed {
             self.groups.for_each(|_| {});
         }
         self.groups.turn(io, &mut self.out, self.liveness.silent)?;

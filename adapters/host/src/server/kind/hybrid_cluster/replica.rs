@@ -357,7 +357,8 @@ impl Replica {
         self.seek(io, out);
         let silent = if silent.is_empty() { silent } else { self.members_at(silent) };
         if let Stage::Runs(member) = &mut self.stage {
-            while let Some((_, done)) = self.awaited.pop_front_if(|it| it.0 <= out.journal.durable)
+            for (_, done) in
+                self.awaited.drain(..self.awaited.partition_point(|it| it.0 <= out.journal.durable))
             {
                 member.done(io.now, done);
             }
