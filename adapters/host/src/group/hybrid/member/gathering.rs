@@ -1,5 +1,5 @@
 //! Lets the primary on a busy node order a critical command and all reports for it at one position. A position costs each member three
-//! signatures and their checks, whatever it holds, and an epoch would otherwise take about four.
+//! signatures and their checks, whatever it holds, and an epoch would otherwise take about four. A wish waits for its turn like a critical command.
 
 use super::{Effect, Member};
 use crate::group::hybrid::GroupHolder;
@@ -12,7 +12,7 @@ use quorate::id::{Members, Slot};
 use quorate::time::Now;
 
 /// The primary waits for at most this part of the council's timeout.
-const PARTS: u64 = 10;
+const PARTS: u64 = 5;
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     /// Proposes the requests that wait, unless one of the `awaited` members is about to send one too.
@@ -22,20 +22,36 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         awaited: Members,
         effects: &mut Vec<Effect<S::Command>>,
     ) {
-        let (council, slow) = (self.council.council(), self.clock.at(now));
+        let council = self.council.council();
         if council.to_propose().next().is_none() {
             return self.gathers_until = None;
         }
         if self.expects_more(awaited.minus(self.council.accused())) {
             let longest = council.pbft().config().timeout.divided(PARTS);
-            if slow.mono < *self.gathers_until.get_or_insert(slow.mono.after(longest)) {
+            if now.mono < *self.gathers_until.get_or_insert(now.mono.after(longest)) {
                 return;
             }
         }
         let mut all = Vec::new();
-        self.council.release(slow, &mut all);
+        self.council.release(self.clock.at(now), &mut all);
         self.gathers_until = None;
         self.go_on(now, all, effects);
+    }
+
+    pub(crate) const fn holds_wish(&self) -> bool {
+        self.held_wish.is_some()
+    }
+
+    /// Submits the wish that waits, unless the group has a leader and no longer repeats it.
+    pub(crate) fn admit_wish(&mut self, now: Now, effects: &mut Vec<Effect<S::Command>>) {
+        let Some((sequence, epoch, at)) = self.held_wish.take() else { return };
+        let raft = self.group().replica().raft();
+        let is_repeated = now.mono.since(at) <= raft.config().election_timeout.times(2);
+        if epoch == self.group().opening().epoch && (is_repeated || raft.leader().is_none()) {
+            let mut all = Vec::new();
+            self.decree(now, (sequence, Decree::Wish { epoch }), &mut all, effects);
+            self.go_on(now, all, effects);
+        }
     }
 
     fn expects_more(&self, awaited: Members) -> bool {

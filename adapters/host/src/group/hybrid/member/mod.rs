@@ -157,10 +157,10 @@ pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     clock: CouncilClock,
     /// The number of the last decree, and from when on it may be repeated, by that clock.
     decreed: (u64, Instant),
-    /// Until when this primary [waits for more requests](gathering), by that clock.
+    /// Until when this primary [waits for more requests](gathering).
     pub(crate) gathers_until: Option<Instant>,
-    /// Set while the host knows that no wish could be ordered, or that an election is about to make it needless.
-    pub(crate) holds_wishes: bool,
+    /// A wish that waits until the host [admits](Self::admit_wish) it: its number, its epoch, and when the group has last output it.
+    held_wish: Option<(u64, u32, Instant)>,
     /// Set while the host hears too few members for a quorum. The council's timers then rest.
     pub(crate) is_cut_off: bool,
 }
@@ -194,7 +194,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             clock: CouncilClock::new(),
             decreed: (0, Instant::ORIGIN),
             gathers_until: None,
-            holds_wishes: false,
+            held_wish: None,
             is_cut_off: false,
         }
     }
@@ -489,17 +489,11 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             }
             for errand in errands {
                 match errand {
-                    Errand::Decree(sequence, _)
-                        if self.decreed.0 == sequence
-                            && self.clock.at(now).mono < self.decreed.1 => {}
-                    Errand::Decree(_, Decree::Wish { .. }) if self.holds_wishes => {}
+                    Errand::Decree(sequence, Decree::Wish { epoch }) if self.council.gathers => {
+                        self.held_wish = Some((sequence, epoch, now.mono));
+                    }
                     Errand::Decree(sequence, decree) => {
-                        // Otherwise the group says when.
-                        let timeout = self.council.council().pbft().config().timeout;
-                        let pause =
-                            if self.council.gathers { timeout.divided(2) } else { Span::ZERO };
-                        self.decreed = (sequence, self.clock.at(now).mono.after(pause));
-                        self.submit(now, (client_of(self.me), sequence), decree, &mut new, effects);
+                        self.decree(now, (sequence, decree), &mut new, effects)
                     }
                     Errand::Fetch(to, request) => {
                         effects.push(Effect::Send(Members::only(to), Packet::Fetch(request)));
@@ -559,6 +553,22 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         }
         if let Some(epoch) = self.reads.take_wanted_epoch(self.group().opening().epoch) {
             self.feed(now, Input::Certify { epoch });
+        }
+    }
+
+    /// Submits a decree. On a node with many groups, the clock of the councils says when it may be repeated.
+    fn decree(
+        &mut self,
+        now: Now,
+        (sequence, decree): (u64, Decree<S::Command>),
+        new: &mut Vec<council::Effect>,
+        effects: &mut Vec<Effect<S::Command>>,
+    ) {
+        let (slow, pause) =
+            (self.clock.at(now).mono, self.council.council().pbft().config().timeout.divided(2));
+        if !self.council.gathers || self.decreed.0 != sequence || slow >= self.decreed.1 {
+            self.decreed = (sequence, slow.after(pause));
+            self.submit(now, (client_of(self.me), sequence), decree, new, effects);
         }
     }
 

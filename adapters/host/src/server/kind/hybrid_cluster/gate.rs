@@ -1,11 +1,11 @@
 //! Keeps hundreds of groups from overloading their node. Under overload all of them would miss their timeouts, and each would elect a
 //! leader and change its primary, which costs more. Three limits prevent that:
 //!
-//! 1. A group that starts, or that gets a critical command while it is idle, waits in line while others work. A group whose other members
+//! 1. A group that starts, or that has a critical command or a wish while it is idle, waits in line while others work. A group whose other members
 //!    have begun does not wait.
 //! 2. While more than a few councils have work, their [clock](CouncilClock) runs slow by that factor. So after a
 //!    partition, all of them together sign no more than those few would.
-//! 3. One group in each turn asks for votes. A turn takes longer on a busy node.
+//! 3. Only a few groups in each turn ask for votes. A turn takes longer on a busy node.
 
 use crate::group::hybrid::CouncilClock;
 use quorate::id::GroupId;

@@ -255,13 +255,14 @@ impl Groups {
                 self.follow_directory(io, out);
             }
         }
-        while let Some(group) = self.gate.for_votes.next() {
+        let mut campaigns = if self.is_loaded() { STARTS } else { 1 };
+        while campaigns > 0
+            && let Some(group) = self.gate.for_votes.next()
+        {
             // It may have heard a leader meanwhile.
             let campaign = self.member(group).is_some_and(|it| it.wants_election(io.now.mono));
             self.turn_of(group, (io, out), (May { campaign, ..May::default() }, silent))?;
-            if campaign {
-                break;
-            }
+            campaigns -= usize::from(campaign);
         }
         for _ in 0..STARTS {
             let Some(group) = self.gate.admit() else { break };

@@ -137,6 +137,7 @@ impl<S: Service<Command: Codec>> Recipe for Of<S> {
             is_swept: false,
             lagging: Members::NONE,
             wishes_from: Some(Instant::ORIGIN),
+            may_wish: true,
         }))
     }
 
@@ -186,7 +187,7 @@ pub(super) trait Member: Send {
     fn is_busy(&self) -> bool;
     /// The same, and it has a quorum to do it.
     fn works(&self) -> bool;
-    /// Whether critical commands wait to be admitted.
+    /// Whether critical commands or a wish wait to be admitted.
     fn holds_commands(&self) -> bool;
     /// Takes a newer generation that is proved. It `enters` that one, or only learns of it.
     fn find(&mut self, now: Now, generation: Generation, enters: bool);
@@ -217,6 +218,7 @@ struct Running<S: Service<Command: Codec>> {
     lagging: Members,
     /// From when on it may wish an epoch to end. `None` while too many nodes are silent.
     wishes_from: Option<Instant>,
+    may_wish: bool,
 }
 
 impl<S: Service<Command: Codec>> Running<S> {
@@ -251,12 +253,12 @@ impl<S: Service<Command: Codec>> Running<S> {
         self.wishes_from =
             has_quorum.then(|| self.wishes_from.unwrap_or(now.after(timeout.times(3))));
         self.it.is_cut_off = !has_quorum;
-        self.it.holds_wishes = self.wishes_from.is_none_or(|at| now < at);
+        self.may_wish = self.wishes_from.is_some_and(|at| now >= at);
     }
 
     /// Passes on the critical commands that wait to be admitted.
     fn admit(&mut self, now: Now) {
-        if self.holds_commands() {
+        if self.it.has_all_clients() {
             take(&mut self.held)
                 .into_values()
                 .for_each(|(from, it)| self.it.hear(now, from, it, &mut self.effects));
@@ -364,6 +366,12 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
             self.inbox.events.push(driver::Event::Tick);
         }
         let goes_on = self.it.turn(now, &mut self.inbox, &mut self.effects)?;
+        // A wish that another member has sent has been admitted there.
+        let has_begun =
+            || self.is_busy() || !self.it.council.council().state().charter().wishes().is_empty();
+        if self.may_wish && self.it.holds_wish() && (may.work || has_begun()) {
+            self.it.admit_wish(now, &mut self.effects);
+        }
         let awaited =
             if may.gather { self.it.group().members()[0].minus(silent) } else { Members::NONE };
         self.it.propose_gathered(now, awaited, &mut self.effects);
@@ -428,13 +436,11 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
     }
 
     fn deadlines(&self) -> [Option<Instant>; 2] {
-        [
-            earlier(self.it.deadline_of_log(), self.lifecycle.deadline()),
-            earlier(
-                self.it.council.deadline().filter(|_| !self.it.is_cut_off),
-                self.it.gathers_until,
-            ),
-        ]
+        let own = earlier(
+            self.it.deadline_of_log(),
+            earlier(self.lifecycle.deadline(), self.it.gathers_until),
+        );
+        [own, self.it.council.deadline().filter(|_| !self.it.is_cut_off)]
     }
 
     fn wants_election(&self, now: Instant) -> bool {
@@ -457,7 +463,8 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
 
     fn holds_commands(&self) -> bool {
         // Before, the state would not know for which holder a client speaks.
-        !self.held.is_empty() && self.it.has_all_clients()
+        (!self.held.is_empty() && self.it.has_all_clients())
+            || (self.may_wish && self.it.holds_wish())
     }
 
     fn find(&mut self, now: Now, generation: Generation, enters: bool) {
