@@ -11,8 +11,8 @@ use quorate::group::{Decree, client_of, lister_of};
 use quorate::id::{Members, Slot};
 use quorate::time::Now;
 
-/// The primary waits for at most this part of the council's timeout.
-const PARTS: u64 = 5;
+/// The primary waits for at most this part of the council's timeout, by the council's clock. That also keeps a slow node from falling far behind.
+const PARTS: u64 = 10;
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     /// Proposes the requests that wait, unless one of the `awaited` members is about to send one too.
@@ -22,18 +22,18 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         awaited: Members,
         effects: &mut Vec<Effect<S::Command>>,
     ) {
-        let council = self.council.council();
+        let (council, slow) = (self.council.council(), self.clock.at(now));
         if council.to_propose().next().is_none() {
             return self.gathers_until = None;
         }
         if self.expects_more(awaited.minus(self.council.accused())) {
             let longest = council.pbft().config().timeout.divided(PARTS);
-            if now.mono < *self.gathers_until.get_or_insert(now.mono.after(longest)) {
+            if slow.mono < *self.gathers_until.get_or_insert(slow.mono.after(longest)) {
                 return;
             }
         }
         let mut all = Vec::new();
-        self.council.release(self.clock.at(now), &mut all);
+        self.council.release(slow, &mut all);
         self.gathers_until = None;
         self.go_on(now, all, effects);
     }

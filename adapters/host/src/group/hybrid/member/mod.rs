@@ -157,7 +157,7 @@ pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     clock: CouncilClock,
     /// The number of the last decree, and from when on it may be repeated, by that clock.
     decreed: (u64, Instant),
-    /// Until when this primary [waits for more requests](gathering).
+    /// Until when this primary [waits for more requests](gathering), by that clock.
     pub(crate) gathers_until: Option<Instant>,
     /// A wish that waits until the host [admits](Self::admit_wish) it: its number, its epoch, and when the group has last output it.
     held_wish: Option<(u64, u32, Instant)>,

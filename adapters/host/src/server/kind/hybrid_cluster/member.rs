@@ -436,11 +436,11 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
     }
 
     fn deadlines(&self) -> [Option<Instant>; 2] {
-        let own = earlier(
-            self.it.deadline_of_log(),
-            earlier(self.lifecycle.deadline(), self.it.gathers_until),
-        );
-        [own, self.it.council.deadline().filter(|_| !self.it.is_cut_off)]
+        let of_council = self.it.council.deadline().filter(|_| !self.it.is_cut_off);
+        [
+            earlier(self.it.deadline_of_log(), self.lifecycle.deadline()),
+            earlier(of_council, self.it.gathers_until),
+        ]
     }
 
     fn wants_election(&self, now: Instant) -> bool {
