@@ -26,7 +26,7 @@ pub struct Desk<S> {
 }
 
 impl<S: Service<Command: Codec>> Desk<S> {
-    /// Nobody waits yet.
+    /// A desk for this client, without requests.
     #[must_use]
     pub const fn new(client: Client<S>) -> Self {
         Self { client, waiting: BTreeMap::new() }
