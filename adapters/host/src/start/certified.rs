@@ -6,6 +6,8 @@
 
 use super::restored::{self, First};
 use crate::client::hybrid_cluster::plan::{Nodes, plan};
+use crate::config::cluster::NODES;
+use crate::config::hybrid_cluster::LEAST;
 use crate::config::{ServerConfig, hybrid, hybrid_cluster};
 use crate::disk::folder::StateLimits;
 use crate::group::hybrid::certified_backup::{Signers, checked};
@@ -13,10 +15,11 @@ use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory, Node, Respon
 use crate::group::hybrid_cluster::site::Site;
 use crate::service::Service;
 use crate::service::application::{Application, Hosted};
-use crate::storage::backup::{self, Backup, replica_of};
+use crate::storage::backup::{self, Backup, empty_replica, replica_of};
 use crate::storage::platform::{Os, Platform as _};
 use quorate::codec::Codec;
-use quorate::id::{GroupId, Index, Members, NodeId, Slot};
+use quorate::hlc::Stamp;
+use quorate::id::{EntryId, GroupId, Index, Members, NodeId, Slot};
 use quorate::replica::Replica;
 use quorate::rules::RulesNumber;
 use quorate::time::{Span, Wall};
@@ -188,7 +191,15 @@ impl Trust {
         let (_, former, of_directory) = self.cluster.as_ref().ok_or_else(|| refusal(why))?;
         self.check_founder(file)?;
         let at = at.for_founders(file)?;
-        let (directory, mut all) = (directory_of(new, former)?, BTreeMap::new());
+        let (mut directory, mut all) = (directory_of(new, former)?, BTreeMap::new());
+        let head = first(
+            replica(file, of_directory, Directory::default())?,
+            (at, founders(file)),
+            |_| (),
+        )?;
+        for founders in LEAST..=NODES {
+            directory.blanks.insert(founders as u8, blank(file, state(), (at, founders), &head)?);
+        }
         for (group, placement) in &directory.groups {
             // A node checks the groups of the others too, so that all founders succeed or none.
             let backup = self.checked::<S>(*group, &load(*group).map_err(Refusal)?)?;
@@ -290,6 +301,25 @@ fn first<S: Service>(
     Ok(First { rules: replica.state().rules_number().unwrap_or(RulesNumber::FIRST), snapshot })
 }
 
+/// The first snapshot of a group with this empty state and so many founders. It gets the term and the timestamp of `head`, because no
+/// log begins after an entry of term zero.
+fn blank<S: Service>(
+    file: &hybrid::Config,
+    mut state: S,
+    (at, founders): (Index, usize),
+    head: &First,
+) -> Result<Vec<u8>, Refusal> {
+    state.set_rules_number(super::hybrid_cluster::rules());
+    let empty = empty_replica(&file.node, state).map_err(refusal)?;
+    let own = first(empty, (at, Members::first(founders)), |_| ())?.snapshot;
+    let split = |bytes| {
+        let mut rest = bytes;
+        <(EntryId, Stamp)>::decode(&mut rest).map_err(|_| refusal(backup::Error::State))?;
+        Ok::<_, Refusal>(<[u8]>::split_at(bytes, bytes.len() - rest.len()))
+    };
+    Ok([split(&head.snapshot)?.0, split(&own)?.1].concat())
+}
+
 /// The directory in which the founders of a file have the former groups.
 fn directory_of(new: &hybrid_cluster::Config, former: &Directory) -> Result<Directory, Refusal> {
     let (file, ids) = (&new.directory, new.directory.node.member_ids());
@@ -307,7 +337,7 @@ fn directory_of(new: &hybrid_cluster::Config, former: &Directory) -> Result<Dire
     };
     let nodes = file.council.members.iter().filter_map(node).collect();
     let mut directory =
-        Directory { version: 1, nodes, groups: BTreeMap::new(), removed: former.removed.clone() };
+        Directory { version: 1, nodes, removed: former.removed.clone(), ..Directory::default() };
     let nodes = Nodes {
         staying: founders(file),
         answering: founders(file),

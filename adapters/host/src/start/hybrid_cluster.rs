@@ -82,7 +82,7 @@ pub(super) fn directory_in(records: &Records) -> Result<Directory, OpenError> {
     let copy = records.get(&hybrid_replica::DIRECTORY).and_then(|it| it.last());
     copy.map_or_else(
         || Ok(Directory::default()),
-        |it| postcard::from_bytes(it).map_err(|_| OpenError::Record),
+        |it| Directory::from_copy(it).ok_or(OpenError::Record),
     )
 }
 
@@ -162,6 +162,8 @@ pub(crate) struct Seat<'a> {
     pub(crate) generation: &'a Generation,
     pub(crate) names: &'a Names,
     pub(crate) voters: Members,
+    /// The first state, if the group was created in a restored cluster.
+    pub(crate) blank: Option<&'a [u8]>,
 }
 
 fn decode<T: DeserializeOwned>(records: &[Vec<u8>]) -> Option<Vec<T>> {
@@ -188,7 +190,8 @@ pub(crate) fn recover<S: Service<Command: Codec>>(
     });
     let alone = alone.transpose().map_err(|it| StartError::Node(OpenError::Aside(it)))?;
     let book = book_with((members, names), config, (own.id, own.address), stored.applied);
-    let first = own.restored.remove(&id).filter(|_| generation.number() == 0);
+    let blank = || seat.blank.map(|it| First { rules, snapshot: it.to_vec() });
+    let first = own.restored.remove(&id).or_else(blank).filter(|_| generation.number() == 0);
     let charter = first.as_ref().map_or_else(
         || Ok(Rules::beginning_with(members, &own.limits, rules)),
         |it| it.charter(members, &own.limits),
@@ -279,13 +282,9 @@ fn council<S: Service>(
     let states =
         stored.states.into_iter().filter(|it| it.0 == number).map(|it| (it.1, it.2)).collect();
     let read = (council_store::Stored { boot: own.boot, entries, states }, Arc::default());
-    let member = recover_from(
-        &seat.config.council,
-        seat.generation.beginning(),
-        own.keys.clone(),
-        read,
-        rules,
-    )?;
+    // `Member::watch_turn` ends the turns.
+    let config = crate::config::council::Config { turn: None, ..seat.config.council.clone() };
+    let member = recover_from(&config, seat.generation.beginning(), own.keys.clone(), read, rules)?;
     let seen =
         stored.seen.iter().filter_map(|(from, it)| Some((*from, postcard::from_bytes(it).ok()?)));
     Ok(member

@@ -166,6 +166,10 @@ pub struct Directory {
     pub groups: BTreeMap<GroupId, Placement>,
     /// The numbers of the groups that were removed. None is used again, because its old signatures would count.
     pub removed: BTreeSet<GroupId>,
+    /// In a restored cluster: the first state of a new group, for each number of founders. The former cluster may have created a group
+    /// with the same number after its backup, so the fencing tokens must not begin at zero. Clients do not get these.
+    #[serde(skip)]
+    pub(crate) blanks: BTreeMap<u8, Vec<u8>>,
 }
 
 fn done(changed: usize) -> Response {
@@ -173,6 +177,20 @@ fn done(changed: usize) -> Response {
 }
 
 impl Directory {
+    /// The copy that a node stores.
+    pub(crate) fn to_copy(&self) -> Vec<u8> {
+        // Encoding into memory cannot fail.
+        postcard::to_stdvec(&(self, &self.blanks)).unwrap_or_default()
+    }
+
+    /// Reads such a copy. One of an earlier program ends before the blanks.
+    pub(crate) fn from_copy(bytes: &[u8]) -> Option<Self> {
+        let (it, rest) = postcard::take_from_bytes::<Self>(bytes).ok()?;
+        let blanks =
+            if rest.is_empty() { BTreeMap::new() } else { postcard::from_bytes(rest).ok()? };
+        Some(Self { blanks, ..it })
+    }
+
     fn list(&mut self, nodes: &[(Slot, Node)]) -> Response {
         let mut next = self.nodes.clone();
         for (slot, node) in nodes {
@@ -269,11 +287,16 @@ impl StateMachine for Directory {
     }
 
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        encode(self, sink)
+        encode(self, sink)?;
+        if self.blanks.is_empty() { Ok(()) } else { encode(&self.blanks, sink) }
     }
 
-    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
-        decode_all(bytes).map(|Serde(it)| *self = it)
+    fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
+        let Serde(it) = Serde::decode(&mut bytes)?;
+        let blanks =
+            if bytes.is_empty() { BTreeMap::new() } else { decode_all::<Serde<_>>(bytes)?.0 };
+        *self = Self { blanks, ..it };
+        Ok(())
     }
 }
 

@@ -14,6 +14,8 @@ pub(crate) struct Site {
     pub(crate) placement: Placement,
     /// The id of the node at each slot.
     pub(crate) names: Names,
+    /// Its entry in [`Directory::blanks`].
+    pub(crate) blank: Option<Vec<u8>>,
 }
 
 /// The addresses of a node. Those in the file count first, because an address may work only on some machines.
@@ -40,6 +42,7 @@ impl Site {
         let config = file.of_group(group, nodes.iter().map(|it| (addresses(file, it), it.key)), me);
         Some(Self {
             config,
+            blank: directory.blanks.get(&placement.founders).cloned(),
             placement,
             names: Names(nodes.iter().map(|it| it.id.number()).collect()),
         })

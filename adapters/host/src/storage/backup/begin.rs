@@ -324,6 +324,13 @@ pub(crate) fn replica_of<S: Service>(
     replica.map_err(|_| Error::State)
 }
 
+/// A replica that has applied nothing.
+pub(crate) fn empty_replica<S: Service>(config: &Config, state: S) -> Result<Replica<S>, Error> {
+    let setup =
+        replica_config(config, first_member(1, crate::config::LAN_MS), Limits::default(), 0);
+    Replica::recover(setup, state, None).map_err(|_| Error::State)
+}
+
 /// Replaces the data folder by that of the first member of a new group, with the state of this replica. `former` is the
 /// last incarnation of the node.
 fn begin<S: Service>(

@@ -28,11 +28,11 @@ pub(crate) mod positions;
 pub(crate) mod replacing;
 pub(crate) mod transfer;
 
-pub(crate) use begin::replica_of;
 pub use begin::{
     Begun, Error, Survivor, begun_alone, finish_interrupted, limits_of, restore, restore_on,
     restore_within,
 };
+pub(crate) use begin::{empty_replica, replica_of};
 pub use file::{Backup, Damaged};
 pub use first_start::begin_now;
 pub(crate) use positions::is_from_clock;

@@ -1,21 +1,27 @@
 //! Faults that are rare in the random search: wrong clocks, files that differ, timers that spin, and backups from a liar.
 
-use super::rig::{self, ANN, Line, OPERATOR, Rig, WITHIN, Wires, acquire, group};
+use super::rig::{self, ANN, BOB, Line, OPERATOR, Rig, WITHIN, Wires, acquire, group};
 use crate::harness::Computer;
 use crate::harness::files::{Both, both};
 use quorate::client::broadcast;
 use quorate::id::{GroupId, NodeId};
+use quorate::lease::{self, custody};
 use quorate::time::Span;
 use quorate_host::client::backup::Download;
 use quorate_host::client::hybrid_cluster::Client;
 use quorate_host::client::hybrid_cluster::operator::Operator;
 use quorate_host::config::hybrid_cluster::Config;
+use quorate_host::disk::Disk as _;
 use quorate_host::group::hybrid::Certified;
 use quorate_host::group::hybrid_cluster::directory::DIRECTORY;
+use quorate_host::service::either::Extended;
 use quorate_host::start::certified::{Position, Trust};
 use quorate_host::storage::backup::Backup;
+use quorate_host::storage::platform::Platform as _;
 use quorate_host::wire::frame::Kind;
 use quorate_host::wire::protocol::{Hello, Reply};
+use std::fs;
+use std::path::Path;
 
 #[track_caller]
 fn assert_running(rig: &Rig, ids: impl IntoIterator<Item = u8>) {
@@ -150,4 +156,61 @@ fn a_backup_that_passes_the_check_can_be_restored() {
             );
         }
     }
+}
+
+/// Gives a computer what a restore has written into this folder.
+fn copy_restored(from: &Path, to: &Computer) {
+    let restored = Path::new("data/council/restored");
+    to.open(&Path::new("/memory").join(restored)).unwrap();
+    for name in fs::read_dir(from.join(restored)).unwrap().map(|it| it.unwrap().file_name()) {
+        let disk = to.open(&Path::new("/memory").join(restored).join(&name)).unwrap();
+        for it in fs::read_dir(from.join(restored).join(&name)).unwrap().map(Result::unwrap) {
+            let bytes = fs::read(it.path()).unwrap();
+            let file = disk.create(it.file_name().to_str().unwrap(), 0).unwrap();
+            disk.write_at(&file, 0, &bytes).and_then(|()| disk.sync(&file)).unwrap();
+        }
+        disk.sync_folder().unwrap();
+    }
+}
+
+/// The former cluster may have created these groups after its backup. Node 15 founds some of them, and has restored nothing.
+#[test]
+fn a_group_that_is_created_after_a_restore_repeats_no_token() {
+    let mut former = Rig::with_groups(4, 4, 1);
+    let trust = Trust::of_cluster(former.config(1), &backup(&mut former, DIRECTORY)).unwrap();
+    let (saved, mut rig) = (backup(&mut former, group(1)), Rig::empty(14, 4));
+    rig.first = 11;
+    rig.world.pass(10_000);
+    let (now, mut at) = (rig.world.now().wall.unwrap(), None);
+    for id in 11..=14 {
+        let folder =
+            std::env::temp_dir().join(format!("quorate-blank-{}-{id}", std::process::id()));
+        let new = Config::parse("node.toml", &rig::file(id, 11..=14, 4), &folder).unwrap().unwrap();
+        let position = Position::new(at, now).unwrap();
+        at = Some(trust.restore_cluster(&new, |_| Ok(saved.clone()), both, position).unwrap());
+        let computer = Computer::new(id);
+        copy_restored(&folder, &computer);
+        fs::remove_dir_all(folder).unwrap();
+        rig.start(id, computer);
+    }
+    rig.add(15).unwrap();
+    assert_eq!(
+        rig.operate(15, |it| it.create(group(2), group(4))),
+        Ok(3),
+        "{:?}",
+        rig.world[11].log
+    );
+    assert!(rig.replicas_on(15, 4) > 1);
+    for number in 2..=4 {
+        let granted = rig.critical(ANN, group(number), acquire(ANN, Span::secs(3_600)));
+        let Ok(Extended::First(custody::Response::Lease(lease::Response::Granted {
+            token, ..
+        }))) = granted
+        else {
+            panic!("{granted:?}")
+        };
+        assert!(Some(token.index().number()) > at, "{token:?}");
+    }
+    (11..=15).for_each(|id| rig.restart(id));
+    (2..=4).for_each(|number| assert!(!rig.acquires(BOB, number)));
 }

@@ -16,7 +16,9 @@ use quorate_host::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use quorate_host::group::hybrid_cluster::wire::FromNode;
 use quorate_host::server::{Builder, Liar};
 use quorate_host::service::either::Extended;
+use quorate_host::wire::diagnostics;
 use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::{Hello, Reply, ReplyBody};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -162,6 +164,8 @@ impl Transport<Both> for Line<'_> {
 
 pub(crate) struct Rig {
     pub(crate) world: World,
+    /// The ids of the first and of the last founder.
+    pub(crate) first: u8,
     pub(crate) founders: u8,
     pub(crate) replicas: u8,
     clients: BTreeMap<u8, (Client<Both>, Wires)>,
@@ -173,6 +177,7 @@ impl Rig {
     pub(crate) fn empty(founders: u8, replicas: u8) -> Self {
         Self {
             world: World::new(Elsewhere::Refuses),
+            first: 1,
             founders,
             replicas,
             clients: BTreeMap::new(),
@@ -192,7 +197,7 @@ impl Rig {
     pub(crate) fn config(&self, id: u8) -> Config {
         parse(&file(
             id,
-            (1..=self.founders).chain((id > self.founders).then_some(id)),
+            (self.first..=self.founders).chain((id > self.founders).then_some(id)),
             self.replicas,
         ))
     }
@@ -205,7 +210,11 @@ impl Rig {
         let builder = Builder::hybrid_cluster(self.config(id), Settings::default(), both)
             .mergeable()
             .lying_in_all_groups(liar);
-        let builder = if id > self.founders { builder.joining("127.0.0.1:7001") } else { builder };
+        let builder = if id > self.founders {
+            builder.joining(&format!("127.0.0.1:70{:02}", self.first))
+        } else {
+            builder
+        };
         self.world.add(id, builder.open_on(&computer, self.world.now()).unwrap(), computer);
     }
 
@@ -246,8 +255,10 @@ impl Rig {
         group: GroupId,
         request: SignedRequest<T>,
     ) -> Result<T, Failure> {
-        let (mut client, mut wires) =
-            self.clients.remove(&key).unwrap_or_else(|| (self.client(key, 1), Wires::default()));
+        let (mut client, mut wires) = self
+            .clients
+            .remove(&key)
+            .unwrap_or_else(|| (self.client(key, self.first), Wires::default()));
         let ticket = client.ask(self.world.now(), group, (request.kind, request.asked), WITHIN);
         let outcome = client.finish(&mut Line(&mut self.world, &mut wires), ticket);
         self.clients.insert(key, (client, wires));
@@ -271,6 +282,21 @@ impl Rig {
             Ok(Extended::First(custody::Response::Lease(lease::Response::Held { .. }))) => false,
             other => panic!("group {number}: {other:?}"),
         }
+    }
+
+    /// A figure in the status that a node gives for a group.
+    pub(crate) fn figure(&mut self, id: u8, number: u64, name: &str) -> u64 {
+        let end = self.world.connect(7_000 + u16::from(id));
+        end.send(Kind::Hello, group(number), &Hello::Client);
+        self.world.pass(10);
+        end.arrived();
+        end.put(&diagnostics::request_under(diagnostics::FIGURES, group(number)).unwrap());
+        self.world.pass(10);
+        let Reply::<(), ()> { body, .. } = end.take(Kind::Reply, group(number));
+        let ReplyBody::Busy(text) = body else { panic!("{body:?}") };
+        text.lines()
+            .find_map(|it| it.strip_prefix(name)?.trim().parse().ok())
+            .unwrap_or_else(|| panic!("{text}"))
     }
 
     pub(crate) fn directory(&self, id: u8) -> &Directory {

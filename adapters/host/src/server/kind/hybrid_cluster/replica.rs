@@ -183,6 +183,7 @@ impl Replica {
             return Ok(());
         }
         let Stage::Holds(stored) = replace(&mut self.stage, Stage::Recalls) else { return Ok(()) };
+        let left = take(&mut self.left);
         let (known, site) = (generation_in(&stored)?, self.site());
         let (base, first) = match &self.origin {
             Origin::File { config, .. } => (&**config, Generation::first(config)),
@@ -205,9 +206,9 @@ impl Replica {
         } else {
             Members::first(me.position() + 1)
         });
-        let seat = Seat { config: &config, generation: &generation, names: &names, voters };
-        let member =
-            self.recipe.recover((&mut out.own, &seat), (*stored, take(&mut self.left)), io.now)?;
+        let blank = site.and_then(|it| it.blank.as_deref());
+        let seat = Seat { config: &config, generation: &generation, names: &names, voters, blank };
+        let member = self.recipe.recover((&mut out.own, &seat), (*stored, left), io.now)?;
         if known.is_none() {
             // So nodes that are added to the file later do not count as founders.
             self.store.record(&mut out.journal, generation.record());
