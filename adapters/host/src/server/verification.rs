@@ -222,6 +222,11 @@ impl<C: Checker> Verification<C> {
         }
     }
 
+    /// The senders whose connections are not read at present.
+    pub(super) fn paused(&self) -> impl Iterator<Item = Speaker> {
+        self.paused.keys().copied()
+    }
+
     /// The packets that were found valid since the last call.
     pub(super) fn take_valid(&mut self) -> Vec<Valid<C>> {
         mem::take(&mut self.valid)

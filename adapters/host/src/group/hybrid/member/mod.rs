@@ -4,6 +4,7 @@ mod backup;
 mod clients;
 mod ending;
 mod gathering;
+mod turns;
 
 use super::CouncilClock;
 use super::chunks::{self, Copies, Message, Next, Place};
@@ -163,6 +164,7 @@ pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     held_wish: Option<(u64, u32, Instant)>,
     /// Set while the host hears too few members for a quorum. The council's timers then rest.
     pub(crate) is_cut_off: bool,
+    turn: Option<turns::Turn>,
 }
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
@@ -196,6 +198,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             gathers_until: None,
             held_wish: None,
             is_cut_off: false,
+            turn: None,
         }
     }
 

@@ -214,7 +214,7 @@ impl HybridClusterNode {
                 if let Some(member) =
                     self.started(io, group).and_then(|it| it.member_in(generation))
                 {
-                    let wanted = member.sift(CLIENT, Packet::Request(request));
+                    let wanted = member.sift(CLIENT, Packet::Request(request), body.len());
                     wanted
                         .into_iter()
                         .for_each(|it| self.port.verification.offer(io, (id, who), it, body.len()));

@@ -1,19 +1,21 @@
 //! Keeps hundreds of groups from overloading their node. Under overload all of them would miss their timeouts, and each would elect a
 //! leader and change its primary, which costs more. Three limits prevent that:
 //!
-//! 1. A group that starts, or that has a critical command or a wish while it is idle, waits in line while others work. A group whose other members
-//!    have begun does not wait.
+//! 1. A group that starts, or that has a critical command or a wish while it is idle, waits in line while others work. A group that another node
+//!    has begun does not wait, but each node can begin only a limited number at a time.
 //! 2. While more than a few councils have work, their [clock](CouncilClock) runs slow by that factor. So after a
 //!    partition, all of them together sign no more than those few would.
 //! 3. Only a few groups in each turn ask for votes. A turn takes longer on a busy node.
 
 use crate::group::hybrid::CouncilClock;
-use quorate::id::GroupId;
+use quorate::id::{GroupId, Slot};
 use quorate::time::{Instant, Span};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// How many groups are admitted at a time.
 const AT_ONCE: usize = 16;
+/// How many groups another node can begin here at a time. It is more than a correct node admits, because that node may be ahead.
+const OF_A_NODE: usize = 2 * AT_ONCE;
 /// For how many councils with work their clock runs at full speed.
 const FEW: usize = 8;
 
@@ -49,6 +51,8 @@ pub(super) struct Gate {
     /// groups usually took longer than that, more and more of them would have work.
     admitted: BTreeMap<GroupId, Instant>,
     patience: Span,
+    /// The groups that have work because of a request from another node, each with that node.
+    begun: BTreeMap<GroupId, Slot>,
     busy: BTreeSet<GroupId>,
     clock: CouncilClock,
     now: Instant,
@@ -56,8 +60,8 @@ pub(super) struct Gate {
 
 impl Gate {
     pub(super) fn new(now: Instant, clock: CouncilClock, patience: Span) -> Self {
-        let (for_work, for_votes, admitted, busy) = Default::default();
-        Self { for_work, for_votes, admitted, patience, busy, clock, now }
+        let (for_work, for_votes, admitted, begun, busy) = Default::default();
+        Self { for_work, for_votes, admitted, patience, begun, busy, clock, now }
     }
 
     /// Whether so many councils have work that they should save signatures rather than time.
@@ -96,7 +100,19 @@ impl Gate {
         } else {
             self.busy.remove(&group);
             self.admitted.remove(&group);
+            self.begun.remove(&group);
         }
+    }
+
+    /// Whether a request from this node may give the group work. Otherwise it counts as lost, and a correct node sends it again. A
+    /// liar could otherwise slow the clock of all councils with one wish in each group.
+    pub(super) fn may_begin(&mut self, group: GroupId, node: Slot) -> bool {
+        if self.busy.contains(&group) || self.begun.contains_key(&group) {
+            return true;
+        }
+        let has_room = self.begun.values().filter(|it| **it == node).count() < OF_A_NODE;
+        self.begun.extend(has_room.then_some((group, node)));
+        has_room
     }
 
     /// Admits the next group, if there is room.
@@ -142,6 +158,16 @@ mod tests {
         gate.pass(at(1_000));
         assert_eq!(admit(&mut gate), AT_ONCE);
         assert_eq!(gate.for_work.order.len(), 99 - 2 * AT_ONCE);
+    }
+
+    #[test]
+    fn one_node_begins_work_in_a_limited_number_of_groups() {
+        let (mut gate, [liar, other]) = (gate(), [1, 2].map(Slot::new));
+        let begun = (1..=100).filter(|it| gate.may_begin(GroupId::new(*it), liar)).count();
+        assert_eq!(begun, OF_A_NODE);
+        assert!(gate.may_begin(GroupId::new(1), liar) && gate.may_begin(GroupId::new(99), other));
+        gate.note(GroupId::new(1), false);
+        assert_eq!([98, 97].map(|it| gate.may_begin(GroupId::new(it), liar)), [true, false]);
     }
 
     #[test]

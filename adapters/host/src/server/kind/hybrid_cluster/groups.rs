@@ -142,12 +142,8 @@ impl Groups {
             return;
         };
         let before = std::mem::replace(&mut self.directory, newer);
-        // Before the records of the replicas, so that no crash leaves these without it. Encoding into memory cannot fail.
-        out.journal.write(
-            hybrid_replica::DIRECTORY,
-            true,
-            postcard::to_stdvec(&self.directory).unwrap_or_default(),
-        );
+        // Before the records of the replicas, so that no crash leaves these without it.
+        out.journal.write(hybrid_replica::DIRECTORY, true, self.directory.to_copy());
         let seats = self.seats(out);
         let gone = self
             .iter()
@@ -219,6 +215,11 @@ impl Groups {
             (self.sweep_at, self.offset) = (now.mono.after(SWEEP), offset);
             self.for_each(|it| it.member_mut().into_iter().for_each(|it| it.tick()));
         }
+    }
+
+    /// As [`Gate::may_begin`].
+    pub(super) fn may_begin(&mut self, group: GroupId, node: Slot) -> bool {
+        group == DIRECTORY || (self.all.contains_key(&group) && self.gate.may_begin(group, node))
     }
 
     pub(super) fn is_loaded(&self) -> bool {

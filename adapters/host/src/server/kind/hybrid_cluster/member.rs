@@ -159,8 +159,8 @@ impl<S: Service<Command: Codec>> Recipe for Of<S> {
 pub(super) trait Member: Send {
     /// Takes the bytes of a packet. Returns it if its signatures must be checked. Without `has_room`, messages of Raft count as lost.
     fn receive(&mut self, now: Now, from: Slot, bytes: &[u8], has_room: bool) -> Option<Unchecked>;
-    /// Returns a packet of the council, if the member wants it.
-    fn sift(&self, from: Slot, packet: council::Packet) -> Option<Unchecked>;
+    /// Returns a packet of the council that had this length, if the member wants it.
+    fn sift(&self, from: Slot, packet: council::Packet, length: usize) -> Option<Unchecked>;
     fn hear(&mut self, now: Now, checked: Checked);
     /// Takes the request of a client of normal commands that has this role.
     fn request(
@@ -273,7 +273,7 @@ impl<S: Service<Command: Codec>> Running<S> {
 impl<S: Service<Command: Codec>> Member for Running<S> {
     fn receive(&mut self, now: Now, from: Slot, bytes: &[u8], has_room: bool) -> Option<Unchecked> {
         match Packet::from_bytes(bytes)? {
-            Packet::Council(packet) => return self.sift(from, packet),
+            Packet::Council(packet) => return self.sift(from, packet, bytes.len()),
             // A node that has lost its disk could contradict its former votes, and report a log that lacks what it acknowledged.
             _ if self.it.council.doubts_node() || !has_room => {}
             packet => {
@@ -283,12 +283,12 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
         None
     }
 
-    fn sift(&self, from: Slot, packet: council::Packet) -> Option<Unchecked> {
+    fn sift(&self, from: Slot, packet: council::Packet, length: usize) -> Option<Unchecked> {
         let (packet, verifier) = (self.it.council.sift(from, packet)?, self.it.verifier());
         let check = |verifier: &_, packet, verdict| {
             check_rest::<Rules<S>>(verifier, packet, verdict).map(|it| Box::new(it) as _)
         };
-        Some(Unchecked { group: self.group, from, verifier, packet, check })
+        Some(Unchecked { group: self.group, from, verifier, packet, length, check })
     }
 
     fn hear(&mut self, now: Now, Checked { from, verifier, heard, .. }: Checked) {
@@ -297,7 +297,8 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
         let Some(heard) = heard.downcast::<Heard<Rules<S>>>().ok().filter(|_| is_present) else {
             return;
         };
-        self.is_asked |= matches!(*heard, Heard::Request(_));
+        // The requests of clients need no leader, and may wait long in line.
+        self.is_asked |= matches!(&*heard, Heard::Request(it) if !matches!(it.request.work, Work::Read | Work::Command(Decree::Critical(_))));
         match &*heard {
             Heard::Request(it) if matches!(it.request.work, Work::Command(Decree::Critical(_))) => {
                 let (client, sequence) = (it.request.client, it.request.sequence);
@@ -375,6 +376,7 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
         let awaited =
             if may.gather { self.it.group().members()[0].minus(silent) } else { Members::NONE };
         self.it.propose_gathered(now, awaited, &mut self.effects);
+        self.it.watch_turn(now.mono);
         self.watch(now, silent);
         if let Some(line) =
             self.lifecycle.follow(now, &mut self.it)?.filter(|_| self.group == GroupId::ZERO)

@@ -41,6 +41,7 @@ use outlet::Outlet;
 use port::Port;
 use quorate::codec::Codec;
 use quorate::id::{GroupId, Members};
+use quorate::pbft::statement::CLIENT;
 use quorate::raft::Raft;
 use quorate::time::{Instant, Span};
 use replica::Replica;
@@ -150,7 +151,10 @@ impl HybridClusterNode {
     }
 
     fn hear_valid(&mut self, io: &Io) {
-        for (_, checked) in self.port.verification.take_valid() {
+        for (node, checked) in self.port.verification.take_valid() {
+            if checked.is_request && node != CLIENT && !self.groups.may_begin(checked.group, node) {
+                continue;
+            }
             if let Some(member) = self.groups.get_mut(checked.group).and_then(Replica::member_mut) {
                 member.hear(io.now, checked);
             }
@@ -206,6 +210,12 @@ impl HybridClusterNode {
             self.port.verification.run(io);
         }
         self.hear_valid(io);
+        for sender in self.port.verification.paused() {
+            // Its frames are not read.
+            if let Speaker::Member(node) = sender {
+                self.liveness.hear(io.now.mono, node);
+            }
+        }
         let (pinged, has_changed) = self.liveness.look(io.now.mono);
         if has_changed {
             self.groups.for_each(|_| {});

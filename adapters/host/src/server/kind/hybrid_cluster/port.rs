@@ -20,8 +20,9 @@ use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// A proposal up to this length has few requests, and most of them were checked when they arrived.
-const SHORT_PAYLOAD: usize = 2 << 10;
+/// A packet up to this length has few signatures, and most of them were checked before. It shares a batch with others, whatever it is: a
+/// node does only a few jobs in each turn, and hundreds of groups may change their views or fetch their states at once.
+const SHORT: usize = 4 << 10;
 
 /// Checks and decodes the rest of a packet for one type of state.
 type Check = fn(&Verifier, Packet, Verdict) -> Result<Box<dyn Any + Send>, Rejected>;
@@ -32,6 +33,8 @@ pub(super) struct Unchecked {
     pub(super) from: Slot,
     pub(super) verifier: Arc<Verifier>,
     pub(super) packet: Packet,
+    /// Its bytes in the frame.
+    pub(super) length: usize,
     pub(super) check: Check,
 }
 
@@ -40,6 +43,7 @@ pub(super) struct Checked {
     pub(super) group: GroupId,
     pub(super) from: Slot,
     pub(super) verifier: Arc<Verifier>,
+    pub(super) is_request: bool,
     pub(super) heard: Box<dyn Any + Send>,
 }
 
@@ -55,8 +59,7 @@ impl Checker for AllCouncils {
     const FROM_CLIENT: (usize, usize) = (1 << 20, 4_096);
 
     fn is_small(it: &Unchecked) -> bool {
-        it.packet.is_small()
-            || matches!(&it.packet, Packet::Message(_, Some(payload)) if payload.len() <= SHORT_PAYLOAD)
+        it.packet.is_small() || it.length <= SHORT
     }
 
     fn council(&self) -> GroupId {
@@ -67,8 +70,10 @@ impl Checker for AllCouncils {
         let verdicts =
             Verifier::verdicts_across(all.iter().map(|it| (&*it.verifier, it.packet.single())));
         all.into_iter().zip(verdicts).map(
-            |(Unchecked { group, from, verifier, packet, check }, verdict)| {
+            |(Unchecked { group, from, verifier, packet, check, .. }, verdict)| {
+                let is_request = matches!(packet, Packet::Request(_));
                 check(&verifier, packet, verdict).map(|heard| Checked {
+                    is_request,
                     group,
                     from,
                     verifier,
