@@ -227,15 +227,19 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
         self.stuck(&late, "has a member that is not ready")
     }
 
-    /// Waits until `is_done` holds for each of these groups, as long as it does for one more in time. Returns the others.
+    /// Waits until `is_done` holds for each of these groups, as long as it does for one more in time. Returns the others. It asks
+    /// the `nodes` that are known to answer, and after a while all: a survey misses a node that is slow, and a liar may be among the rest.
     fn await_groups(
         &mut self,
-        (directory, nodes, within): (&Directory, Members, Span),
+        (directory, mut nodes, within): (&Directory, Members, Span),
         mut groups: Vec<GroupId>,
         is_done: impl Fn(&BTreeMap<Slot, Standing>, &Placement) -> bool,
     ) -> Vec<GroupId> {
-        let mut until = self.after(within);
+        let (mut until, all_from) = (self.after(within), self.after(ATTEMPT.times(2)));
         loop {
+            if self.transport.now().mono >= all_from {
+                nodes = directory.nodes.keys().copied().collect();
+            }
             let (said, before) =
                 (self.standings(directory, groups.iter().copied(), nodes), groups.len());
             groups.retain(|it| {
@@ -326,7 +330,7 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
         leaver: Option<NodeId>,
         tell: &mut dyn FnMut(usize),
     ) -> Result<usize, Failure> {
-        let mut moved = 0;
+        let (mut moved, mut stuck_at) = (0, None);
         loop {
             let (mut directory, mut nodes) = self.survey()?;
             let leaving: Members = directory
@@ -344,9 +348,16 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
                     };
                     let left =
                         Vec::from_iter(directory.groups.iter().filter(has_it).map(|it| *it.0));
+                    // A survey ends before the slowest node has answered.
+                    let until = *stuck_at.get_or_insert(self.after(self.within));
+                    if !left.is_empty() && self.transport.now().mono < until {
+                        self.pause(ATTEMPT);
+                        continue;
+                    }
                     let why = "cannot move, because too few nodes answer, or because it has used all its 32 seats";
                     return self.stuck(&left, why).map(|()| moved);
                 }
+                stuck_at = None;
                 let groups = Vec::from_iter(moves.iter().map(|it| it.group));
                 self.await_groups(
                     (&directory, nodes.answering, MERGING),

@@ -427,10 +427,25 @@ impl Search {
     }
 }
 
-/// Why the run of this seed fails, if it does.
+/// Why the run of this seed fails, if it does. With `SEEDS=1` it then prints what each node has logged.
 fn failure(seed: u64, liars: usize) -> Option<String> {
     let mut search = Search::new(seed, liars);
     let panic = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| search.run())).err()?;
+    for id in search.running.iter().filter(|_| std::env::var("SEEDS").is_ok_and(|it| it == "1")) {
+        let node = &search.rig.world[*id];
+        println!("== node {id}\n{}", node.log.join("\n"));
+        for (number, it) in
+            (0..=GROUPS).filter_map(|it| Some((it, node.server.raft_in(group(it))?)))
+        {
+            println!(
+                "group {number}: {} in {:?}, last {:?}, {:?}",
+                it.role(),
+                it.term(),
+                it.log().last(),
+                it.configuration().voters()
+            );
+        }
+    }
     Some(format!(
         "{}; after {}",
         panic.downcast_ref::<String>().map_or("a panic", |it| it),
@@ -450,6 +465,12 @@ fn one_liar_and_random_faults_give_no_lease_twice_and_stop_no_group() {
     let first = number("FIRST_SEED", 0);
     let failed = Vec::from_iter((first..first + number("SEEDS", 8)).filter(fails));
     assert!(failed.is_empty(), "the seeds {failed:?} fail");
+}
+
+/// In these runs a correct node answers the operator's survey too late, and a liar in time.
+#[test]
+fn a_move_does_not_depend_on_which_nodes_answer_first() {
+    assert_eq!([779, 1_281].map(|seed| failure(seed, 1)), [None, None]);
 }
 
 #[test]
