@@ -89,6 +89,7 @@ impl HybridClusterNode {
 
     /// The replica of a group for which a client has a request. It starts without waiting in line.
     fn started(&mut self, io: &Io, group: GroupId) -> Option<&mut Replica> {
+        self.groups.note_asked(io.now.mono, group);
         let replica = self.groups.get_mut(group)?;
         replica.start(io, &mut self.out);
         Some(replica)

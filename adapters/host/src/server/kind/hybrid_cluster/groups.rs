@@ -22,6 +22,9 @@ const SWEEP: Span = Span::secs(5);
 /// A step of the civil clock by so much gives each group a turn at once, because a group with a lease must write it down (C19).
 const STEP: Span = Span::millis(10);
 
+/// For how long the groups share each turn after two of them have had requests.
+const SHARING: Span = Span::millis(100);
+
 /// How many groups are admitted in one turn. A start takes about a millisecond, and the messages of the others wait meanwhile.
 const STARTS: usize = 4;
 
@@ -44,6 +47,8 @@ pub(super) struct Groups {
     /// By the number of the record that each group waits for.
     awaited: BTreeSet<(u64, GroupId)>,
     gate: Gate,
+    /// The group of the last request of a client, and until when the groups share each turn.
+    asked: (GroupId, Instant),
     sweep_at: Instant,
     /// How far the civil clock was ahead of the monotonic one then, in microseconds.
     offset: Option<i128>,
@@ -82,6 +87,7 @@ impl Groups {
             timers,
             awaited,
             gate,
+            asked: (DIRECTORY, Instant::ORIGIN),
             sweep_at: Instant::ORIGIN,
             offset: None,
         };
@@ -217,6 +223,13 @@ impl Groups {
         }
     }
 
+    /// Notes a client's request for a group.
+    pub(super) fn note_asked(&mut self, now: Instant, group: GroupId) {
+        if group != self.asked.0 {
+            self.asked = (group, now.after(SHARING));
+        }
+    }
+
     /// As [`Gate::may_begin`].
     pub(super) fn may_begin(&mut self, group: GroupId, node: Slot) -> bool {
         group == DIRECTORY || (self.all.contains_key(&group) && self.gate.may_begin(group, node))
@@ -250,7 +263,7 @@ impl Groups {
             self.turn_of(
                 group,
                 (io, out),
-                (May { work: is_directory, campaign: is_directory, gather: false }, silent),
+                (May { work: is_directory, campaign: is_directory, ..May::default() }, silent),
             )?;
             if is_directory {
                 self.follow_directory(io, out);
@@ -278,7 +291,14 @@ impl Groups {
         (io, out): (&mut Io, &mut Outlet),
         (may, silent): (May, Members),
     ) -> Result<(), Stopped> {
-        let how = (May { gather: group != DIRECTORY && self.gate.is_loaded(), ..may }, silent);
+        let how = (
+            May {
+                gather: group != DIRECTORY && self.gate.is_loaded(),
+                take_all: io.now.mono >= self.asked.1,
+                ..may
+            },
+            silent,
+        );
         let Some(Entry { replica, timers, awaits }) = self.all.get_mut(&group) else {
             self.gate.note(group, false);
             return Ok(());

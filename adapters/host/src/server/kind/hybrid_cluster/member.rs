@@ -40,6 +40,10 @@ use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::Arc;
 
+/// How many requests of one group a turn takes while other groups have some too, unless more than `POSTPONED` wait.
+const SHARE: usize = 16;
+const POSTPONED: usize = 1_024;
+
 /// What a member wants done.
 pub(super) enum Want {
     Say(Said),
@@ -75,6 +79,8 @@ pub(super) struct May {
     pub(super) campaign: bool,
     /// To wait for the reports of all members before it proposes.
     pub(super) gather: bool,
+    /// To take all requests that wait. Otherwise clients of other groups wait too, and it takes its `SHARE`.
+    pub(super) take_all: bool,
 }
 
 /// What a member leaves to its next run.
@@ -366,7 +372,14 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
         if self.is_swept && !self.it.node.defers_tick {
             self.inbox.events.push(driver::Event::Tick);
         }
-        let goes_on = self.it.turn(now, &mut self.inbox, &mut self.effects)?;
+        let (mut seen, takes_all) = (0, may.take_all || self.inbox.events.len() > POSTPONED);
+        let is_later = |it: &mut _| {
+            !takes_all && matches!(it, driver::Event::Request(..)) && (seen += 1, seen > SHARE).1
+        };
+        let later = Vec::from_iter(self.inbox.events.extract_if(.., is_later));
+        let goes_on = self.it.turn(now, &mut self.inbox, &mut self.effects);
+        self.inbox.events.extend(later);
+        let goes_on = goes_on?;
         // A wish that another member has sent has been admitted there.
         let has_begun =
             || self.is_busy() || !self.it.council.council().state().charter().wishes().is_empty();
@@ -440,7 +453,10 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
     fn deadlines(&self) -> [Option<Instant>; 2] {
         let of_council = self.it.council.deadline().filter(|_| !self.it.is_cut_off);
         [
-            earlier(self.it.deadline_of_log(), self.lifecycle.deadline()),
+            earlier(
+                earlier(self.it.deadline_of_log(), self.lifecycle.deadline()),
+                self.inbox.events.first().map(|_| Instant::ORIGIN),
+            ),
             earlier(of_council, self.it.gathers_until),
         ]
     }
