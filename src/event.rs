@@ -149,6 +149,20 @@ pub enum Event {
         /// The rules number.
         to: u8,
     },
+    /// A snapshot has four fifths of the bytes that it may have, or more.
+    StateLarge {
+        /// Its bytes.
+        bytes: u32,
+        /// The [limit](crate::limits::Limits::snapshot).
+        limit: u32,
+    },
+    /// The state is larger than a snapshot may be, or cannot be encoded. The log is not compacted until that changes.
+    StateTooLarge {
+        /// The [limit](crate::limits::Limits::snapshot).
+        limit: u32,
+    },
+    /// A state that was too large fits a snapshot again.
+    StateFits,
 }
 
 impl Event {
@@ -180,6 +194,9 @@ impl Event {
             Self::EpochOpened { .. } => 22,
             Self::Misled { .. } => 23,
             Self::RulesRaised { .. } => 24,
+            Self::StateLarge { .. } => 25,
+            Self::StateTooLarge { .. } => 26,
+            Self::StateFits => 27,
         }
     }
 }

@@ -91,6 +91,11 @@ pub trait StateMachine {
     /// its last timestamp.
     const IGNORES_TIME: bool = false;
 
+    /// Whether this type only stands for a state that the host owns. A replica then applies nothing to it: see
+    /// [`Detached`](crate::replica::detached::Detached).
+    #[doc(hidden)]
+    const IS_DETACHED: bool = false;
+
     /// Applies a committed command. An invalid command must get a response that says so; it cannot be refused
     /// any more, because it is in the log of every replica.
     fn apply(&mut self, at: Position, command: &Self::Command) -> Self::Response;

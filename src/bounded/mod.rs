@@ -10,12 +10,18 @@
 
 mod list;
 mod map;
+#[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
+mod pages;
 mod ring;
 mod tree;
 
 pub use list::List;
 pub use map::Map;
+#[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
+pub(crate) use pages::Pages;
 pub use ring::Ring;
+#[cfg(not(all(feature = "alloc", target_has_atomic = "ptr")))]
+pub(crate) use tree::Tree as Pages;
 pub use tree::Tree;
 
 /// The name of the backend in use: `"alloc"` or `"heapless"`.

@@ -1,7 +1,7 @@
 //! The expiry times of leases, in order.
 
 use super::Name;
-use crate::bounded::Tree;
+use crate::bounded::Pages;
 use crate::hlc::Stamp;
 use crate::limits::LEASES;
 
@@ -9,12 +9,12 @@ use crate::limits::LEASES;
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Deadlines {
     // There is one deadline for each lease, and room for as many.
-    ascending: Tree<(Stamp, Name), (), LEASES>,
+    ascending: Pages<(Stamp, Name), (), LEASES>,
 }
 
 impl Deadlines {
     pub(super) const fn new() -> Self {
-        Self { ascending: Tree::new() }
+        Self { ascending: Pages::new() }
     }
 
     /// The lease that expires next. If several expire at once, the one with the lowest scope.

@@ -3,7 +3,7 @@
 use super::deadlines::Deadlines;
 use super::events::Events;
 use super::{Change, Command, Compacted, Event, Name, Response, Token};
-use crate::bounded::Tree;
+use crate::bounded::Pages;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
 use crate::id::Index;
@@ -131,7 +131,7 @@ pub struct Table {
     configured: usize,
     room: usize,
     now: Stamp,
-    leases: Tree<Name, Lease, LEASES>,
+    leases: Pages<Name, Lease, LEASES>,
     deadlines: Deadlines,
     events: Events,
 }
@@ -147,7 +147,7 @@ impl Table {
             configured: limits.leases,
             room: limits.leases,
             now: Stamp::ZERO,
-            leases: Tree::new(),
+            leases: Pages::new(),
             deadlines: Deadlines::new(),
             events: Events::new(limits.lease_events),
         }

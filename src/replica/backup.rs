@@ -57,6 +57,14 @@ impl<S: StateMachine> Replica<S> {
         self.apply(&mut Ignoring);
     }
 
+    /// Lets a replica that has applied nothing, and that takes no step, stand for one that has applied this entry. No log can begin
+    /// after an entry of term zero.
+    #[doc(hidden)]
+    pub fn assume_applied(&mut self, at: crate::Position) {
+        self.applied = at;
+        self.clock.raise(at.stamp);
+    }
+
     /// Lets a new group begin with the state of this replica, which must take no step any more. Its next
     /// [backup](Self::write_backup) is the first snapshot of that group. The last entry that it covers gets the index `at`,
     /// or keeps its own if that is higher. `prepare` can change the state before.

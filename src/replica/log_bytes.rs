@@ -10,14 +10,20 @@ use crate::state_machine::StateMachine;
 const LIGHT: u64 = 16 << 20;
 /// Nor is one that has fewer bytes than this for each entry that it may hold.
 const EACH_ENTRY: u64 = 1 << 10;
+/// The bytes between two snapshots of a state that has nearly reached its limit.
+const NEAR_THE_LIMIT: u64 = 2 * LIGHT;
 
 impl<S: StateMachine> Replica<S> {
     /// How many bytes of entries are worth a snapshot. They are at least those of the last one, so that snapshots at most double what
-    /// the disk writes.
+    /// the disk writes. Near the limit they are fewer, because only a snapshot shows how large the state is.
     fn worth_a_snapshot(&self) -> u64 {
+        if S::IS_DETACHED {
+            return LIGHT;
+        }
         let of_entries = EACH_ENTRY.saturating_mul(self.raft.config().limits.entries as u64);
         let of_state = self.stored_snapshot.as_ref().map_or(0, |it| it.snapshot().size);
-        LIGHT.max(of_entries).max(of_state.into())
+        let room = (self.raft.config().limits.snapshot as u64).saturating_sub(of_state.into());
+        LIGHT.max(of_entries.max(of_state.into()).min((room / 2).max(NEAR_THE_LIMIT)))
     }
 
     /// Whether the log has one part in `parts` of those bytes.
@@ -40,14 +46,18 @@ impl<S: StateMachine> Replica<S> {
     ) {
         if self.window.bytes() >= LIGHT && self.is_due_by_bytes(before) && self.may_take_snapshot()
         {
-            self.write_snapshot(out);
+            self.begin_snapshot(out);
         }
     }
 
-    /// A snapshot is due each time that the applied entries pass a multiple of what is worth one. So a state that is too large is not
-    /// encoded in every step. The first multiple does not count while a follower receives the former snapshot.
+    /// A snapshot is due each time that the applied entries pass a multiple of what is worth one. The first multiple does not count while
+    /// a follower receives the former snapshot.
     #[cold]
     fn is_due_by_bytes(&self, before: Index) -> bool {
+        #[cfg(feature = "alloc")]
+        if self.is_too_large() {
+            return true;
+        }
         let (first, unit) = (self.raft.log().start().index.next(), self.worth_a_snapshot());
         let multiples = |last| self.window.weight(first, last).checked_div(unit).unwrap_or(0);
         let (applied, passed) = (self.applied.entry.index, multiples(before));

@@ -21,14 +21,19 @@
 //! - The configuration follows the roster: `members`.
 //! - A snapshot is the state exactly at its last entry, with the sessions: `snapshot`.
 //!
+//! [`detached`] has the form of a replica whose host owns the state.
+//!
 //! The host must encode each output before the next step: [`Output::Persist`] with [`Replica::entries`] (or
 //! [`Replica::image`] for a rebase), [`Output::Send`] with [`Replica::entries_of`] and [`Replica::chunk_of`],
 //! [`Output::Store`] with [`Replica::bytes_of`].
 
 mod backup;
+pub mod detached;
 mod duplicate;
 mod entry;
 mod evicted;
+#[cfg(feature = "alloc")]
+mod large;
 mod liars;
 mod log_bytes;
 mod members;
@@ -45,6 +50,8 @@ pub mod witness;
 pub use backup::base_of;
 pub(crate) use duplicate::Duplicate;
 pub use entry::{Body, Entry, Request};
+#[cfg(feature = "alloc")]
+pub use large::{Encoded, Frozen};
 #[cfg(feature = "alloc")]
 pub use packet::Packet;
 pub(crate) use session::client_behind;
@@ -385,6 +392,8 @@ pub struct Replica<S: StateMachine> {
     stored_snapshot: Option<SnapshotBytes>,
     /// A snapshot that is being received or stored.
     pending_snapshot: Option<SnapshotBytes>,
+    #[cfg(feature = "alloc")]
+    large: large::Large,
     /// Followers that refuse this leader's newest entries because of their timestamps.
     refused_by: Members,
     /// A session was evicted in the same step that applied one of its commands.
@@ -404,7 +413,7 @@ struct FromRaft {
     serving: Option<(Read, Index)>,
     confirmed: Option<(Read, Index)>,
     /// The term of the leader whose newest entries this member refuses because of their timestamps.
-    refusing: Option<Term>,
+    refusing: Option<core::num::NonZeroU64>,
 }
 
 impl<S: StateMachine> Replica<S> {
@@ -449,6 +458,8 @@ impl<S: StateMachine> Replica<S> {
             from_raft: FromRaft::default(),
             stored_snapshot: None,
             pending_snapshot: None,
+            #[cfg(feature = "alloc")]
+            large: large::Large::new(),
             refused_by: Members::NONE,
             evicted_in_step: false,
             last_own_entry: Index::ZERO,
@@ -879,6 +890,10 @@ impl<S: StateMachine> Replica<S> {
     #[inline(never)]
     fn tick<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) -> Result<(), Refused> {
         self.step_raft(now, raft::Input::Tick, Source::Nothing, out)?;
+        #[cfg(feature = "alloc")]
+        if self.is_too_large() && self.may_take_snapshot() {
+            self.begin_snapshot(out);
+        }
         self.propose_own(now, out)
     }
 
@@ -1030,6 +1045,8 @@ impl<S: StateMachine> Replica<S> {
                 if self.roster.apply(index, command) {
                     out.event(Event::RosterChanged { at: index });
                 }
+            } else if S::IS_DETACHED {
+                // The host has the state and the sessions.
             } else if let Some((client, session)) = self.sessions.apply(
                 &mut self.state,
                 at,

@@ -66,7 +66,10 @@ impl<S: StateMachine, X: Outbox<Output> + ?Sized> Outbox<raft::Output> for RaftO
                 self.out.push(Output::Persist { receipt, write });
             }
             raft::Output::Send { to, message } => {
-                let early = self.from_raft.refusing.is_some_and(|term| term == message.term());
+                let early = self
+                    .from_raft
+                    .refusing
+                    .is_some_and(|term| term.get() == message.term().number());
                 let brings_entries = match message {
                     raft::Message::Append { count, .. } => count > 0,
                     raft::Message::Configure { .. } => true,

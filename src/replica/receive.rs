@@ -139,7 +139,7 @@ impl<S: StateMachine> Replica<S> {
             }
             if index > commit && !self.accepts_stamp(now, entry.stamp) {
                 out.event(Event::StampTooEarly { index });
-                self.from_raft.refusing = Some(term);
+                self.from_raft.refusing = core::num::NonZeroU64::new(term.number());
                 break;
             }
             last_stamp = entry.stamp;

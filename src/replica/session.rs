@@ -210,9 +210,7 @@ impl<R: Codec> Sessions<R> {
         u32::try_from(self.sessions.len()).map_err(|_| NoRoom)?.encode(sink)?;
         self.sessions.iter().try_for_each(|(client, session)| {
             client.encode(sink)?;
-            session.sequence.encode(sink)?;
-            session.response.encode(sink)?;
-            session.used.encode(sink)
+            session.encode(sink)
         })
     }
 
@@ -221,19 +219,53 @@ impl<R: Codec> Sessions<R> {
         let mut previous = None;
         for _ in 0..u32::decode(bytes)? {
             let client = ClientId::decode(bytes)?;
-            let session = Session {
-                sequence: u64::decode(bytes)?,
-                response: Option::<R>::decode(bytes)?,
-                used: Index::decode(bytes)?,
-            };
-            let rises = previous.is_none_or(|previous| previous < client);
-            if !rises || sessions.sessions.len() >= most {
+            if previous.is_some_and(|previous| previous >= client) {
                 return Err(Malformed);
             }
             previous = Some(client);
-            sessions.sessions.insert(client, session).map_err(|_| Malformed)?;
+            sessions.insert(client, Session::decode(bytes)?, most)?;
         }
         Ok(sessions)
+    }
+
+    /// Adds a session that was decoded, unless there are `most` already.
+    #[inline]
+    pub(super) fn insert(
+        &mut self,
+        client: ClientId,
+        session: Session<R>,
+        most: usize,
+    ) -> Result<(), Malformed> {
+        if self.sessions.len() >= most {
+            return Err(Malformed);
+        }
+        self.sessions.insert(client, session).map(drop).map_err(|_| Malformed)
+    }
+
+    pub(super) fn get(&self, client: ClientId) -> Option<&Session<R>> {
+        self.sessions.get(&client)
+    }
+
+    pub(super) fn clients(&self) -> impl Iterator<Item = ClientId> {
+        self.sessions.iter().map(|it| *it.0)
+    }
+}
+
+impl<R: Codec> Codec for Session<R> {
+    #[inline]
+    fn encode<K: Sink + ?Sized>(&self, sink: &mut K) -> Result<(), NoRoom> {
+        self.sequence.encode(sink)?;
+        self.response.encode(sink)?;
+        self.used.encode(sink)
+    }
+
+    #[inline]
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        Ok(Self {
+            sequence: u64::decode(bytes)?,
+            response: Codec::decode(bytes)?,
+            used: Index::decode(bytes)?,
+        })
     }
 }
 

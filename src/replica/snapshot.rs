@@ -43,6 +43,22 @@ impl SnapshotBytes {
         Self { snapshot, bytes: List::new() }
     }
 
+    /// The snapshot of these parts, unless it has more than `most` bytes.
+    #[cfg(feature = "alloc")]
+    pub(super) fn encoded<S: StateMachine>(
+        parts: (Position, &Configuration, &Sessions<S::Response>, &Roster),
+        state: &S,
+        most: usize,
+    ) -> Option<Self> {
+        let mut bytes = List::new();
+        encode(parts, state, &mut bytes).ok().filter(|()| bytes.len() <= most)?;
+        let size = u32::try_from(bytes.len()).ok()?;
+        Some(Self {
+            snapshot: Snapshot { boundary: parts.0.entry, size, digest: digest(&bytes) },
+            bytes,
+        })
+    }
+
     /// Appends bytes, if there is room.
     pub(super) fn extend(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
         self.bytes.extend(bytes).map_err(|_| NoRoom)
@@ -129,6 +145,11 @@ impl<S: StateMachine> Replica<S> {
         if self.raft.is_sending() && !is_crowded {
             return;
         }
+        self.begin_snapshot(out);
+    }
+
+    #[cfg(not(feature = "alloc"))]
+    pub(super) fn begin_snapshot<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         self.write_snapshot(out);
     }
 
@@ -156,10 +177,14 @@ impl<S: StateMachine> Replica<S> {
         let fits = held.bytes.len() <= self.raft.config().limits.snapshot;
         let (Ok(()), Ok(size), true) = (written, size, fits) else {
             self.pending_snapshot = None;
-            return None; // The log fills up, and then the leader refuses requests.
+            #[cfg(feature = "alloc")]
+            self.note_size(None, out);
+            return None;
         };
         let snapshot = Snapshot { boundary, size, digest: digest(&held.bytes) };
         held.snapshot = snapshot;
+        #[cfg(feature = "alloc")]
+        self.note_size(Some(size), out);
         out.push(Output::Store { snapshot });
         Some(snapshot)
     }
@@ -303,6 +328,8 @@ impl<S: StateMachine> Replica<S> {
                 self.stop(out);
                 return Ok(());
             }
+            #[cfg(feature = "alloc")]
+            self.note_size(Some(snapshot.size), out);
             out.push(Output::Applied { index: snapshot.boundary.index });
         }
         stepped
