@@ -85,6 +85,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value | humanizePercentage }} of the leases that the group can hold are taken"
+      - alert: QuorateStateNearlyFull
+        expr: quorate_state_bytes / quorate_state_limit_bytes >= 0.8 or quorate_state_too_large == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The state of {{ $labels.instance }} has nearly outgrown its snapshots, or has done so"
+          description: "Above the limit the group takes only commands that make the state smaller. Remove something from it."
       - alert: QuorateSlowSyncs
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(quorate_sync_seconds_bucket[5m]))) > 0.5
         for: 10m

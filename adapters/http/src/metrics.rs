@@ -113,10 +113,11 @@ impl Collector for Node {
 
 /// Whether a figure can fall.
 fn is_gauge(name: &str) -> bool {
-    GAUGES.contains(&name) || name.starts_with("log_") || name.starts_with("council_")
+    GAUGES.contains(&name)
+        || ["log_", "council_", "state_", "database_"].iter().any(|it| name.starts_with(it))
 }
 
-const GAUGES: [&str; 29] = [
+const GAUGES: [&str; 33] = [
     "connections",
     "connections_limit",
     "data_bytes",
@@ -144,6 +145,10 @@ const GAUGES: [&str; 29] = [
     "requests_waiting",
     "rules",
     "rules_known",
+    "snapshot_running",
+    "transfer_active",
+    "transfer_kept_bytes",
+    "transfer_state_bytes",
     "unmerged_bytes",
     "view",
 ];
@@ -153,7 +158,7 @@ fn help(name: &str) -> &'static str {
     HELP.iter().find(|it| it.0 == name).map_or("A figure of a later version", |it| it.1)
 }
 
-const HELP: [(&str, &str); 63] = [
+const HELP: [(&str, &str); 76] = [
     ("clock_ahead", "How far the clock of the node is ahead of the group's time"),
     ("clock_behind", "How far the clock of the node is behind the group's time"),
     ("connections", "The open connections of members and clients"),
@@ -166,6 +171,8 @@ const HELP: [(&str, &str); 63] = [
     ("council_view", "The view that the member of the council is in or wants to enter"),
     ("data_bytes", "The size of the counters, texts and sets"),
     ("data_limit_bytes", "The size beyond which the group refuses to let them grow"),
+    ("database_backlog", "The committed entries that the database has not applied"),
+    ("database_unsynced", "The entries that the database has applied since its last sync"),
     ("degraded", "Whether the node works without a quorum"),
     (
         "degraded_overdue",
@@ -213,6 +220,20 @@ const HELP: [(&str, &str); 63] = [
     ("signatures_checked", "How many signatures the member has checked"),
     ("snapshots_installed", "How often a snapshot of another node has replaced the log"),
     ("snapshots_taken", "How often a snapshot has replaced the entries that it covers"),
+    ("snapshot_running", "Whether another thread encodes or saves a snapshot"),
+    ("state_bytes", "The size of the last snapshot"),
+    ("state_limit_bytes", "The most bytes that a snapshot may have"),
+    ("state_too_large", "Whether the state is larger than that, so that the group refuses writes"),
+    ("transfer_active", "Whether the node fetches what its database lacks from another one"),
+    (
+        "transfer_kept_bytes",
+        "The size of the files that the node keeps for other nodes and for backups",
+    ),
+    ("transfer_received_bytes", "How much the node has fetched for its database"),
+    ("transfer_resumed", "How often a transfer has gone on after a pause"),
+    ("transfer_sent_bytes", "How much the node has sent of its database and of earlier entries"),
+    ("transfer_state", "How long the last whole state has taken to arrive"),
+    ("transfer_state_bytes", "The size of that state"),
     ("stops", "How often the node has stopped for good"),
     ("terms_adopted", "How often the node has adopted a higher term"),
     (

@@ -88,6 +88,7 @@ pub use quorate_host::config::{GroupSetup, NodeSetup, ServerConfig};
 pub use quorate_host::group::Stopped;
 pub use quorate_host::server::Builder;
 pub use quorate_host::service::application::{self, Application, Class};
+pub use quorate_host::service::database::{self, Database, OnDisk};
 pub use quorate_host::signing::{Keys, PublicKey};
 pub use quorate_host::start::StartError;
 #[cfg(feature = "authority")]

@@ -47,6 +47,7 @@
 //! |---|---|
 //! | protect a command against lying members, or take it without a quorum | [`Class`], and the fields in [`application`] |
 //! | encrypt and sign | [`Identity`], [`Keys`]. With the feature `authority`, the type `Authority` makes certificates in memory |
+//! | replicate a state that is larger than memory, or slow | [`Database`] |
 //! | choose what a read promises | [`Guarantee`] |
 //! | change the members, and follow the leader | [`Group::add_member`], [`Node::join`], [`Group::changes`] |
 //! | send requests from a program without a node | [`Group::connect`] |
@@ -98,6 +99,7 @@ pub use quorate_host::group::Stopped;
 pub use quorate_host::group::hybrid::Certified;
 pub use quorate_host::server::Builder;
 pub use quorate_host::service::application::{self, Application, Class};
+pub use quorate_host::service::database::{self, Database, OnDisk};
 pub use quorate_host::signing::{Keys, PublicKey};
 pub use quorate_host::start::StartError;
 #[cfg(feature = "authority")]

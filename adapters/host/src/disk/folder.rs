@@ -52,8 +52,18 @@ const SNAPSHOTS: &str = "snapshots";
 const MOST_MEMBERS: usize = 64 << 10;
 /// Everything in the folder that belongs to the node, but for the lock and temporary files.
 #[cfg(feature = "node")]
-pub(crate) const OWN: [&str; 8] =
-    [IDENTITY, MEMBERS, BEGUN, "origin", "group", "log", SNAPSHOTS, "aside"];
+pub(crate) const OWN: [&str; 10] = [
+    "database",
+    "transfers",
+    IDENTITY,
+    MEMBERS,
+    BEGUN,
+    "origin",
+    "group",
+    "log",
+    SNAPSHOTS,
+    "aside",
+];
 /// Subfolders that say that the folder's content is being replaced ([`backup`](crate::storage::backup)).
 pub(crate) const NEXT: &str = "next";
 pub(crate) const ARRIVING: &str = "arriving";

@@ -131,6 +131,25 @@ impl<D: Disk> Snapshots<D> {
         Ok(())
     }
 
+    /// As [`save`](Self::save), beside another call of that. It writes and syncs in small pieces, so that the log waits for no long one.
+    #[cfg(feature = "node")]
+    pub(crate) fn save_gently(&self, key: Key, content: &[u8]) -> Result<(), Error> {
+        const NAME: &str = "new-beside";
+        const SYNCED: usize = 1 << 20;
+        const WRITTEN: usize = 64 << 10;
+        let file = self.disk.create(NAME, 0)?;
+        self.disk.write_at(&file, 0, &key.header(content))?;
+        let mut offsets = (HEADER as u64..).step_by(WRITTEN);
+        for synced in content.chunks(SYNCED) {
+            for (written, offset) in synced.chunks(WRITTEN).zip(&mut offsets) {
+                self.disk.write_at(&file, offset, written)?;
+            }
+            self.disk.sync(&file)?;
+        }
+        self.disk.rename(NAME, &key.name())?;
+        Ok(self.disk.sync_folder()?)
+    }
+
     /// All snapshots, oldest first.
     pub fn list(&self) -> Result<Vec<Key>, Error> {
         let names = self.disk.list()?;
@@ -174,7 +193,11 @@ impl<D: Disk> Snapshots<D> {
         let mut older = self.list()?;
         older.retain(|key| (key.index, key.term) < (than.index, than.term));
         for key in older {
-            self.disk.remove(&key.name())?;
+            match self.disk.remove(&key.name()) {
+                // Another thread was faster.
+                Err(disk::Error::Missing { .. }) => {}
+                other => other?,
+            }
         }
         Ok(self.disk.sync_folder()?)
     }

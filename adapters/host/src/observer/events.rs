@@ -191,6 +191,24 @@ impl EventLog {
                 );
                 (Level::Warn, text)
             }
+            Event::StateLarge { bytes, limit } => {
+                self.is_due(now, (None, counter), 1)?;
+                let text = format!(
+                    "the state has {} MiB of the {} MiB that a snapshot may have; remove something, or the group will refuse writes",
+                    bytes >> 20,
+                    limit >> 20
+                );
+                (Level::Warn, text)
+            }
+            Event::StateTooLarge { limit } => {
+                let text = format!(
+                    "the state is larger than the {} MiB that a snapshot may have, or cannot be encoded; the log is not shortened and writes \
+                     are refused until something is removed from it",
+                    limit >> 20
+                );
+                (Level::Warn, text)
+            }
+            Event::StateFits => (Level::Info, "the state fits a snapshot again".to_owned()),
             Event::RulesRaised { to } => return Some(rules_line(to)),
             _ => return None,
         };
@@ -272,6 +290,10 @@ const fn counter_of(event: Event) -> &'static str {
         Event::EpochLeft { .. } => "epochs_left",
         Event::EpochOpened { .. } => "epochs_opened",
         Event::Misled { .. } => "misled",
+        // The figures `state_bytes` and `state_too_large` show these.
+        Event::StateLarge { .. } => "state_large",
+        Event::StateTooLarge { .. } => "state_too_large",
+        Event::StateFits => "state_fits",
         // Has no counter, because the figure `rules` shows the number itself.
         Event::RulesRaised { .. } => RULES_RAISED,
         _ => "other_events",

@@ -7,6 +7,7 @@ use super::io::{Happened, Job};
 use super::{Io, Output};
 use crate::disk::log::{self, Options};
 use crate::disk::{self, Disk};
+use crate::group::raft::jobs;
 use crate::logging::{Level, Line};
 use crate::observer::Durations;
 use crate::observer::health::{Probed, probe};
@@ -163,6 +164,7 @@ pub(crate) enum Written {
     Records(Perform<Record, Logged<Vec<Line>>>, Logged<Vec<Line>>),
     Probe(Perform<(), Probed>, Probed),
     Ahead(Perform<(), Result<(), disk::Error>>, Result<(), disk::Error>),
+    State(jobs::Finished),
 }
 
 /// What a node learns from a job.
@@ -172,6 +174,7 @@ pub(crate) enum Durable {
     Shared(Logged<Shared>),
     Divergence(Outcome),
     Probed(Probed),
+    State(jobs::Finished),
 }
 
 impl Durable {
@@ -198,6 +201,8 @@ pub(super) struct Disks {
     writes_promise: bool,
     /// How many of the awaited jobs have panicked, so that their files never come back.
     pub(super) lost: usize,
+    /// How many jobs work on the state.
+    on_state: usize,
     /// For how many more syncs the jobs of the log [may grow](Job::may_grow).
     crowded: u8,
     prepare_at: Option<Instant>,
@@ -348,7 +353,10 @@ impl Disks {
     /// Whether no job uses the data folder.
     pub(super) fn is_idle(&self) -> bool {
         let logs = self.log.awaited() + self.council.awaited() + self.shared.awaited();
-        logs + self.divergence.awaited() + self.records.awaited() + self.ahead.awaited()
+        logs + self.divergence.awaited()
+            + self.records.awaited()
+            + self.ahead.awaited()
+            + self.on_state
             <= self.lost
     }
 
@@ -364,6 +372,13 @@ impl Disks {
 }
 
 impl Io {
+    /// Begins a job on the state. A node that ends waits for it.
+    pub(super) fn work_on_state(&mut self, work: jobs::Job) {
+        let mut job = Job::new(move || Happened::Written(Written::State(work())));
+        (job.is_awaited, self.disks.on_state) = (true, self.disks.on_state + 1);
+        self.outputs.push(Output::Run(job));
+    }
+
     /// Takes the result of a job. Returns what the node must know, or why a record was not written.
     pub(super) fn written(&mut self, written: Written) -> Logged<Option<Durable>> {
         let (now, disks) = (self.now.mono, &mut self.disks);
@@ -402,6 +417,10 @@ impl Io {
             Written::Probe(files, probed) => {
                 disks.probe.finish(now, files);
                 Some(Durable::Probed(probed))
+            }
+            Written::State(result) => {
+                disks.on_state -= 1;
+                Some(Durable::State(result))
             }
             Written::Ahead(files, prepared) => {
                 disks.ahead.finish(now, files);

@@ -54,8 +54,21 @@ impl<A: Application> Builder<Hosted<A>> {
         config: ServerConfig,
         member: &str,
     ) -> Result<(Self, Option<Applicant>), StartError> {
+        Self::join_with(config, member, Self::application)
+    }
+
+    /// The same for the node that `build` describes.
+    ///
+    /// # Errors
+    /// [`StartError`].
+    #[doc(hidden)]
+    pub fn join_with(
+        config: ServerConfig,
+        member: &str,
+        build: impl FnOnce(ServerConfig) -> Self,
+    ) -> Result<(Self, Option<Applicant>), StartError> {
         let ServerConfig::Raft(node, settings) = &config else {
-            return Ok((Self::application(config).joining(member), None));
+            return Ok((build(config).joining(member), None));
         };
         let identity = settings.clone().complete(node).map_err(StartError::Settings)?.identity;
         let applicant = Joining::open(node).map_err(failed)?.map(|joining| Applicant {
@@ -64,6 +77,6 @@ impl<A: Application> Builder<Hosted<A>> {
             member: member.to_owned(),
             joining,
         });
-        Ok((Self::application(config), applicant))
+        Ok((build(config), applicant))
     }
 }

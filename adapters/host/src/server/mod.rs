@@ -252,6 +252,13 @@ impl Server {
         self.node.replica()?.downcast_ref()
     }
 
+    /// The last entry in the state of a Raft node, for simulators and tests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn applied(&self) -> Option<quorate::id::Index> {
+        self.node.applied()
+    }
+
     fn take(&mut self, happened: Happened) {
         self.renewal.is_stopped |= matches!(happened, Happened::Stop);
         let event = match happened {

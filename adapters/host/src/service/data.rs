@@ -240,6 +240,10 @@ impl<L: Service + Clone> Service for Beside<L> {
 
     const KIND: &'static str = L::KIND;
 
+    fn frozen(&self) -> Option<Self> {
+        Some(Self { first: self.first.frozen()?, data: self.data.clone() })
+    }
+
     fn duplicate(&self) -> Option<Self> {
         Some(Self::new(self.first.clone()))
     }

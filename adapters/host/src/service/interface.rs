@@ -77,6 +77,22 @@ pub trait Service:
         None
     }
 
+    /// A copy of the state. The node of a single Raft group encodes a large snapshot from it on another thread, and is not stopped by that.
+    /// It waits for the copy, which should therefore share its memory with the state.
+    fn frozen(&self) -> Option<Self>
+    where
+        Self: Sized,
+    {
+        None
+    }
+
+    /// Whether a command can only make the state smaller. While the state is larger than 256 MiB, a leader takes no other command. With
+    /// `None` it guesses: it takes a command of at most 128 bytes, until three quarters of its log are used.
+    #[must_use]
+    fn shrinks(_: &Self::Command) -> Option<bool> {
+        None
+    }
+
     /// The command that says for which holder of leases a client speaks, if the state has holders: see
     /// [`Clients`](quorate::group::Clients). A state that contains one with holders passes this call on to it.
     #[must_use]

@@ -5,6 +5,7 @@
 pub mod application;
 pub mod codec;
 pub mod data;
+pub mod database;
 pub mod either;
 pub mod lease;
 pub mod names;

@@ -106,3 +106,27 @@ pub(crate) fn unsendable(error: &frame::Error) -> String {
             .to_owned(),
     }
 }
+
+/// The longest command that counts as one that shrinks a state, if the state machine does not say.
+const SHORT: usize = 128;
+
+/// Why a leader refuses a command.
+pub(crate) const TOO_LARGE: &str = "the group's state is larger than a snapshot may be (256 MiB), or cannot be encoded; remove something \
+                                    from it, and try again";
+
+/// Whether a replica must refuse a command because its state is too large. `shrinks` is [`Service::shrinks`].
+#[cold]
+pub(crate) fn is_refused_for_size(
+    raft: &quorate::raft::Raft,
+    command: &impl serde::Serialize,
+    shrinks: Option<bool>,
+) -> bool {
+    let used = raft.log().last().index.above(raft.log().start().index);
+    let is_short = || {
+        postcard::serialize_with_flavor(command, postcard::ser_flavors::Size::default())
+            .is_ok_and(|it: usize| it <= SHORT)
+    };
+    raft.leads()
+        && !shrinks
+            .unwrap_or_else(|| used < raft.config().limits.entries as u64 / 4 * 3 && is_short())
+}

@@ -18,8 +18,7 @@ use crate::service::application::{Application, Hosted};
 use crate::storage::backup::{self, Backup, empty_replica, replica_of};
 use crate::storage::platform::{Os, Platform as _};
 use quorate::codec::Codec;
-use quorate::hlc::Stamp;
-use quorate::id::{EntryId, GroupId, Index, Members, NodeId, Slot};
+use quorate::id::{GroupId, Index, Members, NodeId, Slot};
 use quorate::replica::Replica;
 use quorate::rules::RulesNumber;
 use quorate::time::{Span, Wall};
@@ -192,13 +191,13 @@ impl Trust {
         self.check_founder(file)?;
         let at = at.for_founders(file)?;
         let (mut directory, mut all) = (directory_of(new, former)?, BTreeMap::new());
-        let head = first(
-            replica(file, of_directory, Directory::default())?,
-            (at, founders(file)),
-            |_| (),
-        )?;
         for founders in LEAST..=NODES {
-            directory.blanks.insert(founders as u8, blank(file, state(), (at, founders), &head)?);
+            let mut state = state();
+            state.set_rules_number(super::hybrid_cluster::rules());
+            let mut empty = empty_replica(&file.node, state).map_err(refusal)?;
+            empty.assume_applied(replica(file, of_directory, Directory::default())?.applied());
+            let blank = first(empty, (at, Members::first(founders)), |_| ())?;
+            directory.blanks.insert(founders as u8, blank.snapshot);
         }
         for (group, placement) in &directory.groups {
             // A node checks the groups of the others too, so that all founders succeed or none.
@@ -299,25 +298,6 @@ fn first<S: Service>(
         .write_backup_as(|_| None::<S::Response>, (0, voters), &mut snapshot)
         .map_err(|_| refusal(backup::Error::State))?;
     Ok(First { rules: replica.state().rules_number().unwrap_or(RulesNumber::FIRST), snapshot })
-}
-
-/// The first snapshot of a group with this empty state and so many founders. It gets the term and the timestamp of `head`, because no
-/// log begins after an entry of term zero.
-fn blank<S: Service>(
-    file: &hybrid::Config,
-    mut state: S,
-    (at, founders): (Index, usize),
-    head: &First,
-) -> Result<Vec<u8>, Refusal> {
-    state.set_rules_number(super::hybrid_cluster::rules());
-    let empty = empty_replica(&file.node, state).map_err(refusal)?;
-    let own = first(empty, (at, Members::first(founders)), |_| ())?.snapshot;
-    let split = |bytes| {
-        let mut rest = bytes;
-        <(EntryId, Stamp)>::decode(&mut rest).map_err(|_| refusal(backup::Error::State))?;
-        Ok::<_, Refusal>(<[u8]>::split_at(bytes, bytes.len() - rest.len()))
-    };
-    Ok([split(&head.snapshot)?.0, split(&own)?.1].concat())
 }
 
 /// The directory in which the founders of a file have the former groups.

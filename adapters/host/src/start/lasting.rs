@@ -43,6 +43,7 @@ impl Lasting for OpenError {
         match self {
             Self::Folder(folder::Error::InUse { .. } | folder::Error::Disk(_))
             | Self::Aside(crate::storage::divergence::OpenError::Thread(_))
+            | Self::Database(_)
             | Self::Clock { .. }
             | Self::Positions { .. } => false,
             Self::Log(error) | Self::Aside(crate::storage::divergence::OpenError::Log(error)) => {

@@ -5,6 +5,7 @@ pub mod backup;
 #[doc(hidden)]
 pub mod council;
 #[doc(hidden)]
+pub(crate) mod database;
 pub mod divergence;
 pub(crate) mod evidence;
 pub mod files;

@@ -83,6 +83,12 @@ pub trait Platform: Clone + Send + Sync + 'static {
         true
     }
 
+    /// Does long work so that it takes little processor time from the node's other threads.
+    #[doc(hidden)]
+    fn in_background<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
+        work()
+    }
+
     /// Keeps other processes out of a council's data folder.
     #[doc(hidden)]
     fn lock(&self, _folder: &Path) -> Result<Option<Lock>, String> {
@@ -141,6 +147,15 @@ impl Platform for Os {
 
     fn connections(&self) -> usize {
         files_for_connections()
+    }
+
+    /// Only Linux has a priority for each thread. No thread may raise its own again, so the work gets a new one.
+    #[cfg(target_os = "linux")]
+    fn in_background<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
+        let ended = std::thread::scope(|scope| {
+            scope.spawn(|| (rustix::process::nice(19), work()).1).join()
+        });
+        ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }
 
     fn lock(&self, folder: &Path) -> Result<Option<Lock>, String> {

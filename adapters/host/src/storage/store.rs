@@ -97,6 +97,8 @@ pub enum OpenError {
     Aside(crate::storage::divergence::OpenError),
     /// The data of a node with many groups is damaged, or another node has refused it. The text says what to do.
     Groups(String),
+    /// The node's database cannot be used.
+    Database(crate::service::database::Error),
     /// The clock is behind the newest entry of the log.
     Clock {
         /// By how much.
@@ -138,6 +140,7 @@ impl fmt::Display for OpenError {
             ),
             Self::Address(what) | Self::Groups(what) => f.write_str(what),
             Self::Aside(error) => error.fmt(f),
+            Self::Database(error) => write!(f, "cannot open the database: {error}"),
             Self::Clock { behind } => write!(
                 f,
                 "the clock is {} ms behind the newest entry of the log; set it right and start again",

@@ -2,7 +2,7 @@
 
 use super::{any_node, name, one_node};
 use crate::service::Service;
-use crate::wire::diagnostics::{CERTIFIED_BACKUP, part_asked};
+use crate::wire::diagnostics::{CERTIFIED_BACKUP, export_asked, part_asked};
 use crate::wire::frame::{self, Kind};
 use crate::wire::introduction::FirstFrame;
 use crate::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request};
@@ -73,7 +73,8 @@ impl Role {
     pub(crate) fn needed_for<C, Q>(request: &Request<C, Q>) -> Self {
         match request.ask {
             Ask::Status
-                if part_asked(request.number).is_some() || request.number == CERTIFIED_BACKUP =>
+                if part_asked(request.number).or(export_asked(request.number)).is_some()
+                    || request.number == CERTIFIED_BACKUP =>
             {
                 Self::Administer
             }

@@ -64,6 +64,14 @@ pub const BACKUP: u64 = u64::MAX - 10_000;
 /// Takes the place of [`BACKUP`] for the first part, where members may lie.
 pub(crate) const CERTIFIED_BACKUP: u64 = BACKUP + 1;
 
+/// The number of the request for the first part of a database's backup. The further parts have the numbers below it.
+pub(crate) const EXPORT: u64 = u64::MAX - 1_000_000;
+
+/// Which of these parts a request asks for, by its number.
+pub(crate) fn export_asked(number: u64) -> Option<u64> {
+    EXPORT.checked_sub(number).filter(|part| *part < 1 << 32)
+}
+
 /// The frame of the request for trouble.
 ///
 /// # Errors

@@ -138,6 +138,30 @@ impl Asker {
         self.fetch((nodes, group), timeout, Download::default, &|_| Ok(()))
     }
 
+    /// Copies the backup of a [`Database`](crate::Database) from one node, which need not lead. It has everything that was acknowledged
+    /// before the call. Each of its parts may take `timeout`. Returns the number of bytes.
+    /// [`restore_database`](quorate_host::storage::backup::restore_database) begins a new group with it.
+    ///
+    /// # Errors
+    /// [`Failure`]. `to` has no whole backup then.
+    pub fn export(
+        &self,
+        address: &str,
+        group: GroupId,
+        timeout: Duration,
+        to: &mut dyn std::io::Write,
+    ) -> Result<u64, Failure> {
+        super::export((address, group), timeout, self.identity(), to).map_err(|it| {
+            match it.is_lasting {
+                true => Failure::Refused(format!("{address} {}", it.text)),
+                false => Failure::NoAnswer {
+                    within: timeout,
+                    nodes: vec![(address.to_owned(), it.text)],
+                },
+            }
+        })
+    }
+
     /// Fetches the backup of a group whose members may lie, with a state of the epoch that [`certify`](crate::council::client::Client::certify) has
     /// returned, or of a later one. Asks one node after the other, until `check` accepts its answer: use a
     /// [`Trust`](quorate_host::start::certified::Trust) for that. Each node has an equal share of the timeout.

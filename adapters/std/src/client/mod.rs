@@ -339,6 +339,24 @@ pub(crate) fn download(
     }
 }
 
+/// Copies the backup of a database from one node. Each part may take `timeout`.
+pub(crate) fn export(
+    (address, group): (&str, GroupId),
+    timeout: Duration,
+    identity: Option<&Identity>,
+    to: &mut dyn std::io::Write,
+) -> Result<u64, Trouble> {
+    let lost = |error: frame::Error| Trouble::lost(&error);
+    let until = || Instant::now().checked_add(timeout).ok_or_else(Trouble::silence);
+    let (mut connection, _) = Connection::open(address, group, until()?, identity)?;
+    let ask = |request: &[u8]| {
+        connection.write(request, until()?).map_err(lost)?;
+        let reply = connection.read(frame::Kind::Reply, group, until()?).map_err(lost)?;
+        reply.map(|Reply { body, .. }| body).ok_or_else(Trouble::silence)
+    };
+    quorate_host::client::backup::copy_export(group, ask, to)
+}
+
 /// Asks a node who it is. `None` if it does not answer in time, or its program does not know the question.
 pub(crate) fn inquire(
     address: &str,

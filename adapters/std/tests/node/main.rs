@@ -6,6 +6,7 @@
 mod alone;
 mod catching_up;
 mod client;
+mod database;
 mod handle;
 mod hybrid;
 mod identity;

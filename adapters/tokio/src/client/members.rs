@@ -117,8 +117,21 @@ impl<A: Application> Node<Hosted<A>> {
     /// # Errors
     /// [`StartError`].
     pub async fn join(config: ServerConfig, member: &str) -> Result<Self, StartError> {
+        Self::join_with(config, member, Builder::application).await
+    }
+
+    /// As [`join`](Self::join), for the node that `build` describes. A node with a database passes
+    /// `|config| Builder::database(config, open)`.
+    ///
+    /// # Errors
+    /// [`StartError`].
+    pub async fn join_with(
+        config: ServerConfig,
+        member: &str,
+        build: impl FnOnce(ServerConfig) -> Builder<Hosted<A>> + Send + 'static,
+    ) -> Result<Self, StartError> {
         let (member, ended) = (member.to_owned(), |it: JoinError| StartError::Threads(it.into()));
-        let preparing = spawn_blocking(move || Builder::join(config, &member));
+        let preparing = spawn_blocking(move || Builder::join_with(config, &member, build));
         let (builder, applicant) = preparing.await.map_err(ended)??;
         if let Some(it) = applicant {
             let outcome = Asker::new(it.identity.clone()).run(it.request(), it.group).await;

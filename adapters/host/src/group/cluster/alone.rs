@@ -368,7 +368,8 @@ impl<S: Service> Driver<S> {
                 }
                 Errand::Submit(requests) => self.submit_to_service(group, requests, io),
                 // One line tells of all groups.
-                Errand::Log(_) => {}
+                Errand::Log(_) | Errand::Line(_) => {}
+                Errand::Frame(connection, frame) => io.reply(connection, frame),
             }
         }
         Some(())

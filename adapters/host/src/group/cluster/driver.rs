@@ -32,7 +32,7 @@ use super::wire::{Batch, Frames, Item, NODES, encode_item, encode_message};
 use crate::group::raft::driver::BESIDE;
 use crate::logging::{Level, Line};
 use crate::observer::health::DiskProbe;
-use crate::service::{Service, rules};
+use crate::service::{Service, rules, size};
 use crate::storage::backup::transfer::Kept;
 use crate::storage::files::record_of;
 use crate::storage::shared_log::Task;
@@ -329,6 +329,16 @@ impl<S: Service> Driver<S> {
                 let objection = match &request.ask {
                     Ask::Submit(it) if rules::is_reserved::<State<S>>(it) => {
                         Some(Objection::Ever(rules::NOT_FOR_CLIENTS.to_owned()))
+                    }
+                    Ask::Submit(replica::Request::Command {
+                        command: super::state::OneOf::Service(command),
+                        ..
+                    }) if self.node.group(group).is_some_and(|it| {
+                        it.is_too_large()
+                            && size::is_refused_for_size(it.raft(), command, S::shrinks(command))
+                    }) =>
+                    {
+                        Some(Objection::Ever(size::TOO_LARGE.to_owned()))
                     }
                     _ => (group == DIRECTORY).then(|| self.objection(&request)).flatten(),
                 };

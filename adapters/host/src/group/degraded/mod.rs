@@ -14,7 +14,7 @@ use super::raft::driver::{Core, Errand};
 use crate::service::Service;
 use crate::storage::divergence::Divergence;
 use crate::wire::diagnostics;
-use crate::wire::protocol::Request;
+use crate::wire::protocol::{ReplyBody, Request};
 use quorate::group::degraded::Present;
 use quorate::id::{ClientId, EntryId, Index, Slot};
 use quorate::raft::Raft;
@@ -144,25 +144,40 @@ impl<S: Service, M: Core<S>> Core<S> for Degradable<S, M> {
         self.inner.recall_commit(entry);
     }
 
+    fn applied(&self) -> Index {
+        self.inner.applied()
+    }
+
+    fn outcome(&mut self, index: Index) -> ReplyBody<S::Response, S::Answer> {
+        self.inner.outcome(index)
+    }
+
+    fn defer(&mut self, from: (u64, u64), query: Option<S::Query>, after: Index) {
+        self.inner.defer(from, query, after);
+    }
+
     fn take(&mut self, now: Now, connection: u64, request: RequestOf<S>) -> Option<RequestOf<S>> {
         match &mut self.alone {
             Some(alone) => {
                 alone.set_removed(self.inner.is_removed());
                 alone.take(self.inner.replica().into(), now, connection, request)
             }
-            None => Some(request),
+            None => self.inner.take(now, connection, request),
         }
     }
 
     fn hear(&mut self, now: Now, from: Slot, bytes: &[u8]) {
-        self.alone.iter_mut().for_each(|it| it.hear(self.inner.replica().into(), now, from, bytes));
+        match &mut self.alone {
+            Some(alone) => alone.hear(self.inner.replica().into(), now, from, bytes),
+            None => self.inner.hear(now, from, bytes),
+        }
     }
 
     fn errands(&mut self, now: Now) -> Vec<Errand<S>> {
-        self.alone
-            .as_mut()
-            .map(|it| it.errands(self.inner.replica().into(), now))
-            .unwrap_or_default()
+        match &mut self.alone {
+            Some(alone) => alone.errands(self.inner.replica().into(), now),
+            None => self.inner.errands(now),
+        }
     }
 
     fn step<X: Outbox<replica::Output>>(

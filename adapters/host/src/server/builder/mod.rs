@@ -1,6 +1,7 @@
 //! Recovers a node of any kind from its data folder, and makes its server.
 
 mod hybrid_cluster;
+mod raft;
 
 use super::connections::{Connections, Port};
 use super::dialer::Links;
@@ -13,11 +14,9 @@ use super::kind::cluster::ClusterNode;
 use super::kind::council::{CouncilLog, CouncilNode};
 use super::kind::hybrid::{HybridNode, Left};
 use super::kind::newcomer::Newcomer;
-use super::kind::raft::RaftNode;
 use super::renewal::Renewal;
 use super::{ConnectionId, Io, Listener, Output, Phase, Server};
 use crate::client::group::Contact;
-use crate::client::session::KnownGroup;
 use crate::clock::Pulse;
 use crate::config::settings::Settings;
 use crate::config::{self, Config, ServerConfig};
@@ -94,6 +93,7 @@ struct Choices<S: Service, P> {
     accepted: hybrid::AllAccepted,
     /// The address of a member, if the node is no founder.
     member: Option<String>,
+    transfer_rate: Option<std::num::NonZeroU64>,
 }
 
 impl<S: Service, P> fmt::Debug for Builder<S, P> {
@@ -174,6 +174,7 @@ impl<S: Service, P: Platform> Builder<S, P> {
             cluster_liar: None,
             accepted: hybrid::AllAccepted::new(),
             member: None,
+            transfer_rate: None,
         };
         Self { open: Box::new(open), choices }
     }
@@ -187,7 +188,7 @@ impl<S: Service, P: Platform> Builder<S, P> {
     #[must_use]
     pub fn raft(config: Config, settings: Settings, state: S) -> Self {
         Self::new(move |choices, platform, now| {
-            raft(choices, platform, now, (&config, settings), state)
+            raft::open(choices, platform, now, (&config, settings), state)
         })
     }
 
@@ -308,6 +309,7 @@ impl<S: Service, P> Choices<S, P> {
     /// Refuses what only other kinds of node can do.
     fn check(&self, merges: bool, records: bool) -> Result<(), StartError> {
         let what = match (self.merge.is_some() && !merges, self.recorder.is_some() && !records) {
+            _ if S::IS_DETACHED => crate::service::database::HAS_NO_STATE,
             (true, _) => "a council takes no changes without a quorum; leave out `mergeable`",
             (_, true) => {
                 "only a node of a group that tolerates crashes can be recorded; leave out `record`"
@@ -401,57 +403,6 @@ const fn refuse_read_lease(settings: &Settings) -> Result<(), StartError> {
 
 fn unusable(error: disk::Error) -> OpenError {
     OpenError::Folder(error.into())
-}
-
-fn raft<S: Service, P: Platform>(
-    mut choices: Choices<S, P>,
-    platform: &P,
-    now: Now,
-    (config, settings): (&Config, Settings),
-    state: S,
-) -> Opened {
-    choices.check(true, true)?;
-    let mut settings = settings.complete(config).map_err(StartError::Settings)?;
-    start::raft::check_read_lease(platform, &settings)?;
-    let commands = command_limit(settings.max_command_bytes.take())?;
-    let settings =
-        if choices.merge.is_some() { settings } else { settings.without_merging(config) };
-    let (data, group, identity) =
-        (&config.node.data, GroupId::new(config.group.id), settings.identity.as_ref());
-    let opened =
-        start::raft::open(platform, (config, &settings), state, now, choices.recorder.as_mut());
-    let (inner, store, record) = opened.map_err(StartError::Open)?;
-    let (book, syncs) = (store.book().clone(), store.syncs());
-    let mut disks =
-        Disks::new(platform, data, data).map_err(|it| StartError::Open(unusable(it)))?;
-    disks.add_log(store);
-    disks.prepare(platform, data, Options::default());
-    let alone = choices
-        .merge
-        .map(|(merge, _)| merge(platform, (data, settings.degraded), &inner, &mut disks));
-    let core = Degradable { inner, alone: alone.transpose().map_err(StartError::Open)? };
-    let contact = Contact {
-        known: KnownGroup::of_own_node(),
-        ..Contact::of(&book, group, identity.cloned())
-    };
-    let driver = Driver::new(config, core, book).recorded_by(choices.recorder).with_syncs(syncs);
-    let promised = start::raft::promised(platform, data).map_err(StartError::Open)?;
-    let driver = driver.with_read_lease(now.mono, settings.read_lease_drift_ppm, promised);
-    let mut driver = driver.with_settings(&settings).reading_short_form();
-    driver.probe();
-    let node = RaftNode::new(
-        group,
-        Member::new(group, driver, Outputs::new(record)),
-        contact.known.clone(),
-    );
-    let ports = vec![Port::unsigned(Some(group), identity, platform.connections())];
-    server(
-        Box::new(node),
-        Io { commands, ..io(platform, now, identity, ports, disks) },
-        &[&config.node.listen],
-        contact,
-        settings.pulse.clone(),
-    )
 }
 
 fn hybrid<S: Service<Command: Codec>, P: Platform>(

@@ -78,6 +78,11 @@ pub(super) trait Node: Send {
         None
     }
 
+    /// As [`Server::applied`](super::Server::applied).
+    fn applied(&self) -> Option<quorate::id::Index> {
+        None
+    }
+
     /// As [`Server::replica`](super::Server::replica).
     fn replica(&self) -> Option<&dyn Any> {
         None

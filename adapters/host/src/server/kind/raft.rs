@@ -5,6 +5,7 @@ use crate::client::session::KnownGroup;
 use crate::group::Stopped;
 use crate::group::degraded::Degradable;
 use crate::group::raft::driver::{self, Core};
+use crate::group::raft::jobs::Working;
 use crate::group::raft::member::{Inbox, Member};
 use crate::group::raft::outputs::{self, Outputs};
 use crate::server::connections::Peer;
@@ -16,7 +17,6 @@ use crate::server::{Io, Output};
 use crate::service::Service;
 use quorate::id::GroupId;
 use quorate::raft::Raft;
-use quorate::replica::Replica;
 use quorate::time::Instant;
 use std::net::SocketAddr;
 
@@ -71,27 +71,37 @@ pub(super) fn write<S: Service, M: Core<S>>(io: &mut Io, member: &mut Served<S, 
     }
 }
 
-pub(in crate::server) struct RaftNode<S: Service> {
+pub(in crate::server) struct RaftNode<S: Service, M> {
     group: GroupId,
-    member: Served<S, Replica<S>>,
+    member: Served<S, M>,
+    /// Why a job on the state has stopped the node.
+    failure: Option<Stopped>,
     inbox: Inbox<S>,
     roster: Roster,
     /// What the clients in this process know, until they have learned the identity of the group.
     clients: Option<KnownGroup>,
 }
 
-impl<S: Service> RaftNode<S> {
+impl<S: Service, M: Working<S>> RaftNode<S, M> {
     pub(in crate::server) fn new(
         group: GroupId,
-        member: Served<S, Replica<S>>,
+        member: Served<S, M>,
         clients: KnownGroup,
     ) -> Self {
         Self {
             group,
             member,
+            failure: None,
             inbox: Inbox::new(),
             roster: Roster::default(),
             clients: Some(clients),
+        }
+    }
+
+    #[inline]
+    fn begin_jobs(&mut self, io: &mut Io) {
+        while let Some(job) = self.member.driver.core_mut().inner.next_job() {
+            io.work_on_state(job);
         }
     }
 
@@ -110,12 +120,22 @@ impl<S: Service> RaftNode<S> {
     }
 }
 
-impl<S: Service> Node for RaftNode<S> {
+impl<S: Service, M: Working<S>> Node for RaftNode<S, M> {
     fn take(&mut self, io: &mut Io, event: Event) {
-        take(io, (&mut self.member, &mut self.inbox), (self.group, true), event);
+        if let Event::Durable(Durable::State(result)) = event {
+            let finished = self
+                .member
+                .step_observed(io.now, |core, out| core.inner.finish(io.now, result, out));
+            self.failure = self.failure.take().or(finished.err());
+        } else {
+            take(io, (&mut self.member, &mut self.inbox), (self.group, true), event);
+        }
     }
 
     fn settle(&mut self, io: &mut Io) -> Result<bool, Stopped> {
+        if let Some(why) = self.failure.take() {
+            return Err(why);
+        }
         self.inbox.gone = self.roster.gone;
         let goes_on = self.member.turn(io.now, &mut self.inbox);
         let Outputs { record, network, .. } = &mut self.member.host;
@@ -132,6 +152,7 @@ impl<S: Service> Node for RaftNode<S> {
             }
         }
         write(io, &mut self.member);
+        self.begin_jobs(io);
         io.disks.records.waiting.extend(self.member.driver.read_lease_record(io.now.mono));
         if self.clients.is_some() {
             self.tell_clients(io);
@@ -166,11 +187,17 @@ impl<S: Service> Node for RaftNode<S> {
 
     fn close(&mut self, io: &mut Io) {
         self.member.host.record.close();
+        self.member.driver.core_mut().inner.close();
+        self.begin_jobs(io);
         write(io, &mut self.member);
     }
 
     fn raft(&self) -> Option<&Raft> {
         Some(self.member.driver.replica().raft())
+    }
+
+    fn applied(&self) -> Option<quorate::id::Index> {
+        Some(self.member.driver.core().applied())
     }
 
     fn replica(&self) -> Option<&dyn std::any::Any> {

@@ -122,6 +122,8 @@ impl<A: Application> StateMachine for Hosted<A> {
     type Command = Command<A>;
     type Response = Response<A>;
 
+    const IS_DETACHED: bool = A::IS_DETACHED;
+
     fn apply(&mut self, at: Position, command: &Command<A>) -> Response<A> {
         match command {
             Command::Own(own) if at.is_aside() => self.apply_alone(at, own),
@@ -155,7 +157,7 @@ impl<A: Application> StateMachine for Hosted<A> {
     }
 
     fn rules_number(&self) -> Option<RulesNumber> {
-        Some(self.rules)
+        (!A::IS_DETACHED).then_some(self.rules)
     }
 
     fn set_rules_number(&mut self, rules: RulesNumber) {
@@ -220,6 +222,14 @@ impl<A: Application> Service for Hosted<A> {
 
     fn answer(&self, query: &A::Query) -> A::Answer {
         self.state.answer(query)
+    }
+
+    fn frozen(&self) -> Option<Self> {
+        Some(self.clone())
+    }
+
+    fn shrinks(command: &Command<A>) -> Option<bool> {
+        if let Command::Own(own) = command { A::shrinks(own) } else { None }
     }
 
     fn duplicate(&self) -> Option<Self> {

@@ -49,7 +49,9 @@ pub enum Class {
 /// A replicated state machine.
 ///
 /// A group begins with the [`Default`]. serde encodes the state and all four types, within the limits of
-/// [`Serde`](super::codec::Serde). A node takes no snapshot of a state that it cannot decode, so its log then fills up.
+/// [`Serde`](super::codec::Serde). A state that serde cannot decode counts as too large for a snapshot. A node clones a large state for
+/// each snapshot, and encodes the clone on another thread. A state that is slow, or above 256 MiB, is a
+/// [`Database`](super::database::Database).
 /// Only [`apply`](Self::apply) and [`answer`](Self::answer) are required.
 ///
 /// ```
@@ -115,6 +117,10 @@ pub trait Application: Clone + Default + Serialize + DeserializeOwned + Send + '
     /// See [`Service::KIND`](super::Service::KIND).
     const KIND: &'static str = "unnamed application";
 
+    /// As [`StateMachine::IS_DETACHED`](quorate::StateMachine::IS_DETACHED).
+    #[doc(hidden)]
+    const IS_DETACHED: bool = false;
+
     /// Applies a command. Every node applies the same commands in the same order, and must reach the same state. So the result must
     /// not depend on a clock, a random number or the order of a `HashMap`. Use `at.stamp` as the time.
     fn apply(&mut self, at: Position, command: &Self::Command) -> Self::Response;
@@ -126,6 +132,12 @@ pub trait Application: Clone + Default + Serialize + DeserializeOwned + Send + '
     #[must_use]
     fn class(_: &Self::Command) -> Class {
         Class::Normal
+    }
+
+    /// As [`Service::shrinks`](super::Service::shrinks).
+    #[must_use]
+    fn shrinks(_: &Self::Command) -> Option<bool> {
+        None
     }
 
     /// Takes over what [mergeable](Class::Mergeable) commands have changed in another state, and leaves all other fields alone.

@@ -105,6 +105,10 @@ impl Service for Custody {
 
     const KIND: &'static str = "leases that migrate";
 
+    fn frozen(&self) -> Option<Self> {
+        Some(self.clone())
+    }
+
     fn answer(&self, query: &Query) -> Answer {
         self.table().answer(query)
     }
@@ -135,6 +139,10 @@ impl Service for Table {
     type Answer = Answer;
 
     const KIND: &'static str = "leases";
+
+    fn frozen(&self) -> Option<Self> {
+        Some(self.clone())
+    }
 
     fn answer(&self, query: &Query) -> Answer {
         match query {

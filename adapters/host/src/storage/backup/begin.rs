@@ -49,6 +49,10 @@ pub enum Error {
     },
     /// The state in the backup cannot be read, or is too large.
     State,
+    /// The backup of a database cannot be read, for this reason.
+    Export(String),
+    /// The database has failed.
+    Database(crate::service::database::Error),
     /// The clock of the machine is not set, or is behind the data.
     Clock,
     /// The group can no longer merge changes that a node has taken without a quorum, because their actors have retired.
@@ -84,6 +88,8 @@ impl fmt::Display for Error {
             Self::Retired { values, folder } => {
                 write!(f, "{}; they stay in {}", crate::storage::divergence::kept::words(*values), folder.display())
             }
+            Self::Export(why) => write!(f, "the backup cannot be read: {why}; use another one"),
+            Self::Database(error) => write!(f, "the database has failed: {error}"),
             Self::Clock => {
                 f.write_str("the clock of this machine is not set, or is behind the data; correct it and try again")
             }
@@ -327,7 +333,7 @@ pub(crate) fn replica_of<S: Service>(
 /// A replica that has applied nothing.
 pub(crate) fn empty_replica<S: Service>(config: &Config, state: S) -> Result<Replica<S>, Error> {
     let setup =
-        replica_config(config, first_member(1, crate::config::LAN_MS), Limits::default(), 0);
+        replica_config(config, first_member(u32::MAX, crate::config::LAN_MS), Limits::default(), 0);
     Replica::recover(setup, state, None).map_err(|_| Error::State)
 }
 

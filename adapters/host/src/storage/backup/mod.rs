@@ -19,6 +19,7 @@
 //! for good if one of them runs in a group that goes first.
 
 mod begin;
+mod database;
 pub(crate) mod file;
 mod first_folder;
 mod first_start;
@@ -33,6 +34,7 @@ pub use begin::{
     restore_within,
 };
 pub(crate) use begin::{empty_replica, replica_of};
+pub use database::restore_database;
 pub use file::{Backup, Damaged};
 pub use first_start::begin_now;
 pub(crate) use positions::is_from_clock;

@@ -1,5 +1,6 @@
 //! A platform in memory whose disks fail or panic on demand.
 
+use quorate::limits::Limits;
 use quorate::rng::Rng;
 use quorate_host::disk::folder::{self, Folder, Identity};
 use quorate_host::disk::{Disk, Error};
@@ -24,6 +25,8 @@ pub(crate) struct State {
     is_copy: bool,
     pub(crate) connections: usize,
     pub(crate) counts_sleep: bool,
+    /// Changes the limits of a replica.
+    pub(crate) limits: fn(Limits) -> Limits,
     pub(crate) names: BTreeMap<String, Vec<SocketAddr>>,
     /// Writes to paths that contain this fail, or panic.
     pub(crate) fails: Option<&'static str>,
@@ -53,6 +56,7 @@ impl Computer {
             is_copy: false,
             connections: usize::MAX,
             counts_sleep: true,
+            limits: |it| it,
             names: BTreeMap::new(),
             fails: None,
             panics: None,
@@ -163,6 +167,10 @@ impl Platform for Computer {
 
     fn counts_sleep(&self) -> bool {
         self.state().counts_sleep
+    }
+
+    fn limits(&self, usual: Limits) -> Limits {
+        (self.state().limits)(usual)
     }
 
     fn segment_bytes(&self, _: u64) -> u64 {

@@ -100,7 +100,20 @@ impl Node {
     /// # Errors
     /// [`StartError`].
     pub fn join<A: Application>(config: ServerConfig, member: &str) -> Result<Self, StartError> {
-        let (builder, applicant) = Builder::<Hosted<A>>::join(config, member)?;
+        Self::join_with::<A>(config, member, Builder::application)
+    }
+
+    /// As [`join`](Self::join), for the node that `build` describes. A node with a database passes
+    /// `|config| Builder::database(config, open)`.
+    ///
+    /// # Errors
+    /// [`StartError`].
+    pub fn join_with<A: Application>(
+        config: ServerConfig,
+        member: &str,
+        build: impl FnOnce(ServerConfig) -> Builder<Hosted<A>>,
+    ) -> Result<Self, StartError> {
+        let (builder, applicant) = Builder::join_with(config, member, build)?;
         if let Some(it) = applicant {
             let outcome = Asker::new(it.identity.clone()).run(it.request(), it.group);
             it.settle(outcome)?;

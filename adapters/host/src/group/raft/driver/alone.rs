@@ -146,6 +146,15 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             return Some(request);
         }
         let body = match &request.ask {
+            Ask::Query(query) if S::IS_DETACHED => {
+                let from = (connection, answered(request.number, self.age(now)));
+                self.core.defer(
+                    from,
+                    Some(query.clone()),
+                    self.core.replica().applied().entry.index,
+                );
+                return None;
+            }
             Ask::Query(query) => {
                 crate::service::queries::reply_to(self.core.replica().state(), query)
             }

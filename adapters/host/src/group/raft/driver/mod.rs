@@ -31,7 +31,7 @@ use crate::logging::Line;
 use crate::observer::recording::Recorder;
 use crate::observer::{Durations, Observed, Observer};
 use crate::service::queries::{RESPONSE_TOO_LONG, TOO_MUCH, reply_to};
-use crate::service::size::{WAITING_BYTES, weight_of};
+use crate::service::size::{self, WAITING_BYTES, weight_of};
 use crate::service::{Service, rules};
 use crate::storage::backup::file::Backup;
 use crate::storage::backup::is_from_clock;
@@ -149,6 +149,12 @@ pub enum Errand<S: Service> {
     Submit(Vec<replica::Request<S::Command>>),
     /// Log a line.
     Log(String),
+    /// Log a line of any level.
+    #[doc(hidden)]
+    Line(Line),
+    /// Send a frame to the client on this connection.
+    #[doc(hidden)]
+    Frame(u64, Vec<u8>),
 }
 
 impl<S: Service> Event<S> {
@@ -226,6 +232,23 @@ pub trait Core<S: Service>: Send {
     #[doc(hidden)]
     fn recall_commit(&mut self, _: EntryId) {}
 
+    /// For a [detached](quorate::StateMachine::IS_DETACHED) state: the last entry that it has applied.
+    #[doc(hidden)]
+    fn applied(&self) -> Index {
+        self.replica().applied().entry.index
+    }
+
+    /// For such a state: the reply to the request in an entry that it has just applied.
+    #[doc(hidden)]
+    fn outcome(&mut self, _: Index) -> ReplyBody<S::Response, S::Answer> {
+        ReplyBody::Unknown
+    }
+
+    /// For such a state: answers the query with this connection and number in an [`Errand`], once this entry is applied. Without a query
+    /// it begins a backup.
+    #[doc(hidden)]
+    fn defer(&mut self, _: (u64, u64), _: Option<S::Query>, _: Index) {}
+
     /// Takes a client's request before the driver does. Returns it if the driver must handle it.
     fn take(
         &mut self,
@@ -296,6 +319,12 @@ fn refused<S: Service>(
             Some(rules::TOO_NEW)
         }
         Ask::Submit(request) if rules::is_reserved::<S>(request) => Some(rules::NOT_FOR_CLIENTS),
+        Ask::Submit(replica::Request::Command { command, .. })
+            if replica.is_too_large()
+                && size::is_refused_for_size(replica.raft(), command, S::shrinks(command)) =>
+        {
+            Some(size::TOO_LARGE)
+        }
         _ if !has_boards => None,
         Ask::Submit(replica::Request::Command { command, .. }) if !S::is_for_boards(command) => {
             Some(NOT_FOR_BOARDS)
@@ -662,6 +691,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                     }
                 }
                 Errand::Log(line) => io.warn(&line),
+                Errand::Line(line) => io.log(&line.by(self.book.me().node)),
+                Errand::Frame(connection, frame) => io.reply(connection, frame),
             }
         }
     }
@@ -798,6 +829,13 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     ) {
         match ask {
             Ask::Submit(_) | Ask::Query(_) => {} // `request` collects these.
+            Ask::Status if S::IS_DETACHED && number == diagnostics::EXPORT => {
+                self.queries.push((connection, number, Reading::Backup));
+            }
+            Ask::Status if S::IS_DETACHED && part_asked(number).is_some() => {
+                let why = "keeps its state in a database; fetch its backup with `Asker::export` of `quorate-std`";
+                self.reply(connection, number, ReplyBody::Rejected(why.to_owned()), io);
+            }
             Ask::Status if part_asked(number).is_some_and(|part| part > 0) => {
                 let part = part_asked(number).unwrap_or_default();
                 let part = self.backup.part(connection, part);
@@ -1118,7 +1156,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             let body = match waiter.waits_for {
                 WaitsFor::Session(client, sequence) => {
                     self.observer.committed(self.turn.since(waiter.since));
-                    self.outcome(client, sequence)
+                    if S::IS_DETACHED {
+                        self.core.outcome(waiter.index)
+                    } else {
+                        self.outcome(client, sequence)
+                    }
                 }
                 WaitsFor::Join(id) => self.joined(id),
                 WaitsFor::Leave(id) => self.departure(id).unwrap_or(ReplyBody::Left),
@@ -1196,6 +1238,12 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         while self.reading.front().is_some_and(|(waits_for, ..)| *waits_for <= read) {
             let Some((_, connection, number, what)) = self.reading.pop_front() else { return };
             match what {
+                Reading::Query(query) if S::IS_DETACHED => {
+                    self.core.defer((connection, number), Some(query), Index::ZERO)
+                }
+                Reading::Backup if S::IS_DETACHED => {
+                    self.core.defer((connection, number), None, Index::ZERO)
+                }
                 Reading::Query(query) => {
                     let answer = reply_to(self.core.replica().state(), &query);
                     self.reply(connection, number, answer, io);
@@ -1333,6 +1381,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let replica = self.core.replica();
         let number = |slot: Slot| self.node(slot).map(NodeId::number);
         let me = number(replica.raft().config().me).unwrap_or(self.book.me().node.number());
-        Status::of(replica, me, self.group, number)
+        Status {
+            applied: self.core.applied().number(),
+            ..Status::of(replica, me, self.group, number)
+        }
     }
 }

@@ -167,6 +167,14 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                     return false;
                 }
                 self.read_lease.served += 1;
+                if S::IS_DETACHED {
+                    self.core.defer(
+                        (connection, number),
+                        Some(query.clone()),
+                        replica.applied().entry.index,
+                    );
+                    return true;
+                }
                 reply_to(replica.state(), query)
             }
         };

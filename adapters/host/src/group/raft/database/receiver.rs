@@ -1,0 +1,307 @@
+//! Fetches what a state lacks from one other member, file by file: first its whole state if that is needed, and then later entries.
+//!
+//! Two databases export different bytes for one state. So the receiver stays with its sender, also if that no longer leads.
+
+use super::wire::{Message, WINDOW};
+use super::{Done, Orders};
+use crate::disk;
+use crate::logging::Level;
+use crate::service::database::Database;
+use crate::storage::database::spool::{Files, Spool};
+use quorate::id::{Index, Slot};
+use quorate::time::{Instant, Span};
+
+/// The number of the one file that is received. Those that are sent have higher ones.
+pub(super) const INCOMING: u64 = 0;
+/// How long an answer may take at first, and after several have not come.
+const PATIENCE: [Span; 2] = [Span::millis(500), Span::secs(4)];
+/// For how long the sender must be silent, while another member leads, before all is fetched anew from that one.
+const SILENCE: Span = Span::secs(10);
+/// For how long the node must follow the log before the sender is told so. The leader may have compacted its log once more meanwhile.
+const FOLLOWING: Span = Span::secs(2);
+/// The pause after a failure.
+const PAUSE: Span = Span::secs(5);
+
+/// A file that has arrived whole.
+#[derive(Clone, Copy)]
+pub(super) struct Arrived {
+    pub(super) is_state: bool,
+    pub(super) length: u64,
+}
+
+struct Pull {
+    file: u64,
+    chunk: u64,
+    is_state: bool,
+    began: Instant,
+    /// How many chunks were asked for, have arrived, and are written.
+    asked: u64,
+    arrived: u64,
+    written: u64,
+    /// The length of the file, once its last chunk has arrived.
+    length: Option<u64>,
+}
+
+enum Stage {
+    Asks,
+    Pulls(Pull),
+    /// The file with this number.
+    Installs(u64),
+}
+
+struct Transfer {
+    from: Slot,
+    stage: Stage,
+    /// When to ask again, and how long the answer may take then.
+    again_at: Instant,
+    patience: Span,
+    /// Since when the sender is silent while another member leads.
+    silent_since: Instant,
+    /// Since when the state lacks nothing.
+    lacked_at: Instant,
+}
+
+/// The result of a job that has written chunks of this file.
+pub(super) struct Written(u64, u64, Result<Box<dyn Files>, disk::Error>);
+
+pub(super) struct Receiver {
+    spool: Spool,
+    transfer: Option<Transfer>,
+    /// The chunks that wait for the disk, with their offsets.
+    chunks: Vec<(u64, Vec<u8>)>,
+    files: Option<Box<dyn Files>>,
+    is_writing: bool,
+    /// Whether the folder has chunks that no installation will remove.
+    has_part: bool,
+    /// The bytes of all chunks, and how often a file went on after a pause.
+    pub(super) bytes: u64,
+    pub(super) resumed: u64,
+    /// The bytes of the last whole state, and how long they have taken to arrive.
+    pub(super) last_state: (u64, Span),
+}
+
+impl Receiver {
+    pub(super) const fn new(spool: Spool) -> Self {
+        Self {
+            spool,
+            transfer: None,
+            chunks: Vec::new(),
+            files: None,
+            is_writing: false,
+            has_part: false,
+            bytes: 0,
+            resumed: 0,
+            last_state: (0, Span::ZERO),
+        }
+    }
+
+    pub(super) const fn is_active(&self) -> bool {
+        self.transfer.is_some()
+    }
+
+    /// Takes a message. The state ends at `applied`.
+    pub(super) fn hear(
+        &mut self,
+        now: Instant,
+        (from, applied): (Slot, Index),
+        message: Message,
+        bytes: &[u8],
+    ) {
+        let Some(it) = self.transfer.as_mut().filter(|it| it.from == from) else { return };
+        match (message, &mut it.stage) {
+            (Message::Offer { after, file, is_state, chunk }, Stage::Asks) if after == applied => {
+                it.stage = Stage::Pulls(Pull {
+                    file,
+                    chunk: chunk.into(),
+                    is_state,
+                    began: now,
+                    asked: 0,
+                    arrived: 0,
+                    written: 0,
+                    length: None,
+                });
+            }
+            (Message::Chunk { file, nth, is_last }, Stage::Pulls(pull))
+                if (file, nth, None) == (pull.file, pull.arrived, pull.length)
+                    && (is_last || bytes.len() as u64 == pull.chunk) =>
+            {
+                self.resumed += u64::from(nth > 0 && it.patience > PATIENCE[0]);
+                self.bytes += bytes.len() as u64;
+                (pull.arrived, pull.length) =
+                    (nth + 1, is_last.then_some(nth * pull.chunk + bytes.len() as u64));
+                self.chunks.push((nth * pull.chunk, bytes.to_vec()));
+            }
+            (Message::Gone(file), Stage::Pulls(pull))
+                if file == pull.file && pull.length.is_none() =>
+            {
+                (it.stage, self.chunks) = (Stage::Asks, Vec::new());
+            }
+            (Message::Wait, _) => return (it.silent_since, it.patience) = (now, PATIENCE[0]),
+            _ => return,
+        }
+        (it.silent_since, it.patience, it.again_at) = (now, PATIENCE[0], now.after(PATIENCE[0]));
+    }
+
+    pub(super) fn written<D: Database>(
+        &mut self,
+        now: Instant,
+        Written(file, count, files): Written,
+        orders: &mut Orders<D>,
+    ) {
+        self.is_writing = false;
+        match (files, self.transfer.as_mut().map(|it| &mut it.stage)) {
+            (Ok(files), stage) => {
+                self.files = Some(files);
+                if let Some(Stage::Pulls(pull)) = stage
+                    && pull.file == file
+                {
+                    pull.written = count.min(pull.arrived);
+                }
+            }
+            (Err(error), _) => self.ended(now, Some(error.to_string()), orders),
+        }
+    }
+
+    /// The file has been installed, or has failed for this reason.
+    pub(super) fn ended<D: Database>(
+        &mut self,
+        now: Instant,
+        failure: Option<String>,
+        orders: &mut Orders<D>,
+    ) {
+        let Some(it) = &mut self.transfer else { return };
+        if let (Some(_), Stage::Installs(file)) = (&failure, &it.stage) {
+            // The sender's file may be the damaged one.
+            orders.send(it.from, Message::Damaged(*file));
+        }
+        let again_at = if failure.is_some() { now.after(PAUSE) } else { now };
+        (it.stage, it.again_at, it.silent_since, it.lacked_at, self.chunks) =
+            (Stage::Asks, again_at, again_at, now, Vec::new());
+        if let Some(why) = failure {
+            orders.log(
+                Level::Warn,
+                format!("cannot take the state of another node, and tries again: {why}"),
+            );
+        }
+    }
+
+    /// Begins, changes or ends the transfer.
+    fn choose<D: Database>(
+        &mut self,
+        now: Instant,
+        (lacks, leader): (bool, Option<Slot>),
+        orders: &mut Orders<D>,
+    ) {
+        if let Some(it) =
+            self.transfer.as_mut().filter(|it| !matches!(it.stage, Stage::Installs(_)))
+        {
+            if lacks || leader.is_none() {
+                it.lacked_at = now;
+            }
+            if !lacks || leader.is_none_or(|leader| leader == it.from) {
+                it.silent_since = it.silent_since.max(now);
+            }
+            if now.since(it.lacked_at) >= FOLLOWING || now.since(it.silent_since) >= SILENCE {
+                orders.send(it.from, Message::Done);
+                (self.transfer, self.chunks) = (None, Vec::new());
+            }
+        }
+        if let Some(from) = leader.filter(|_| lacks && self.transfer.is_none()) {
+            let (stage, patience) = (Stage::Asks, PATIENCE[0]);
+            self.transfer = Some(Transfer {
+                from,
+                stage,
+                again_at: now,
+                patience,
+                silent_since: now,
+                lacked_at: now,
+            });
+        }
+    }
+
+    /// Removes the part of a file whose transfer has ended. If that fails, the next transfer or the next start does it.
+    fn discard<D: Database>(&mut self, orders: &mut Orders<D>) {
+        let pulls = self.transfer.as_ref().is_some_and(|it| matches!(it.stage, Stage::Pulls(_)));
+        if self.has_part && !pulls && !self.is_writing {
+            let (spool, files) = (Spool::clone(&self.spool), self.files.take());
+            (self.is_writing, self.has_part) = (true, false);
+            orders.run(move || {
+                files.or_else(|| spool().ok()).iter_mut().for_each(|it| it.remove(INCOMING));
+                Done::Discarded
+            });
+        }
+    }
+
+    pub(super) const fn discarded(&mut self) {
+        self.is_writing = false;
+    }
+
+    /// Does what is due. The state `lacks` entries that the leader's log no longer has, and may ask for those after `applied`. Returns a file to install.
+    pub(super) fn advance<D: Database>(
+        &mut self,
+        now: Instant,
+        (applied, lacks, leader): (Option<Index>, bool, Option<Slot>),
+        orders: &mut Orders<D>,
+    ) -> Option<Arrived> {
+        self.choose(now, (lacks, leader), orders);
+        self.discard(orders);
+        let it = self.transfer.as_mut()?;
+        let is_late = now >= it.again_at;
+        if is_late {
+            it.again_at = now.after(it.patience);
+        }
+        let pull = match &mut it.stage {
+            Stage::Asks if is_late && lacks => {
+                return (orders.send(it.from, Message::Want(applied?)), None).1;
+            }
+            Stage::Asks | Stage::Installs(_) => return None,
+            Stage::Pulls(pull) => pull,
+        };
+        if is_late && pull.asked > pull.arrived {
+            (pull.asked, it.patience) = (pull.arrived, it.patience.times(2).min(PATIENCE[1]));
+        }
+        while pull.length.is_none() && pull.asked < pull.written + WINDOW {
+            orders.send(it.from, Message::Pull { file: pull.file, nth: pull.asked });
+            pull.asked += 1;
+        }
+        if self.is_writing {
+            return None;
+        }
+        if let Some(length) = pull.length.filter(|_| self.chunks.is_empty()) {
+            let is_state = pull.is_state;
+            let (took, what) =
+                (now.since(pull.began), if is_state { "the state" } else { "earlier entries" });
+            self.last_state = if is_state { (length, took) } else { self.last_state };
+            orders.log(
+                Level::Info,
+                format!(
+                    "has received {what} of another node: {} KiB in {}",
+                    length >> 10,
+                    crate::observer::readable(took)
+                ),
+            );
+            (it.stage, self.files, self.has_part) = (Stage::Installs(pull.file), None, false);
+            return Some(Arrived { is_state, length });
+        }
+        if !self.chunks.is_empty() {
+            let (spool, files, chunks) =
+                (Spool::clone(&self.spool), self.files.take(), std::mem::take(&mut self.chunks));
+            let (file, count) = (pull.file, pull.arrived);
+            (self.is_writing, self.has_part) = (true, true);
+            orders.run(move || {
+                let written = files.map_or_else(|| spool(), Ok).and_then(|mut files| {
+                    chunks
+                        .iter()
+                        .try_for_each(|(offset, bytes)| files.write(INCOMING, *offset, bytes))
+                        .map(|()| files)
+                });
+                Done::Written(Written(file, count, written))
+            });
+        }
+        None
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.transfer.as_ref().map(|it| it.again_at)
+    }
+}

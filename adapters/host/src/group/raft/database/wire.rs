@@ -1,0 +1,51 @@
+//! What members say to each other to move a state. Every message may be lost, and the receiver of the state repeats its own.
+
+use quorate::id::Index;
+use serde::{Deserialize, Serialize};
+
+/// Begins each message. The bytes of a chunk follow its encoding.
+const MARK: &[u8] = b"\xffstate";
+
+/// How many chunks a receiver asks for before it has written the first. A heartbeat waits for that many at most.
+pub(super) const WINDOW: u64 = 4;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(super) enum Message {
+    /// The state of the asker ends at this entry.
+    Want(Index),
+    /// The answer: this file has a later state, or else the next entries. Each chunk but the last has `chunk` bytes.
+    Offer {
+        after: Index,
+        file: u64,
+        is_state: bool,
+        chunk: u32,
+    },
+    Pull {
+        file: u64,
+        nth: u64,
+    },
+    Chunk {
+        file: u64,
+        nth: u64,
+        is_last: bool,
+    },
+    /// The sender has not written the chunk yet, or waits because of its rate.
+    Wait,
+    /// It no longer has this file.
+    Gone(u64),
+    /// The asker follows the log again.
+    Done,
+    /// The asker cannot read this file.
+    Damaged(u64),
+}
+
+impl Message {
+    pub(super) fn to_bytes(self) -> Vec<u8> {
+        // Encoding into memory cannot fail.
+        postcard::to_extend(&self, MARK.to_vec()).unwrap_or_default()
+    }
+
+    pub(super) fn from_bytes(bytes: &[u8]) -> Option<(Self, &[u8])> {
+        postcard::take_from_bytes(bytes.strip_prefix(MARK)?).ok()
+    }
+}

@@ -1,0 +1,241 @@
+//! The [`Database`] of a node, with its sessions. One job at a time owns it.
+//!
+//! The notes in the database:
+//!
+//! | key | value |
+//! |---|---|
+//! | `p` | in postcard: the incarnation of the data folder, and the identity and the timestamp of the last applied entry |
+//! | `s` and a client's number in 8 bytes, big-endian | its session |
+//!
+//! An export is a stream of [blocks]. It has a `Head`, and then what the database writes. A file of entries has lists of `Kept`.
+
+pub(crate) mod blocks;
+pub(crate) mod spool;
+
+use crate::service::application::{Command, Response};
+use crate::service::database::{Commit, Database, Error, OnDisk};
+use crate::wire::protocol::session_of;
+use blocks::{Reader, Writer};
+use quorate::Position;
+use quorate::hlc::Stamp;
+use quorate::id::{ClientId, EntryId, Index};
+use quorate::replica::detached::Sessions;
+use quorate::replica::{Body, Outcome};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::io::{Read, Write};
+
+/// The subfolder of the data folder that the database gets.
+pub(crate) const FOLDER: &str = "database";
+const POSITION: &[u8] = b"p";
+const SESSION: &[u8] = b"s";
+
+/// A committed entry.
+pub(crate) type Kept<D> = (EntryId, Stamp, Body<Command<OnDisk<D>>>);
+
+/// What an export has beside the state.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Head {
+    pub(crate) kind: String,
+    pub(crate) last: EntryId,
+    pub(crate) stamp: Stamp,
+    sessions: Vec<(ClientId, Vec<u8>)>,
+}
+
+/// Why a file was not installed.
+pub(crate) enum NotInstalled {
+    /// The database is as after one of its entries, or unchanged.
+    File(String),
+    Database(Error),
+}
+
+pub(crate) struct Worker<D: Database> {
+    database: D,
+    sessions: Sessions<Response<OnDisk<D>>>,
+    most_sessions: usize,
+    /// The incarnation of the data folder.
+    owner: u64,
+    at: Position,
+    durable: Index,
+}
+
+fn key_of(client: ClientId) -> Vec<u8> {
+    [SESSION, &client.number().to_be_bytes()].concat()
+}
+
+impl<D: Database> Worker<D> {
+    /// Reads the notes, and makes the database durable as it is.
+    pub(crate) fn open(mut database: D, owner: u64, most_sessions: usize) -> Result<Self, Error> {
+        let (mut sessions, mut at) =
+            (Sessions::new(most_sessions), Position { entry: EntryId::ZERO, stamp: Stamp::ZERO });
+        let unknown = || "its notes are damaged, or the type of its responses has changed; start the program that wrote it";
+        for (key, value) in database.notes()? {
+            if key == POSITION {
+                let (of, entry, stamp): (u64, _, _) =
+                    postcard::from_bytes(&value).map_err(|_| unknown())?;
+                if of != owner {
+                    return Err("it was made with another data folder; empty it, because its log is not this one".into());
+                }
+                at = Position { entry, stamp };
+            } else {
+                let client = key
+                    .strip_prefix(SESSION)
+                    .and_then(|it| it.try_into().ok())
+                    .ok_or_else(unknown)?;
+                sessions
+                    .restore(ClientId::new(u64::from_be_bytes(client)), &value)
+                    .map_err(|_| unknown())?;
+            }
+        }
+        let mut it = Self { database, sessions, most_sessions, owner, at, durable: Index::ZERO };
+        it.apply(Vec::new(), true, |_, _| {}).map(|()| it)
+    }
+
+    /// The last applied entry, and the last durable one.
+    pub(crate) const fn progress(&self) -> (Index, Index) {
+        (self.at.entry.index, self.durable)
+    }
+
+    /// Applies those of these entries that the state lacks, in one transaction. `answer` gets the outcome of each request among them.
+    pub(crate) fn apply(
+        &mut self,
+        entries: Vec<Kept<D>>,
+        is_durable: bool,
+        mut answer: impl FnMut(Index, Outcome<'_, Response<OnDisk<D>>>),
+    ) -> Result<(), Error> {
+        let (mut transaction, mut changed) = (self.database.begin()?, BTreeSet::new());
+        for (entry, stamp, body) in entries {
+            if entry.index <= self.at.entry.index {
+                continue;
+            } else if entry.index != self.at.entry.index.next() {
+                return Err(
+                    format!("entry {} follows entry {}", entry.index, self.at.entry.index).into()
+                );
+            }
+            let at = Position { entry, stamp };
+            let clients = self.sessions.apply(at, &body, |command| match command {
+                Command::Own(own) => D::apply(&mut transaction, at, own).map(Response::Own),
+                Command::Merge(_) | Command::RaiseRules(_) => Ok(Response::Done),
+            })?;
+            changed.extend(clients.into_iter().flatten());
+            self.at = at;
+            if let Body::Request(request) = &body {
+                let (client, sequence) = session_of(request);
+                answer(entry.index, self.sessions.outcome(client, sequence));
+            }
+        }
+        self.commit(transaction, changed, is_durable)
+    }
+
+    fn session(&self, client: ClientId) -> Result<Option<Vec<u8>>, Error> {
+        let mut bytes = Vec::new();
+        let exists = self
+            .sessions
+            .encode(client, &mut bytes)
+            .map_err(|_| "serde cannot encode a response")?;
+        Ok(exists.then_some(bytes))
+    }
+
+    fn commit(
+        &mut self,
+        transaction: D::Transaction,
+        changed: BTreeSet<ClientId>,
+        is_durable: bool,
+    ) -> Result<(), Error> {
+        let position = postcard::to_stdvec(&(self.owner, self.at.entry, self.at.stamp))?;
+        let mut commit =
+            Commit { notes: vec![(POSITION.to_vec(), position)], removed: Vec::new(), is_durable };
+        for client in changed {
+            match self.session(client)? {
+                Some(session) => commit.notes.push((key_of(client), session)),
+                None => commit.removed.push(key_of(client)),
+            }
+        }
+        self.database.commit(transaction, commit)?;
+        self.durable = if is_durable { self.at.entry.index } else { self.durable };
+        Ok(())
+    }
+
+    pub(crate) fn view(&mut self) -> Result<D::View, Error> {
+        self.database.view()
+    }
+
+    /// The head for an export of the present view.
+    pub(crate) fn head(&self) -> Result<Head, Error> {
+        let session = |client| Ok((client, self.session(client)?.unwrap_or_default()));
+        let sessions = self.sessions.clients().map(session).collect::<Result<_, Error>>()?;
+        Ok(Head { kind: D::KIND.to_owned(), last: self.at.entry, stamp: self.at.stamp, sessions })
+    }
+
+    /// Replaces the state and the sessions in one durable transaction. `from` has what follows the head.
+    pub(crate) fn import(
+        &mut self,
+        head: &Head,
+        from: &mut Reader<impl Read>,
+    ) -> Result<(), NotInstalled> {
+        let mut sessions = Sessions::new(self.most_sessions);
+        if head.kind != D::KIND
+            || head.sessions.iter().any(|it| sessions.restore(it.0, &it.1).is_err())
+        {
+            return Err(NotInstalled::File(format!(
+                "a program with other types has written it, for {:?}",
+                head.kind
+            )));
+        }
+        let mut transaction = self.database.begin().map_err(NotInstalled::Database)?;
+        let imported = D::import(&mut transaction, from).and_then(|()| Ok(from.finish()?));
+        if let Some(why) = from.failure() {
+            return Err(NotInstalled::File(why.to_owned()));
+        }
+        imported.map_err(NotInstalled::Database)?;
+        let changed = self.sessions.clients().chain(sessions.clients()).collect();
+        (self.sessions, self.at) = (sessions, Position { entry: head.last, stamp: head.stamp });
+        self.commit(transaction, changed, true).map_err(NotInstalled::Database)
+    }
+
+    /// Takes another member's export, unless the state is as far already.
+    pub(crate) fn install_state(&mut self, from: impl Read) -> Result<(), NotInstalled> {
+        let mut from = Reader::new(from);
+        let head = head_of(&mut from).map_err(NotInstalled::File)?;
+        if head.last.index > self.at.entry.index { self.import(&head, &mut from) } else { Ok(()) }
+    }
+
+    /// Applies a file of entries, in transactions of a bounded size.
+    pub(crate) fn install_entries(&mut self, from: impl Read) -> Result<(), NotInstalled> {
+        let mut from = Reader::new(from);
+        while let Some(batch) =
+            from.get::<Vec<Kept<D>>>().map_err(|it| NotInstalled::File(it.to_string()))?
+        {
+            if batch.first().is_some_and(|it| it.0.index > self.at.entry.index.next()) {
+                return Err(NotInstalled::File("it lacks the next entry".to_owned()));
+            }
+            self.apply(batch, false, |_, _| {}).map_err(NotInstalled::Database)?;
+        }
+        Ok(())
+    }
+}
+
+/// The head of an export.
+pub(crate) fn head_of(from: &mut Reader<impl Read>) -> Result<Head, String> {
+    from.get().map_err(|it| it.to_string())?.ok_or_else(|| "it is empty".to_owned())
+}
+
+pub(crate) fn export<D: Database>(
+    head: &Head,
+    view: &D::View,
+    to: impl Write,
+) -> Result<(), Error> {
+    let mut to = Writer::new(to)?;
+    to.put(head)?;
+    D::export(view, &mut to)?;
+    Ok(to.finish()?)
+}
+
+/// How many entries of a file are applied in one transaction.
+const BATCH: usize = 256;
+
+pub(crate) fn write_entries<D: Database>(entries: &[Kept<D>], to: impl Write) -> Result<(), Error> {
+    let mut to = Writer::new(to)?;
+    entries.chunks(BATCH).try_for_each(|it| to.put(&it))?;
+    Ok(to.finish()?)
+}

@@ -1,0 +1,124 @@
+//! Measures how much the snapshots of a million leases delay commands.
+
+#[path = "../../host/tests/ports/mod.rs"]
+mod ports;
+
+use ports::free_addresses;
+use quorate::hlc::Stamp;
+use quorate::id::{EntryId, Index, Term};
+use quorate::lease::{Command, Name, Response, Table, Token};
+use quorate::time::Span;
+use quorate::{Position, StateMachine};
+use quorate_host::clock::Clock;
+use quorate_host::wire::diagnostics::FIGURES;
+use quorate_std::{Builder, Client, GroupId, GroupSetup, Node, ServerConfig, ask};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::thread;
+use std::time::{Duration, Instant};
+
+const GROUP: GroupId = GroupId::new(1);
+const LEASES: u64 = 1_000_000;
+const CLIENTS: u64 = 16;
+const DURATION: Span = Span::secs(3_600);
+const WITHIN: Duration = Duration::from_secs(10);
+
+fn name(number: u64) -> Name {
+    Name::new(&format!("lease {number}")).unwrap()
+}
+
+/// The token of each lease is its number.
+fn full_table() -> Table {
+    let (mut table, now) =
+        (quorate_host::service::lease::table(), Clock::default().now().wall.unwrap());
+    assert!(table.resize(LEASES as usize));
+    for number in 1..=LEASES {
+        let at = Position {
+            entry: EntryId::new(Term::new(1), Index::new(number)),
+            stamp: Stamp::at_millis(now.as_millis()),
+        };
+        table.apply(
+            at,
+            &Command::Acquire { scope: name(number), holder: name(0), duration: DURATION },
+        );
+    }
+    table
+}
+
+fn figure(address: &str, name: &str) -> u64 {
+    let figures = ask::answer(address, GROUP, WITHIN, FIGURES).unwrap().unwrap();
+    figures.lines().find_map(|it| it.strip_prefix(name)?.strip_prefix(' ')?.parse().ok()).unwrap()
+}
+
+#[test]
+#[ignore = "a measurement, for a release build on an idle machine"]
+fn how_much_a_snapshot_of_a_million_leases_delays_commands() {
+    let (folder, table) = (tempfile::tempdir().unwrap(), full_table());
+    let addresses = Vec::from_iter(free_addresses(3).iter().map(ToString::to_string));
+    let setup =
+        (1..).zip(&addresses).fold(GroupSetup::new(), |it, (id, address)| it.member(id, address));
+    let _nodes = [1, 2, 3]
+        .map(|id| {
+            let config = setup.node(id, folder.path().join(id.to_string())).build().unwrap();
+            let ServerConfig::Raft(config, settings) = config else { panic!("it is a Raft node") };
+            // No node shares its memory with another.
+            let (mut own, mut bytes) = (quorate_host::service::lease::table(), Vec::new());
+            table.snapshot(&mut bytes).unwrap();
+            own.restore(&bytes).unwrap();
+            (config, settings, own)
+        })
+        .map(|(config, settings, own)| Node::run(Builder::raft(config, settings, own)).unwrap());
+    // It is odd while any node makes a snapshot.
+    let (phase, is_over) = (AtomicU64::new(0), AtomicBool::new(false));
+    let renew = |first: u64| {
+        let (mut client, mut took) =
+            (Client::<Table>::new(&addresses, GROUP, WITHIN).unwrap(), [Vec::new(), Vec::new()]);
+        for number in (first..)
+            .step_by(7_919)
+            .map(|it| 1 + it % LEASES)
+            .take_while(|_| !is_over.load(Relaxed))
+        {
+            let (began, before) = (Instant::now(), phase.load(Relaxed));
+            let command =
+                Command::Renew { scope: name(number), token: Token::new(Index::new(number)) };
+            assert!(matches!(client.command(command).unwrap(), Response::Granted { .. }));
+            took[usize::from(before % 2 == 1 || phase.load(Relaxed) != before)]
+                .push(began.elapsed());
+        }
+        took
+    };
+    let all = |name| addresses.iter().map(|it| figure(it, name)).sum::<u64>();
+    thread::sleep(Duration::from_secs(2));
+    let elections = all("elections_started");
+    let took = thread::scope(|scope| {
+        let clients =
+            Vec::from_iter((0..CLIENTS).map(|it| scope.spawn(move || renew(it * 61_000))));
+        while all("snapshots_taken") < 3 * 6 {
+            phase.fetch_add(
+                (phase.load(Relaxed) % 2) ^ u64::from(all("snapshot_running") > 0),
+                Relaxed,
+            );
+            thread::sleep(Duration::from_millis(20));
+        }
+        is_over.store(true, Relaxed);
+        Vec::from_iter(clients.into_iter().map(|it| it.join().unwrap()))
+    });
+    let [without, during] = [0, 1].map(|kind| {
+        let mut all = Vec::from_iter(took.iter().flat_map(|it| it[kind].clone()));
+        all.sort();
+        let (median, p99, most) =
+            (all[all.len() / 2], all[all.len() * 99 / 100], all[all.len() - 1]);
+        println!(
+            "{} commands {} a snapshot: median {median:.1?}, p99 {p99:.1?}, most {most:.1?}",
+            all.len(),
+            ["without", "during"][kind]
+        );
+        p99
+    });
+    println!(
+        "snapshot: {} MB; ratio of the p99: {:.2}",
+        figure(&addresses[0], "state_bytes") / 1_000_000,
+        during.div_duration_f64(without)
+    );
+    assert_eq!(all("elections_started"), elections);
+    assert!(during <= 2 * without);
+}
