@@ -1,7 +1,7 @@
-//! Whole nodes whose clients read by the leader's lease.
+//! Whole nodes whose clients read by the leader's lease, and nodes with a database.
 #![cfg(feature = "swarm")]
 
-use quorate_sim::nodes::run_with_read_lease;
+use quorate_sim::nodes::{run_with_database, run_with_read_lease};
 
 #[test]
 fn reads_by_lease_are_linearizable() {
@@ -10,4 +10,27 @@ fn reads_by_lease_are_linearizable() {
         let violation = run_with_read_lease(seed, false).violation;
         assert!(violation.is_none(), "seed {seed}: {violation:?}");
     }
+}
+
+/// `SEEDS` and `FIRST_SEED` choose other seeds. With one seed it prints the event log.
+#[test]
+fn databases_apply_each_command_once_and_catch_up() {
+    let number = |name, usual: u64| std::env::var(name).map_or(usual, |it| it.parse().unwrap());
+    let (first, seeds) = (number("FIRST_SEED", 0), number("SEEDS", 24));
+    let mut seen =
+        ["has received the state", "has received earlier entries", "the database has failed"]
+            .map(|it| (it, 0));
+    let mut failed = Vec::new();
+    for seed in first..first + seeds {
+        let report = run_with_database(seed, true);
+        let story = report.story.unwrap();
+        seen.iter_mut().for_each(|it| it.1 += story.matches(it.0).count());
+        failed.extend(report.violation.map(|it| format!("seed {seed}: {it:?}")));
+        if seeds == 1 {
+            println!("{story}");
+        }
+    }
+    println!("{seen:?}");
+    assert!(failed.is_empty(), "{failed:#?}");
+    assert!(seeds < 24 || seen.iter().all(|it| it.1 > 0), "{seen:?}");
 }

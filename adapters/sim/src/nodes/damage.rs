@@ -221,7 +221,11 @@ impl Site {
                 let has_all =
                     node.raft().is_some_and(|it| it.configuration().voters().len() == count)
                         && node.applied() >= committed
-                        && node.replica().is_none_or(|it| it.roster().members().count() == count)
+                        && node
+                            .process
+                            .as_ref()
+                            .and_then(super::runtime::Process::roster)
+                            .is_none_or(|it| it.members().count() == count)
                         && node.is_prompt(self.now);
                 has_all && node.damage.is_none() && !self.cut_off.contains(&node.address.ip())
             })

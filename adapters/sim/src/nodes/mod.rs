@@ -25,6 +25,7 @@ pub mod application;
 mod caller;
 mod counter;
 mod damage;
+mod database;
 mod directory;
 mod faults;
 mod files;
@@ -137,6 +138,18 @@ pub fn run_with_read_lease(seed: u64, with_story: bool) -> Report {
     report(seed, site)
 }
 
+/// Runs a seed with Raft nodes whose state is a [`Database`](quorate_host::service::database::Database). A command takes it up to 400 ms, and
+/// the power may fail between any two of its writes. Beside the other guarantees, all nodes must apply the same commands, each once.
+#[must_use]
+pub fn run_with_database(seed: u64, with_story: bool) -> Report {
+    let mut site = Site::new(seed, Kind::Raft, with_story);
+    let each = [0, 0, 1_000, 1_000, 10_000, 10_000, 50_000, 400_000][site.rng.below(8) as usize];
+    (site.databases, site.opener) = (Some((database::Databases::default(), each)), database::open);
+    // A database takes no changes without a quorum, and its timestamps follow the civil clock.
+    (site.settings.merges, site.is_wild) = (false, true);
+    report(seed, site)
+}
+
 fn report(seed: u64, mut site: Site) -> Report {
     let (kind, violation) = (site.settings.kind, phases(&mut site).err());
     let Site { now, skipped, events, hash, marks, story, .. } = site;
@@ -147,7 +160,7 @@ fn phases(site: &mut Site) -> Verdict {
     site.set_up()?;
     site.inject_faults(1)?;
     site.require_progress()?;
-    if site.settings.kind == Kind::Raft && site.rng.below(3) == 0 {
+    if site.settings.kind == Kind::Raft && site.databases.is_none() && site.rng.below(3) == 0 {
         site.restore()?;
         site.require_progress()?;
         site.inject_faults(4)?;

@@ -98,12 +98,20 @@ impl Node {
 
     /// How far it has applied its log. Where that cannot be seen, how far it knows the log to be committed.
     pub(super) fn applied(&self) -> Option<Index> {
-        self.replica().map(|it| it.applied().entry.index).or_else(|| self.raft().map(Raft::commit))
+        let of_state = self
+            .process
+            .as_ref()
+            .filter(|it| it.roster().is_some())
+            .and_then(|it| it.server.applied());
+        of_state.or_else(|| self.raft().map(Raft::commit))
     }
 
     /// Whether the node knows this incarnation of a member.
     pub(super) fn knows(&self, id: MemberId) -> bool {
-        self.replica().map_or(self.knew.contains(&id), |it| it.roster().find(id).is_some())
+        self.process
+            .as_ref()
+            .and_then(Process::roster)
+            .map_or(self.knew.contains(&id), |it| it.find(id).is_some())
     }
 
     /// Whether the node runs, and answers without delay.

@@ -138,6 +138,7 @@ pub(super) struct Computer {
     /// The incarnation that a new data folder gets.
     pub(super) incarnation: u64,
     pub(super) rng: Arc<Mutex<Rng>>,
+    pub(super) databases: Option<super::database::Databases>,
 }
 
 impl Platform for Computer {
@@ -192,6 +193,9 @@ impl Platform for Computer {
 
     fn limits(&self, usual: Limits) -> Limits {
         let low = Limits { entries: 256, batch: 32, window: 64, ..usual };
+        if self.databases.is_some() {
+            return Limits { entries: 96, runs: 32, batch: 8, window: 32, chunk: 256, ..low };
+        }
         // A hybrid group reserves entries for each run, and for some batches.
         if self.kind == Kind::Hybrid { Limits { runs: 32, batch: 8, ..low } } else { low }
     }

@@ -46,6 +46,7 @@ impl Site {
     /// operator replaces their originals later. A node whose file stays as it is goes on running, so that no restart hides its state.
     pub(super) fn end_faults(&mut self) {
         self.log(|| "the faults end".to_owned());
+        self.databases.iter_mut().for_each(|it| it.1 = 0);
         self.cut_off.clear();
         self.apart.clear();
         self.marks.note_times(ServerMark::Lied, self.liar.as_ref().map_or(0, |it| it.end()));

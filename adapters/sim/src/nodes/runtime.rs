@@ -12,6 +12,7 @@ use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
 use quorate::id::{EntryId, Incarnation, NodeId};
 use quorate::membership::roster::MemberId;
+use quorate::replica::Replica;
 use quorate::rng::Rng;
 use quorate_host::disk::folder::Identity;
 use quorate_host::group::Stopped;
@@ -53,6 +54,15 @@ pub(super) struct Process {
     has_fetched: bool,
 }
 
+impl Process {
+    /// The roster of a Raft node.
+    pub(super) fn roster(&self) -> Option<&quorate::membership::Roster> {
+        let with_database =
+            || self.server.replica::<super::database::Served>().map(Replica::roster);
+        self.server.replica::<State>().map(Replica::roster).or_else(with_database)
+    }
+}
+
 impl Site {
     /// The platform for the next process of a node.
     pub(super) fn computer(&mut self, at: usize) -> Computer {
@@ -65,6 +75,7 @@ impl Site {
             node: node.id,
             incarnation,
             rng,
+            databases: self.databases.as_ref().map(|it| it.0.in_group(node.group)),
         }
     }
 
@@ -144,9 +155,12 @@ impl Site {
 
     /// Frees what a process has had. Some of its jobs have done their work.
     fn release(&mut self, at: usize, process: Process, loses_power: bool) {
+        if let Some(roster) = process.roster() {
+            self.nodes[at].knew = roster.members().map(|it| it.1.life).collect();
+        }
         process.jobs.into_values().filter(|_| self.rng.below(2) == 0).for_each(|it| drop(it.run()));
-        if let Some(replica) = process.server.replica::<State>() {
-            self.nodes[at].knew = replica.roster().members().map(|it| it.1.life).collect();
+        if let Some((all, _)) = &self.databases {
+            all.take_applied();
         }
         process.streams.into_values().for_each(|(_, end)| self.close(end, loses_power));
     }
@@ -246,7 +260,7 @@ impl Site {
             let delay = left + self.about(self.settings.disk);
             return self.after(delay, Due::Job { process, job });
         }
-        let extends = job.is_multiple_of(2);
+        let (extends, databases) = (job.is_multiple_of(2), self.databases.clone());
         if let Some(Process { server, jobs, inputs, .. }) = self.woken(process)
             && let Some(mut job) = jobs.remove(&job)
         {
@@ -254,7 +268,20 @@ impl Site {
             if extends {
                 server.extend(&mut job);
             }
-            inputs.push(job.run());
+            let result = job.run();
+            match databases.map_or(0, |(all, each)| all.take_applied() * each) {
+                0 => inputs.push(result),
+                took => {
+                    let delay = self.about(took);
+                    self.after(delay, Due::Result(process, Box::new(result)));
+                }
+            }
+        }
+    }
+
+    pub(super) fn end_job(&mut self, process: u64, result: Input) {
+        if let Some(it) = self.woken(process) {
+            it.inputs.push(result);
         }
     }
 

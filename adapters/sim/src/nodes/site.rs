@@ -30,6 +30,8 @@ pub(super) enum Due {
         process: u64,
         job: u64,
     },
+    /// A job that has applied commands to a slow database ends.
+    Result(u64, Box<quorate_host::server::Input>),
 }
 
 /// What a seed chooses for a whole run.
@@ -87,6 +89,8 @@ pub(super) struct Site {
     pub(super) restores: Restores,
     pub(super) liar: Option<Liar>,
     pub(super) opener: Opener,
+    /// If the nodes have databases: these, and about how many microseconds each takes for a command.
+    pub(super) databases: Option<(super::database::Databases, u64)>,
     /// Whether clients ask for reads by lease.
     pub(super) reads_by_lease: bool,
     /// Whether the nodes run an [application](super::application). Its clients, and what the nodes have applied.
@@ -134,6 +138,7 @@ impl Site {
             restores: Restores::default(),
             liar: None,
             opener: File::open,
+            databases: None,
             reads_by_lease: false,
             has_application: false,
             guests: Guests::default(),
@@ -214,6 +219,7 @@ impl Site {
                 match self.due.pop_first() {
                     Some((_, Due::Packet(end, packet))) => self.deliver(end, packet)?,
                     Some((_, Due::Job { process, job })) => self.run_job(process, job),
+                    Some((_, Due::Result(process, result))) => self.end_job(process, *result),
                     None => {}
                 }
             } else if first == step_at {
