@@ -23,9 +23,9 @@ use quorate_host::clock::uptime;
 use quorate_host::config::council::Config;
 use quorate_host::group::council::{Answered, Asked};
 use quorate_host::group::hybrid::Certified;
-use quorate_host::service::lease::{Answer, Lease, Query};
+use quorate_host::service::lease::{Answer, Lease, Query, page};
 use quorate_std::ask::Asker;
-use quorate_std::client::Client;
+use quorate_std::client::{self, Client};
 use quorate_std::council;
 use requests::Requests;
 use serde::Serialize;
@@ -341,6 +341,10 @@ fn list(
                 "only a group with `tolerates = \"byzantine\"` has epochs; leave out --certified";
             return Err(Failure::Usage(line.to_owned()));
         }
+        LeaseClient::Raft(client) => match client.query(query) {
+            Err(why @ client::Failure::Refused(_)) => in_pages(client, prefix)?.ok_or(why)?,
+            whole => whole?,
+        },
         _ => client.query(query)?,
     };
     let Answer::Leases(leases) = answer else { return Err(unexpected_answer()) };
@@ -362,6 +366,21 @@ fn list(
         1 => "1 lease".to_owned(),
         count => format!("{count} leases"),
     })
+}
+
+/// A list that is too long for one answer. Each page is of its own moment. `None` if the node does not know pages.
+fn in_pages(client: &mut Client<Table>, prefix: &Prefix) -> Result<Option<Answer>, Failure> {
+    const PAGE: usize = 10_000;
+    let mut all: Vec<Lease> = Vec::new();
+    loop {
+        let answer =
+            client.query(page::query(&prefix.kept(), all.last().map(|it| it.scope), PAGE))?;
+        let Some(leases) = page::leases_in(answer) else { return Ok(None) };
+        all.extend_from_slice(&leases);
+        if leases.len() < PAGE {
+            return Ok(Some(Answer::Leases(all)));
+        }
+    }
 }
 
 /// Prints the result of a migration that was sent at this [`uptime`].
