@@ -16,7 +16,7 @@ use quorate_host::service::lease;
 use quorate_host::start::unmerged::{in_cluster, in_hybrid_cluster};
 use quorate_host::storage::unmerged::{Changes, Unmerged};
 use quorate_host::tls::Identity;
-use quorate_std::client::Client;
+use quorate_std::client::{Client, ask::Asker};
 use std::path::Path;
 use std::time::Duration;
 
@@ -72,8 +72,10 @@ fn merge_all<S: Service + Clone>(
         ));
     }
     // One group that has no quorum, or was removed, must not keep the changes of the others.
+    let is_hybrid = matches!(crate::cluster::load(file), Ok(Some(_)));
     let merge_one = |it: &Unmerged<_>| {
-        let merged = merge(it, &Group { number: it.group(), ..group.clone() }, empty.clone());
+        let merged =
+            merge(it, &Group { number: it.group(), ..group.clone() }, empty.clone(), is_hybrid);
         show(&(name(file, it) + &words(merged?)))
     };
     let mut failures = Vec::from_iter(all.iter().filter_map(|it| merge_one(it).err()));
@@ -97,6 +99,7 @@ pub(crate) fn after_leaving(file: &Path, identity: Option<&Identity>) {
             &it,
             &Group { nodes, number, timeout: PATIENCE, identity: identity.cloned() },
             Beside::new(lease::table()),
+            false,
         ) {
             Ok(changes) => log::info(name(file, &it) + &words(changes)),
             Err(why) => failed(why),
@@ -134,9 +137,12 @@ fn merge<S: Service + Clone>(
     unmerged: &Unmerged<Beside<S>>,
     group: &Group,
     empty: Beside<S>,
+    is_hybrid: bool,
 ) -> Result<Option<Changes>, Failure> {
     let number = GroupId::new(group.number);
-    let backup = || group.asker().backup(&group.nodes, number, group.timeout);
+    // A liar can forge or lose mergeable changes anyway, so one node's word about them is enough.
+    let fetch = if is_hybrid { Asker::unsigned_state } else { Asker::backup };
+    let backup = || fetch(&group.asker(), &group.nodes, number, group.timeout);
     let before = backup()?;
     let Some((changes, commands)) = unmerged.commands(&before, empty.clone())? else {
         return Ok(None);

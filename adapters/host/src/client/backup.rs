@@ -15,6 +15,7 @@ use std::io;
 pub struct Download {
     parts: u64,
     is_certified: bool,
+    is_unsigned: bool,
     file: Vec<u8>,
 }
 
@@ -23,6 +24,13 @@ impl Download {
     #[must_use]
     pub fn certified() -> Self {
         Self { is_certified: true, ..Self::default() }
+    }
+
+    /// Fetches the present state of a hybrid group from a member that may lie. Never restore that.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unsigned() -> Self {
+        Self { is_unsigned: true, ..Self::default() }
     }
 
     /// Whether it was made by [`certified`](Self::certified).
@@ -38,6 +46,7 @@ impl Download {
     pub fn request(&self, group: GroupId) -> Result<Vec<u8>, frame::Error> {
         let number = match self.parts {
             0 if self.is_certified => diagnostics::CERTIFIED_BACKUP,
+            0 if self.is_unsigned => diagnostics::UNSIGNED_STATE,
             parts => diagnostics::BACKUP.saturating_sub(parts),
         };
         diagnostics::request_under(number, group)

@@ -2,7 +2,7 @@
 
 use super::{any_node, name, one_node};
 use crate::service::Service;
-use crate::wire::diagnostics::{CERTIFIED_BACKUP, export_asked, part_asked};
+use crate::wire::diagnostics::{CERTIFIED_BACKUP, UNSIGNED_STATE, export_asked, part_asked};
 use crate::wire::frame::{self, Kind};
 use crate::wire::introduction::FirstFrame;
 use crate::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request};
@@ -74,7 +74,7 @@ impl Role {
         match request.ask {
             Ask::Status
                 if part_asked(request.number).or(export_asked(request.number)).is_some()
-                    || request.number == CERTIFIED_BACKUP =>
+                    || matches!(request.number, CERTIFIED_BACKUP | UNSIGNED_STATE) =>
             {
                 Self::Administer
             }

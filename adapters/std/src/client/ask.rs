@@ -138,6 +138,20 @@ impl Asker {
         self.fetch((nodes, group), timeout, Download::default, &|_| Ok(()))
     }
 
+    /// As [`backup`](Self::backup), with [`Download::unsigned`].
+    ///
+    /// # Errors
+    /// [`Failure`].
+    #[doc(hidden)]
+    pub fn unsigned_state(
+        &self,
+        nodes: &[String],
+        group: GroupId,
+        timeout: Duration,
+    ) -> Result<Backup, Failure> {
+        self.fetch((nodes, group), timeout, Download::unsigned, &|_| Ok(()))
+    }
+
     /// Copies the backup of a [`Database`](crate::Database) from one node, which need not lead. It has everything that was acknowledged
     /// before the call. Each of its parts may take `timeout`. Returns the number of bytes.
     /// [`restore_database`](quorate_host::storage::backup::restore_database) begins a new group with it.

@@ -829,7 +829,10 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     ) {
         match ask {
             Ask::Submit(_) | Ask::Query(_) => {} // `request` collects these.
-            Ask::Status if S::IS_DETACHED && number == diagnostics::EXPORT => {
+            Ask::Status
+                if (S::IS_DETACHED && number == diagnostics::EXPORT)
+                    || (number == diagnostics::UNSIGNED_STATE && self.has_epochs()) =>
+            {
                 self.queries.push((connection, number, Reading::Backup));
             }
             Ask::Status if S::IS_DETACHED && part_asked(number).is_some() => {
