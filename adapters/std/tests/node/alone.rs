@@ -70,7 +70,7 @@ fn a_stopped_node_has_released_its_port_and_data_folder() {
     }
 }
 
-// The disk fails when the node writes a snapshot, because the folder for it is missing.
+// The disk fails when the node writes a snapshot, because a file is in the place of the folder for it.
 #[test]
 fn a_node_stops_when_its_disk_fails_and_keeps_what_it_acknowledged() {
     let folder = Folder::new("disk");
@@ -79,6 +79,7 @@ fn a_node_stops_when_its_disk_fails_and_keeps_what_it_acknowledged() {
     await_leader(&config.node.listen);
     let snapshots = config.node.data.join("snapshots");
     fs::remove_dir_all(&snapshots).unwrap();
+    fs::write(&snapshots, "").unwrap();
 
     let mut stream = TcpStream::connect(node.address()).unwrap();
     let mut replies = stream.try_clone().unwrap();
@@ -111,9 +112,10 @@ fn a_node_stops_when_its_disk_fails_and_keeps_what_it_acknowledged() {
     node.stop(); // So that the test ends even if the node has not stopped by itself.
     let why = node.wait().unwrap_err().to_string();
     asking.join().unwrap();
-    assert!(why.contains("snapshots/new") && !why.contains('\n'), "{why}");
+    assert!(why.contains("snapshots") && !why.contains('\n'), "{why}");
     assert!(acknowledged > 1_000, "only {acknowledged} requests were acknowledged");
 
+    fs::remove_file(&snapshots).unwrap();
     fs::create_dir(&snapshots).unwrap();
     let node = Node::start(&config, table()).expect("the log is sound");
     await_leader(&config.node.listen);

@@ -242,7 +242,7 @@ fn a_backup_begins_a_new_group_that_others_join() {
         assert!(next.0 == 6 && next.1 > 1_000_000 * last.1, "{next:?}");
 
         let (address, data) = (free_addresses(1)[0].to_string(), new.folder.path().join("2"));
-        let config = new.setup.node(2, data).listen(&address).build().unwrap();
+        let config = GroupSetup::new().node(2, data).listen(&address).build().unwrap();
         let build = |config| Builder::database(config, |it| Count::open(it, Arc::default()));
         let second = Node::join_with(config, &new.addresses[0], build).unwrap();
         let own = second.group::<OnDisk<Count>>().unwrap().within(LONG);

@@ -114,8 +114,8 @@ pub(super) fn open<S: Service, P: Platform>(
             "the data folder is that of a node with a database; start the program that wrote it",
         ));
     }
-    // A replay must take each snapshot in the same step.
-    let freezes = choices.recorder.is_none();
+    // A replay must take each snapshot in the same step, and so must a service that gives no copy.
+    let freezes = choices.recorder.is_none() && state.frozen().is_some();
     open_with(choices, platform, now, (config, settings), state, |replica, _| {
         let replica = if freezes { replica.freezing() } else { replica };
         Ok(Freezing {

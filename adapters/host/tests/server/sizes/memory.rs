@@ -112,5 +112,5 @@ fn a_log_that_cannot_be_shortened_ends_at_a_gibibyte_and_few_snapshots_are_tried
     let taken = (0..2_000).take_while(|_| !matches!(nodes.exchange(&end, &frame), Body::Busy(_)));
     assert_eq!(taken.count(), 1_024);
     nodes.world.pass(5_000);
-    assert_eq!(REFUSED.get(), 16);
+    assert_eq!(REFUSED.get(), 5, "after a failure it pauses, whatever is appended");
 }
