@@ -10,10 +10,17 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+/// A node that runs may rename a file meanwhile, and `cp` then fails.
 pub(crate) fn copy(from: &Path, to: &Path) {
-    assert!(
-        Command::new("cp").arg("-a").args([from, to]).status().expect("there is a cp").success()
-    );
+    let is_new = !to.exists();
+    for _ in 0..if is_new { 5 } else { 1 } {
+        if Command::new("cp").arg("-a").args([from, to]).status().expect("there is a cp").success()
+        {
+            return;
+        }
+        let _ = fs::remove_dir_all(to);
+    }
+    panic!("cannot copy {}", from.display());
 }
 
 /// Puts a copy in the place of a folder, as a program for backups does: into the inodes that the folder has freed.

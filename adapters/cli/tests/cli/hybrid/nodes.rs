@@ -142,7 +142,9 @@ impl Nodes {
     pub(super) fn await_clients(&self) {
         await_some("the epoch that lists the clients", || {
             let status = self.ask("status");
-            (status.code == Some(0) && status.out.contains("takes part in epoch 2")).then_some(())
+            // On a busy machine the next epoch may begin before the first look.
+            let is_in = |epoch| status.out.contains(&format!("takes part in epoch {epoch}"));
+            (status.code == Some(0) && (2..10).any(is_in)).then_some(())
         });
     }
 
