@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 pub mod readme {}
 #[doc = include_str!("application.md")]
 pub mod application {}
+#[doc = include_str!("databases.md")]
+pub mod databases {}
 #[doc = include_str!("leases.md")]
 pub mod leases {}
 #[doc = include_str!("members.md")]
