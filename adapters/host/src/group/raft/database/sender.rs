@@ -370,7 +370,7 @@ impl Sender {
         }
     }
 
-    /// Removes the files that nobody needs, and the oldest entries beyond the limit.
+    /// Removes the files that no member or client needs, and the oldest entries beyond the limit.
     fn trim<D: Database>(&mut self, now: Instant, machine: &Detached<Served<D>>) {
         // A member repeats its requests, and a client waits for its outcome.
         self.askers.retain(|_, it| {
