@@ -149,19 +149,19 @@ pub enum Event {
         /// The rules number.
         to: u8,
     },
-    /// A snapshot has four fifths of the bytes that it may have, or more.
+    /// The state has four fifths of the bytes that it may have, or more.
     StateLarge {
         /// Its bytes.
         bytes: u32,
         /// The [limit](crate::limits::Limits::snapshot).
         limit: u32,
     },
-    /// The state is larger than a snapshot may be, or cannot be encoded. The log is not compacted until that changes.
+    /// The state is larger than its limit, or cannot be encoded. Unless the replica has a reserve, the log is not compacted meanwhile.
     StateTooLarge {
         /// The [limit](crate::limits::Limits::snapshot).
         limit: u32,
     },
-    /// A state that was too large fits a snapshot again.
+    /// A state that was too large is within its limit again.
     StateFits,
 }
 

@@ -139,6 +139,9 @@ pub const MOST: Limits = SERVER;
 #[cfg(not(feature = "alloc"))]
 pub const MOST: Limits = BOARD;
 
+/// How many times [`Limits::snapshot`] a snapshot may have if its replica has a reserve. See `Replica::with_reserve`.
+pub const SNAPSHOT_RESERVE: usize = if cfg!(feature = "alloc") { 4 } else { 1 };
+
 /// A leader refuses commands while the entries of its log [weigh](crate::StateMachine::weight) so many bytes. Snapshots shorten the log
 /// long before, unless the state is too large for one.
 pub const LOG_BYTES: u64 = 1 << 30;

@@ -96,6 +96,13 @@ pub trait StateMachine {
     #[doc(hidden)]
     const IS_DETACHED: bool = false;
 
+    /// The same for a type of which only some values stand for such a state.
+    #[doc(hidden)]
+    #[inline]
+    fn is_detached(&self) -> bool {
+        Self::IS_DETACHED
+    }
+
     /// Applies a committed command. An invalid command must get a response that says so; it cannot be refused
     /// any more, because it is in the log of every replica.
     fn apply(&mut self, at: Position, command: &Self::Command) -> Self::Response;

@@ -38,6 +38,8 @@
 //! host that has more work than time can share the time among the groups with [`Turns`].
 
 mod groups;
+#[cfg(feature = "alloc")]
+mod large;
 mod lifecycle;
 mod message;
 mod peers;

@@ -206,6 +206,11 @@ impl Raft {
         self
     }
 
+    #[cfg(feature = "alloc")]
+    pub(crate) const fn allow_snapshots_of(&mut self, bytes: usize) {
+        self.config.limits.snapshot = bytes;
+    }
+
     pub(crate) const fn defer_commits(&mut self, defers: bool) {
         self.defers_commits = defers;
     }

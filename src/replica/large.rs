@@ -5,6 +5,7 @@
 use super::{Output, Replica, Sessions, SnapshotBytes};
 use crate::event::Event;
 use crate::id::Index;
+use crate::limits::SNAPSHOT_RESERVE;
 use crate::machine::Outbox;
 use crate::membership::Roster;
 use crate::raft::{Configuration, Snapshot};
@@ -32,6 +33,9 @@ enum Encoder {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 struct Facts {
     encoder: Encoder,
+    has_reserve: bool,
+    /// Whether the last encoding has given no snapshot.
+    has_failed: bool,
     /// The entry after which the state was too large, and from when on it may be encoded again.
     too_large: Option<(Index, Instant)>,
 }
@@ -107,6 +111,28 @@ impl<S: StateMachine> Replica<S> {
         self
     }
 
+    /// The same replica, which goes on compacting its log while its state is [too large](Self::is_too_large). Its snapshots may have
+    /// [`SNAPSHOT_RESERVE`] times the limit, so the group still has room for the commands that shrink the state. Call this after
+    /// recovery, for all members of a group. Where members may lie it has no effect.
+    #[must_use]
+    pub fn with_reserve(mut self) -> Self {
+        let (facts, limit) = (self.large.get(), self.state_limit());
+        if !self.raft.has_liars() {
+            self.raft.allow_snapshots_of(limit.saturating_mul(SNAPSHOT_RESERVE));
+            let stored = self.raft.snapshot().filter(|it| it.size as usize > limit);
+            let too_large = stored.map(|it| (it.boundary.index, Instant::ORIGIN));
+            self.large.set(Facts { has_reserve: true, too_large, ..facts });
+        }
+        self
+    }
+
+    /// The bytes above which the state is [too large](Self::is_too_large).
+    #[must_use]
+    pub fn state_limit(&self) -> usize {
+        let most = self.raft.config().limits.snapshot;
+        if self.large.get().has_reserve { most / SNAPSHOT_RESERVE } else { most }
+    }
+
     /// The parts of a snapshot, if one is due. `copy` should take little time, for example because the copy shares its memory with the
     /// state. If it returns `None`, the replica encodes its snapshots itself from now on.
     #[inline]
@@ -124,7 +150,7 @@ impl<S: StateMachine> Replica<S> {
         })
     }
 
-    /// Takes a snapshot that is durable. Returns it, unless the state was too large or a leader's snapshot has overtaken it. Only
+    /// Takes a snapshot that is durable, or that the host stores next. Returns it, unless the state was too large or a leader's snapshot has overtaken it. Only
     /// events are output.
     pub fn adopt<X: Outbox<Output> + ?Sized>(
         &mut self,
@@ -142,20 +168,35 @@ impl<S: StateMachine> Replica<S> {
         snapshot
     }
 
-    /// Whether the state was larger than [a snapshot may be](crate::limits::Limits::snapshot) when it was last encoded. The log fills up
-    /// meanwhile, so the host of a leader should take only commands that make the state smaller.
+    /// Whether the state was larger than [its limit](crate::limits::Limits::snapshot) when it was last encoded. The host of a leader
+    /// should then take only commands that make the state smaller. Without a [reserve](Self::with_reserve) the log fills up meanwhile.
     #[must_use]
     #[inline]
     pub fn is_too_large(&self) -> bool {
         self.large.0.as_ref().is_some_and(|it| it.too_large.is_some())
     }
 
+    /// Only a new snapshot shows that a state has shrunk. It waits while a follower receives the former one, whose transfer it would end.
+    #[cold]
+    pub(super) fn measure_again<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
+        match self.next_measure().filter(|_| self.may_take_snapshot()) {
+            Some(at) if self.now < at => {
+                self.due_at = Some(self.due_at.map_or(at, |it| it.min(at)));
+            }
+            Some(_) if !self.raft.is_sending() => self.begin_snapshot(out),
+            _ => {}
+        }
+    }
+
+    /// When a state that was too large may be encoded again, if it has changed since.
+    fn next_measure(&self) -> Option<Instant> {
+        self.large.get().too_large.filter(|it| it.0 != self.applied.entry.index).map(|it| it.1)
+    }
+
     /// Writes a snapshot, or asks the host for one.
     pub(super) fn begin_snapshot<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        let Facts { encoder, too_large } = self.large.get();
-        if too_large
-            .is_some_and(|(at, retry_at)| at == self.applied.entry.index || self.now < retry_at)
-        {
+        let Facts { encoder, has_failed, .. } = self.large.get();
+        if has_failed && self.next_measure().is_none_or(|at| self.now < at) {
             return;
         }
         let last = self.raft.snapshot().map_or(0, |it| it.size);
@@ -180,7 +221,8 @@ impl<S: StateMachine> Replica<S> {
         out: &mut X,
     ) {
         let config = self.raft.config();
-        let limit = u32::try_from(config.limits.snapshot).unwrap_or(u32::MAX);
+        let limit = u32::try_from(self.state_limit()).unwrap_or(u32::MAX);
+        let (has_failed, size) = (size.is_none(), size.filter(|it| *it <= limit));
         match (size, self.is_too_large()) {
             (None, false) => out.event(Event::StateTooLarge { limit }),
             (Some(_), true) => out.event(Event::StateFits),
@@ -190,7 +232,7 @@ impl<S: StateMachine> Replica<S> {
             out.event(Event::StateLarge { bytes, limit });
         }
         let retry_at = self.now.after(config.election_timeout.times(PAUSE));
-        self.large
-            .set(Facts { too_large: size.is_none().then_some((at, retry_at)), ..self.large.get() });
+        let too_large = size.is_none().then_some((at, retry_at));
+        self.large.set(Facts { has_failed, too_large, ..self.large.get() });
     }
 }

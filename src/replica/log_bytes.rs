@@ -14,15 +14,20 @@ const EACH_ENTRY: u64 = 1 << 10;
 const NEAR_THE_LIMIT: u64 = 2 * LIGHT;
 
 impl<S: StateMachine> Replica<S> {
+    #[cfg(not(feature = "alloc"))]
+    const fn state_limit(&self) -> usize {
+        self.raft.config().limits.snapshot
+    }
+
     /// How many bytes of entries are worth a snapshot. They are at least those of the last one, so that snapshots at most double what
     /// the disk writes. Near the limit they are fewer, because only a snapshot shows how large the state is.
     fn worth_a_snapshot(&self) -> u64 {
-        if S::IS_DETACHED {
+        if self.state.is_detached() {
             return LIGHT;
         }
         let of_entries = EACH_ENTRY.saturating_mul(self.raft.config().limits.entries as u64);
         let of_state = self.stored_snapshot.as_ref().map_or(0, |it| it.snapshot().size);
-        let room = (self.raft.config().limits.snapshot as u64).saturating_sub(of_state.into());
+        let room = (self.state_limit() as u64).saturating_sub(of_state.into());
         LIGHT.max(of_entries.max(of_state.into()).min((room / 2).max(NEAR_THE_LIMIT)))
     }
 
@@ -54,10 +59,6 @@ impl<S: StateMachine> Replica<S> {
     /// a follower receives the former snapshot.
     #[cold]
     fn is_due_by_bytes(&self, before: Index) -> bool {
-        #[cfg(feature = "alloc")]
-        if self.is_too_large() {
-            return true;
-        }
         let (first, unit) = (self.raft.log().start().index.next(), self.worth_a_snapshot());
         let multiples = |last| self.window.weight(first, last).checked_div(unit).unwrap_or(0);
         let (applied, passed) = (self.applied.entry.index, multiples(before));

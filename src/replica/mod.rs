@@ -400,7 +400,7 @@ pub struct Replica<S: StateMachine> {
     evicted_in_step: bool,
     /// The last entry that this leader proposed itself in this term.
     last_own_entry: Index,
-    /// When the state machine next has a command due; and until when a due command is not proposed again.
+    /// When the state machine next has a command due, or must be measured; and until when a due command is not proposed again.
     due_at: Option<Instant>,
     due_retry_at: Instant,
 }
@@ -890,10 +890,6 @@ impl<S: StateMachine> Replica<S> {
     #[inline(never)]
     fn tick<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) -> Result<(), Refused> {
         self.step_raft(now, raft::Input::Tick, Source::Nothing, out)?;
-        #[cfg(feature = "alloc")]
-        if self.is_too_large() && self.may_take_snapshot() {
-            self.begin_snapshot(out);
-        }
         self.propose_own(now, out)
     }
 
@@ -1001,6 +997,10 @@ impl<S: StateMachine> Replica<S> {
             self.follow_civil_time(now);
         }
         self.due_at = self.next_due(now);
+        #[cfg(feature = "alloc")]
+        if self.is_too_large() {
+            self.measure_again(out);
+        }
     }
 
     /// Lets timestamps follow the civil clock. If nothing is measured, the leader may go to civil time at once. Where members may
@@ -1045,7 +1045,7 @@ impl<S: StateMachine> Replica<S> {
                 if self.roster.apply(index, command) {
                     out.event(Event::RosterChanged { at: index });
                 }
-            } else if S::IS_DETACHED {
+            } else if self.state.is_detached() {
                 // The host has the state and the sessions.
             } else if let Some((client, session)) = self.sessions.apply(
                 &mut self.state,

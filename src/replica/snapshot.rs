@@ -34,7 +34,7 @@ pub(super) fn configuration_of(
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct SnapshotBytes {
     snapshot: Snapshot,
-    bytes: List<u8, { limits::MOST.snapshot }>,
+    bytes: List<u8, { limits::MOST.snapshot * limits::SNAPSHOT_RESERVE }>,
 }
 
 impl SnapshotBytes {
