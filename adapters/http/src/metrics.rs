@@ -222,7 +222,7 @@ const HELP: [(&str, &str); 76] = [
     ("snapshots_taken", "How often a snapshot has replaced the entries that it covers"),
     ("snapshot_running", "Whether another thread encodes or saves a snapshot"),
     ("state_bytes", "The size of the last snapshot"),
-    ("state_limit_bytes", "The most bytes that a snapshot may have"),
+    ("state_limit_bytes", "The most bytes that the state may have"),
     ("state_too_large", "Whether the state is larger than that, so that the group refuses writes"),
     ("transfer_active", "Whether the node fetches what its database lacks from another one"),
     (

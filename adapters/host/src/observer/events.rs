@@ -191,24 +191,11 @@ impl EventLog {
                 );
                 (Level::Warn, text)
             }
-            Event::StateLarge { bytes, limit } => {
+            Event::StateLarge { .. } => {
                 self.is_due(now, (None, counter), 1)?;
-                let text = format!(
-                    "the state has {} MiB of the {} MiB that a snapshot may have; remove something, or the group will refuse writes",
-                    bytes >> 20,
-                    limit >> 20
-                );
-                (Level::Warn, text)
+                about_size(event)?
             }
-            Event::StateTooLarge { limit } => {
-                let text = format!(
-                    "the state is larger than the {} MiB that a snapshot may have, or cannot be encoded; the log is not shortened and writes \
-                     are refused until something is removed from it",
-                    limit >> 20
-                );
-                (Level::Warn, text)
-            }
-            Event::StateFits => (Level::Info, "the state fits a snapshot again".to_owned()),
+            Event::StateTooLarge { .. } | Event::StateFits => about_size(event)?,
             Event::RulesRaised { to } => return Some(rules_line(to)),
             _ => return None,
         };
@@ -235,6 +222,32 @@ impl EventLog {
         (it.silent_until, it.since) = (now.after(PAUSE), now);
         Some(std::mem::take(&mut it.count))
     }
+}
+
+/// What the log says of an event about the size of the state.
+pub(crate) fn about_size(event: Event) -> Option<(Level, String)> {
+    Some(match event {
+        Event::StateLarge { bytes, limit } => {
+            let (bytes, limit) = (bytes >> 20, limit >> 20);
+            (
+                Level::Warn,
+                format!(
+                    "the state has {bytes} MiB of the {limit} MiB that it may have; remove something, or the group will refuse writes"
+                ),
+            )
+        }
+        Event::StateTooLarge { limit } => {
+            let limit = limit >> 20;
+            (
+                Level::Warn,
+                format!(
+                    "the state is larger than its limit of {limit} MiB, or cannot be encoded; writes are refused until something is removed from it"
+                ),
+            )
+        }
+        Event::StateFits => (Level::Info, "the state is within its limit again".to_owned()),
+        _ => return None,
+    })
 }
 
 /// The counter of an event.

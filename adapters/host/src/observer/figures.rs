@@ -2,7 +2,7 @@
 //! the clocks differ.
 
 use super::{Durations, Observer};
-use crate::service::Service;
+use crate::service::{Service, size};
 use crate::wire::address_book::Book;
 use quorate::id::{NodeId, Slot};
 use quorate::replica::Replica;
@@ -30,17 +30,7 @@ impl Observer {
         let counters = self.events.figures().map(|(name, value)| (name.to_owned(), value));
         let mut figures: Vec<_> = counters.chain(self.commits.figures("commit")).collect();
         figures.extend(self.syncs.iter().flat_map(|syncs| syncs.figures("sync")));
-        let of_state = [
-            ("state_bytes", replica.raft().snapshot().map_or(0, |it| it.size.into())),
-            ("state_limit_bytes", replica.raft().config().limits.snapshot as u64),
-            ("state_too_large", replica.is_too_large().into()),
-        ];
-        figures.extend(
-            of_state
-                .into_iter()
-                .filter(|_| !S::IS_DETACHED)
-                .map(|(name, value)| (name.to_owned(), value)),
-        );
+        figures.extend(size::figures(replica).map(|(name, value)| (name.to_owned(), value)));
         for (node, lag, silent) in self.followers(now, replica, book) {
             figures.push((format!("lag_node_{node}"), lag));
             figures.push((format!("silent_ms_node_{node}"), silent.as_millis()));

@@ -5,7 +5,7 @@
 
 mod clocks;
 mod durations;
-mod events;
+pub(crate) mod events;
 mod figures;
 pub mod health;
 mod leader;

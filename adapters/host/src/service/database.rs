@@ -14,7 +14,8 @@ pub type Error = Box<dyn std::error::Error + Send + Sync>;
 /// A key and a value that the node keeps beside the state: how far the log is applied, and the client sessions.
 pub type Note = (Vec<u8>, Vec<u8>);
 
-/// A replicated state that may be larger than memory, or slow. Run it with [`Builder::database`](crate::server::Builder::database).
+/// A replicated state that may be larger than memory, or slow. Run it with [`Builder::database`](crate::server::Builder::database), or
+/// one for each group of a cluster with [`Builder::databases`](crate::server::Builder::databases).
 ///
 /// The node calls every function beside its event loop, so each may block. It uses one transaction at a time, and any number of views.
 /// An error of [`answer`](Self::answer) or [`export`](Self::export) is logged, and every other error stops the node.
@@ -173,9 +174,13 @@ impl<D> Debug for OnDisk<D> {
     }
 }
 
+/// Why a node with a database refuses the request for the backup of a state in memory.
+pub(crate) const ONLY_EXPORTS: &str =
+    "keeps its state in a database; fetch its backup with `Asker::export` of `quorate-std`";
+
 /// Why no other builder takes an [`OnDisk`].
 pub(crate) const HAS_NO_STATE: &str =
-    "`OnDisk` has no state; run its database with `Builder::database`";
+    "`OnDisk` has no state; run its database with `Builder::database` or `Builder::databases`";
 
 /// No node calls `apply` or `answer`.
 impl<D: Database> Application for OnDisk<D> {

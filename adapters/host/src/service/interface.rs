@@ -77,7 +77,7 @@ pub trait Service:
         None
     }
 
-    /// A copy of the state. The node of a single Raft group encodes a large snapshot from it on another thread, and is not stopped by that.
+    /// A copy of the state. A node that tolerates crashes encodes a large snapshot from it on another thread, and is not stopped by that.
     /// It waits for the copy, which should therefore share its memory with the state.
     fn frozen(&self) -> Option<Self>
     where
@@ -87,7 +87,7 @@ pub trait Service:
     }
 
     /// Whether a command can only make the state smaller. While the state is larger than 256 MiB, a leader takes no other command. With
-    /// `None` it guesses: it takes a command of at most 128 bytes, until three quarters of its log are used.
+    /// `None` it guesses: it takes a command of at most 128 bytes, until the state has twice that size.
     #[must_use]
     fn shrinks(_: &Self::Command) -> Option<bool> {
         None

@@ -6,7 +6,7 @@ use crate::wire::protocol::Ask;
 use postcard::ser_flavors::Size;
 use quorate::StateMachine;
 use quorate::limits::SERVER;
-use quorate::replica::Request;
+use quorate::replica::{Replica, Request};
 use std::ops::RangeInclusive;
 
 /// The default of the setting `max_command_bytes`, and its highest value: what one message between members carries.
@@ -111,22 +111,35 @@ pub(crate) fn unsendable(error: &frame::Error) -> String {
 const SHORT: usize = 128;
 
 /// Why a leader refuses a command.
-pub(crate) const TOO_LARGE: &str = "the group's state is larger than a snapshot may be (256 MiB), or cannot be encoded; remove something \
-                                    from it, and try again";
+pub(crate) const TOO_LARGE: &str = "the group's state is larger than its limit of 256 MiB, or cannot be encoded; remove something from it \
+                                    with a command that the function `shrinks` names, and try again";
 
-/// Whether a replica must refuse a command because its state is too large. `shrinks` is [`Service::shrinks`].
+/// Whether a replica whose state is too large must refuse a command. `shrinks` is [`Service::shrinks`]. Commands that may add something
+/// get only a part of the reserve and of the log, so there is always room for those that do not.
 #[cold]
-pub(crate) fn is_refused_for_size(
-    raft: &quorate::raft::Raft,
+pub(crate) fn is_refused_for_size<S: StateMachine>(
+    replica: &Replica<S>,
     command: &impl serde::Serialize,
     shrinks: Option<bool>,
 ) -> bool {
+    let raft = replica.raft();
     let used = raft.log().last().index.above(raft.log().start().index);
+    let has_room = used < raft.config().limits.entries as u64 / 4 * 3
+        && raft.snapshot().is_none_or(|it| (it.size as usize) < 2 * replica.state_limit());
     let is_short = || {
-        postcard::serialize_with_flavor(command, postcard::ser_flavors::Size::default())
-            .is_ok_and(|it: usize| it <= SHORT)
+        postcard::serialize_with_flavor(command, Size::default()).is_ok_and(|it: usize| it <= SHORT)
     };
-    raft.leads()
-        && !shrinks
-            .unwrap_or_else(|| used < raft.config().limits.entries as u64 / 4 * 3 && is_short())
+    raft.leads() && !shrinks.unwrap_or_else(|| has_room && is_short())
+}
+
+/// The figures of the size of a state in memory.
+pub(crate) fn figures<S: StateMachine>(
+    replica: &Replica<S>,
+) -> impl Iterator<Item = (&'static str, u64)> {
+    let all = [
+        ("state_bytes", replica.raft().snapshot().map_or(0, |it| it.size.into())),
+        ("state_limit_bytes", replica.state_limit() as u64),
+        ("state_too_large", replica.is_too_large().into()),
+    ];
+    all.into_iter().filter(|_| !replica.state().is_detached())
 }

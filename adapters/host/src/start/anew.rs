@@ -5,14 +5,18 @@ use super::cluster::{FOLDER, LIMITS, recover};
 use crate::config::cluster::{Config, NODES};
 use crate::disk::folder::{self, Folder, Identity, Lock};
 use crate::group::cluster::directory::{DIRECTORY, Directory, HIGHEST, MOST};
+use crate::group::cluster::map::change::FIRST_EPOCH;
 use crate::group::cluster::state::State;
 use crate::group::cluster::{anew, backup, wire};
 use crate::service::Service;
+use crate::service::application::Hosted;
+use crate::service::database::{Database, Error as Failed, OnDisk};
 use crate::storage::asides::Records;
 use crate::storage::backup::inventory::Inventory;
 use crate::storage::backup::overlay::Overlay;
 use crate::storage::backup::replacing::replace;
-use crate::storage::backup::{Backup, Begun, Error};
+use crate::storage::backup::{Backup, Begun, Error, Export};
+use crate::storage::database;
 use crate::storage::divergence::merged_at;
 use crate::storage::platform::{Os, Platform as _};
 use crate::storage::shared_log::{SharedLog, Task, options};
@@ -20,6 +24,8 @@ use crate::storage::store::OpenError;
 use quorate::id::{GroupId, Incarnation, Index, NodeId};
 use quorate::time::{Now, Wall};
 use std::collections::BTreeMap;
+use std::io::Read;
+use std::path::Path;
 
 /// The states with which a new cluster begins: one for each group.
 ///
@@ -56,6 +62,7 @@ impl Remains {
         if folder::check_empty(data).is_ok() {
             return Err(Error::Empty { folder: data.clone() });
         }
+        database::refuse_database(&Os, data)?;
         let lock = folder::lock(data, &data.display().to_string())?;
         let folder = Folder::open_at(
             data.clone(),
@@ -163,10 +170,21 @@ impl Remains {
     /// # Errors
     /// [`Error`].
     pub fn begin_cluster<S: Service>(
+        self,
+        config: &Config,
+        state: impl Fn() -> S,
+        now: Now,
+    ) -> Result<Begun, Error> {
+        self.begin_with(config, state, now, |_| Ok(()))
+    }
+
+    /// `complete` adds files to the new data folder.
+    fn begin_with<S: Service>(
         mut self,
         config: &Config,
         state: impl Fn() -> S,
         now: Now,
+        complete: impl FnOnce(&Path) -> Result<(), Error>,
     ) -> Result<Begun, Error> {
         let data = &config.node.data;
         let former = self
@@ -210,10 +228,37 @@ impl Remains {
             )?);
             let (mut log, _) = SharedLog::open(Os.open(&path.join("log"))?, options())?;
             log.perform(tasks.into_iter()).map_err(|it| OpenError::Groups(it.to_string()))?;
+            complete(path)?;
             // A copy that is made before the first start must be noticed too.
             Os.accept_copy(path);
             Ok(folder.record_log()?)
         })?;
         Ok(Begun { identity, former, unmerged: None })
     }
+}
+
+/// Begins a cluster whose only node is this one, with the backup of a [`Database`] for each group. The data folder must be empty. `open`
+/// is as for [`Builder::databases`](crate::server::Builder::databases). It gets folders that are moved afterwards.
+///
+/// # Errors
+/// [`Error`].
+pub fn restore_databases<D: Database>(
+    config: &Config,
+    backups: BTreeMap<GroupId, impl Read>,
+    open: impl Fn(&Path) -> Result<D, Failed>,
+    now: Now,
+) -> Result<Begun, Error> {
+    let (state, mut remains, mut exports) =
+        (|| Hosted::<OnDisk<D>>::new(false), Remains::default(), Vec::new());
+    for (group, backup) in backups {
+        let export = Export::of::<D>(backup)?;
+        remains.add(anew::manifest(state(), (group, config.node.id), export.position())?);
+        exports.push((group, export));
+    }
+    remains.begin_with(config, state, now, |data| {
+        exports.into_iter().try_for_each(|(group, export)| {
+            let folder = data.join(database::FOLDER).join(database::subfolder(group, FIRST_EPOCH));
+            export.import((data, &folder), &open, LIMITS.sessions, now)
+        })
+    })
 }

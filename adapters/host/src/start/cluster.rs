@@ -218,6 +218,7 @@ pub(super) fn recover<S: Service, D: Disk>(
         seed,
         unused: config.unused.clone(),
         boot: contents.boot,
+        has_jobs: is_server,
         state: Box::new(state),
     };
     settings.replace(&known.replaced);

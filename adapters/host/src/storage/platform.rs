@@ -89,6 +89,23 @@ pub trait Platform: Clone + Send + Sync + 'static {
         work()
     }
 
+    /// Lets the thread of a job sleep for a millisecond.
+    #[doc(hidden)]
+    fn pause(&self) {}
+
+    /// The names in a folder that has only subfolders.
+    #[doc(hidden)]
+    fn subfolders(&self, folder: &Path) -> Result<Vec<String>, disk::Error> {
+        self.open(folder)?.list()
+    }
+
+    /// Removes a folder with all that it has, if it exists. That need not be durable.
+    #[doc(hidden)]
+    fn remove_all(&self, folder: &Path) -> Result<(), disk::Error> {
+        let disk = self.open(folder)?;
+        disk.list()?.iter().try_for_each(|it| disk.remove(it))
+    }
+
     /// Keeps other processes out of a council's data folder.
     #[doc(hidden)]
     fn lock(&self, _folder: &Path) -> Result<Option<Lock>, String> {
@@ -113,6 +130,19 @@ impl Platform for Os {
 
     fn data_folder(&self, path: &Path, of: Identity) -> Result<Folder, folder::Error> {
         Folder::open(path, of)
+    }
+
+    fn pause(&self) {
+        std::thread::sleep(std::time::Duration::from_millis(1));
+    }
+
+    fn remove_all(&self, folder: &Path) -> Result<(), disk::Error> {
+        match repeat(|| std::fs::remove_dir_all(folder)) {
+            Err(it) if it.kind() != io::ErrorKind::NotFound => {
+                Err(disk::Error::new("remove", folder.display().to_string(), it))
+            }
+            _ => Ok(()),
+        }
     }
 
     fn keys(&self, file: &Path) -> Result<Keys, KeysError> {

@@ -94,7 +94,7 @@ impl<const SAYS: bool> Rig<SAYS> {
             }),
         ) {
             ReplyBody::Done(_) => true,
-            ReplyBody::Rejected(why) if why.contains("larger than a snapshot") => false,
+            ReplyBody::Rejected(why) if why.contains("larger than its limit") => false,
             other => panic!("{other:?}"),
         }
     }
@@ -143,7 +143,7 @@ fn outgrows_its_limit<const SAYS: bool>(length: usize, limits: fn(Limits) -> Lim
         rig.world.pass(4_000);
         assert!(rig.figure("state_too_large") == 0 && rig.change(Some(length)));
         rig.world.pass(4_000);
-        assert!((1..=3).all(|id| rig.world[id].said("fits a snapshot again") == 1));
+        assert!((1..=3).all(|id| rig.world[id].said("within its limit again") == 1));
     }
 }
 
@@ -151,6 +151,35 @@ fn outgrows_its_limit<const SAYS: bool>(length: usize, limits: fn(Limits) -> Lim
 fn a_state_beyond_its_limit_takes_only_what_shrinks_it() {
     outgrows_its_limit::<true>(500, |it| Limits { snapshot: 74_900, ..short(it) });
     outgrows_its_limit::<false>(500, |it| Limits { snapshot: 74_900, ..short(it) });
+}
+
+/// The log has room for 128 entries.
+#[test]
+fn a_state_that_stays_too_large_can_be_made_smaller_after_any_number_of_commands() {
+    let mut rig = Rig::<false>::new(|it| Limits { snapshot: 74_900, ..short(it) });
+    let taken = (0..250).take_while(|_| rig.change(Some(500))).count();
+    let (away, before) = (rig.leader % 3 + 1, rig.start_of(rig.leader));
+    let computer = rig.world.crash(away);
+    for _ in 0..20 {
+        (0..15).for_each(|_| assert!(rig.change(Some(0)) && rig.change(None)));
+        rig.world.pass(4_000);
+    }
+    assert!(rig.figure("state_too_large") == 1 && rig.start_of(rig.leader) > before.plus(500));
+    start::<false>(&mut rig.world, away, computer);
+    rig.world.pass(2_000);
+    assert!(rig.start_of(away) > before.plus(500), "it has taken a snapshot above the limit");
+    assert!(matches!(rig.ask(1, Ask::Query(())), ReplyBody::Answer(it) if it == taken));
+    (0..60).for_each(|_| assert!(rig.change(None)));
+    rig.world.pass(4_000);
+    assert!(rig.figure("state_too_large") == 0 && rig.change(Some(500)));
+}
+
+#[test]
+fn short_commands_get_only_a_part_of_the_reserve() {
+    let mut rig = Rig::<false>::new(|it| Limits { snapshot: 10_000, ..short(it) });
+    let taken = (0..1_000).take_while(|_| (rig.world.pass(150), rig.change(Some(100))).1).count();
+    let bytes = rig.figure("state_bytes");
+    assert!(taken < 300 && (20_000..30_000).contains(&bytes), "{taken} commands, {bytes} bytes");
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod application;
 mod cluster;
 mod cluster_faults;
 mod cluster_search;
+mod cluster_states;
 mod connections;
 mod copies;
 mod databases;

@@ -2,7 +2,7 @@
 
 use crate::ports::free_addresses;
 use quorate_host::clock::Clock;
-use quorate_host::storage::backup::restore_database;
+use quorate_host::storage::backup::{export_database, restore_database};
 use quorate_std::database::{Commit, Error, Note};
 use quorate_std::{
     Builder, Database, Failure, Group, GroupId, GroupSetup, Guarantee, Node, OnDisk, Position,
@@ -18,12 +18,12 @@ use std::{fs, thread};
 use tempfile::TempDir;
 
 const GROUP: GroupId = GroupId::new(1);
-const LONG: Duration = Duration::from_secs(60);
+pub(crate) const LONG: Duration = Duration::from_secs(60);
 /// An export has so many bytes beside the count, so it has several parts.
 const PADDING: usize = 1_500_000;
 
 /// Counts commands. Each command and each query says for how many milliseconds it sleeps.
-struct Count {
+pub(crate) struct Count {
     file: PathBuf,
     count: u64,
     notes: BTreeMap<Vec<u8>, Vec<u8>>,
@@ -32,7 +32,7 @@ struct Count {
 }
 
 impl Count {
-    fn open(folder: &Path, applied: Arc<AtomicU64>) -> Result<Self, Error> {
+    pub(crate) fn open(folder: &Path, applied: Arc<AtomicU64>) -> Result<Self, Error> {
         let file = folder.join("count");
         let (count, notes) =
             fs::read(&file).map_or(Ok(Default::default()), |it| postcard::from_bytes(&it))?;
@@ -130,7 +130,7 @@ impl Nodes {
     }
 }
 
-fn stop(node: Node) {
+pub(crate) fn stop(node: Node) {
     node.stop();
     node.wait().unwrap();
 }
@@ -207,7 +207,7 @@ fn a_backup_begins_a_new_group_that_others_join() {
     let nodes = Nodes::new(3);
     let (running, group) = ([1, 2, 3].map(|id| nodes.start(id).unwrap()), nodes.group());
     let last = [(); 5].map(|()| group.propose(0).unwrap())[4];
-    let backups = Vec::from_iter(nodes.addresses.iter().map(|address| {
+    let mut backups = Vec::from_iter(nodes.addresses.iter().map(|address| {
         let mut bytes = Vec::new();
         assert_eq!(
             ask::Asker::default().export(address, GROUP, LONG, &mut bytes),
@@ -221,6 +221,11 @@ fn a_backup_begins_a_new_group_that_others_join() {
         "{refusal:?}"
     );
     running.into_iter().for_each(|it| stop(it.0));
+    // As after the loss of a majority.
+    let mut bytes = Vec::new();
+    let stopped = Count::open(&nodes.folder.path().join("2/database"), Arc::default()).unwrap();
+    export_database(stopped, &mut bytes).unwrap();
+    backups.push(bytes);
 
     for backup in backups {
         let new = Nodes::new(1);

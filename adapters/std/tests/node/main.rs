@@ -7,6 +7,7 @@ mod alone;
 mod catching_up;
 mod client;
 mod database;
+mod databases;
 mod handle;
 mod hybrid;
 mod identity;

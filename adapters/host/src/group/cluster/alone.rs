@@ -219,6 +219,14 @@ impl<S: Service> Driver<S> {
             return Some(request);
         };
         let body = match &request.ask {
+            Ask::Query(OneOf::Service(query)) if S::IS_DETACHED => {
+                let (from, committed) = (
+                    (connection, answered(request.number, self.age(group))),
+                    self.node.group(group)?.applied(),
+                );
+                self.defer(group, from, Some(query.clone()), committed.entry.index);
+                return None;
+            }
             Ask::Query(query) if state.is_too_long(query) => {
                 ReplyBody::Rejected(TOO_MUCH.to_owned())
             }
@@ -407,6 +415,9 @@ impl<S: Service> Driver<S> {
     pub(super) fn stored_asides(&mut self, count: usize) {
         for _ in 0..count {
             let Some(((group, since), number)) = self.alone.writing.pop_front() else { return };
+            if (group, since) == super::databases::REMOVAL {
+                self.stored_removal();
+            }
             let is_open = self.groups.get(&group).is_some_and(|it| it.since == since);
             if let Some((it, _)) = self.alone.groups.get_mut(&group).filter(|_| is_open) {
                 it.disk().hear(Outcome::Durable(number));

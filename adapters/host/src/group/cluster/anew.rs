@@ -13,18 +13,18 @@ use super::wire::NODES;
 use crate::config::cluster::Config;
 use crate::service::{Service, rules};
 use crate::storage::asides::{Key, Records};
-use crate::storage::backup::Error;
 use crate::storage::backup::inventory::Inventory;
+use crate::storage::backup::{Backup, Error};
 use crate::storage::shared_log::{Image, Task};
 use crate::wire::protocol::LogWrite;
 use quorate::codec::Codec as _;
 use quorate::id::{EntryId, GroupId, Incarnation, Index, Members, NodeId, Slot, Term};
-use quorate::limits::Limits;
+use quorate::limits::{Limits, SNAPSHOT_RESERVE};
 use quorate::membership::roster;
 use quorate::raft::{self, Snapshot, Write};
 use quorate::replica::{self, Replica, base_of};
 use quorate::time::Now;
-use quorate::{StateMachine, hlc};
+use quorate::{Position, StateMachine, hlc};
 
 /// The record with the addresses of the other nodes of the lost cluster.
 const FORMER_NODES: Key = (NODES, 2);
@@ -68,8 +68,10 @@ fn beginning<T: StateMachine, S: Service>(
         (Vec::new(), EntryId { term: replica.applied().entry.term.max(Term::new(1)), index: at });
     first.encode(&mut head).map_err(|_| Error::State)?;
     bytes.iter_mut().zip(head).for_each(|(to, from)| *to = from);
-    let base =
-        base_of(&bytes).ok().filter(|_| bytes.len() <= LIMITS.snapshot).ok_or(Error::State)?;
+    let base = base_of(&bytes)
+        .ok()
+        .filter(|_| bytes.len() <= LIMITS.snapshot * SNAPSHOT_RESERVE)
+        .ok_or(Error::State)?;
     let writes: [LogWrite<()>; 1] =
         [(Write::Rebase { term: base.snapshot.boundary.term, vote: None, base }, Vec::new())];
     let record = postcard::to_stdvec(writes.as_slice()).map_err(|_| Error::State)?;
@@ -124,6 +126,17 @@ pub(crate) fn group<S: Service>(
     let replica =
         Replica::recover(config(), empty, Some((snapshot, backup))).map_err(|_| Error::State)?;
     first_records::<_, S>((group, replica), |it| Some(OneOf::Service(it.clone())), time)
+}
+
+/// What stands for the backup of a database that ends at this position.
+pub(crate) fn manifest<S: Service>(
+    empty: S,
+    (group, node): (GroupId, u64),
+    at: Position,
+) -> Result<Backup, Error> {
+    let mut replica = Replica::new(config(), empty).map_err(|_| Error::State)?;
+    replica.assume_applied(at);
+    Backup::of(&replica, (group.number(), node)).ok_or(Error::State)
 }
 
 /// The first records of the directory, and the node's view.

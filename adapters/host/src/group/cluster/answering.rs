@@ -5,7 +5,7 @@ use super::Io;
 use super::clients::{Body, Reading, reply};
 use super::directory::DIRECTORY;
 use super::driver::Driver;
-use super::state::{CommandOf, Inner, QueryOf};
+use super::state::{CommandOf, Inner, OneOf, QueryOf};
 use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::service::queries::TOO_MUCH;
@@ -14,7 +14,7 @@ use crate::wire::protocol::{Ask, ReplyBody};
 use crate::wire::read_lease;
 use crate::wire::transfer::Transfer;
 use quorate::Refused;
-use quorate::id::{GroupId, Slot};
+use quorate::id::{GroupId, Index, Slot};
 use quorate::node::Input;
 use quorate::replica;
 
@@ -42,6 +42,15 @@ impl<S: Service> Driver<S> {
     ) {
         if let (Ask::Status, Some(part)) = (&ask, diagnostics::part_asked(from.1)) {
             return self.ask_for_backup(group, from, part, io);
+        }
+        if let (Ask::Status, Some(nth), true) =
+            (&ask, diagnostics::export_asked(from.1), self.databases.has(group))
+        {
+            return if nth == 0 {
+                self.read(group, Reading::Backup(from), io)
+            } else {
+                self.pull_backup(group, from.0, nth)
+            };
         }
         let body = match ask {
             Ask::Submit(_) => return, // `work_on` submits these together.
@@ -91,8 +100,9 @@ impl<S: Service> Driver<S> {
         io: &mut impl Io,
     ) {
         let is_placed = self.placement(group).is_some();
-        let is_of_group =
-            diagnostics::part_asked(from.1).is_some() || Transfer::asked(from.1).is_some();
+        let is_of_group = diagnostics::part_asked(from.1).is_some()
+            || S::IS_DETACHED && diagnostics::export_asked(from.1).is_some()
+            || Transfer::asked(from.1).is_some();
         match ask {
             Ask::Status if is_placed && !is_of_group => self.answer(group, from, Ask::Status, io),
             Ask::Members if is_placed && group == DIRECTORY => {
@@ -143,6 +153,10 @@ impl<S: Service> Driver<S> {
     /// Answers a read that is linearizable now.
     pub(super) fn answer_read(&mut self, group: GroupId, reading: Reading<S>, io: &mut impl Io) {
         match reading {
+            Reading::Query(from, OneOf::Service(query)) if S::IS_DETACHED => {
+                self.defer(group, from, Some(query), Index::ZERO)
+            }
+            Reading::Backup(from) if S::IS_DETACHED => self.defer(group, from, None, Index::ZERO),
             Reading::Query(from, query)
                 if self.node.group(group).is_some_and(|it| it.state().is_too_long(&query)) =>
             {

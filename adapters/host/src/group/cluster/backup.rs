@@ -6,6 +6,7 @@ use super::directory::DIRECTORY;
 use super::driver::Driver;
 use super::state::{OneOf, ResponseOf, State};
 use crate::service::Service;
+use crate::service::database::ONLY_EXPORTS;
 use crate::storage::backup::file::Backup;
 use crate::storage::backup::transfer::frame_of;
 use crate::wire::protocol::ReplyBody;
@@ -24,6 +25,9 @@ impl<S: Service> Driver<S> {
         if group == DIRECTORY {
             let why = "has only the list of groups in group 0; take a backup of each group that `quorate group list` shows, or give a folder such as backups/ for all";
             return reply::<S>(group, from, ReplyBody::Rejected(why.to_owned()), io);
+        }
+        if S::IS_DETACHED {
+            return reply::<S>(group, from, ReplyBody::Rejected(ONLY_EXPORTS.to_owned()), io);
         }
         if part == 0 {
             return self.read(group, Reading::Backup(from), io);

@@ -105,6 +105,12 @@ impl<S: Service> Clients<S> {
         .collect()
     }
 
+    /// Removes the requests up to this entry, each with its entry.
+    pub(super) fn up_to(&mut self, index: Index) -> impl Iterator<Item = (Index, From)> {
+        let done = self.waiting.partition_point(|(at, ..)| *at <= index);
+        self.waiting.drain(..done).map(|it| (it.0, it.1))
+    }
+
     /// Removes the reads up to this one.
     pub(super) fn read_up_to(&mut self, read: Read) -> Vec<Reading<S>> {
         let done = self.reading.partition_point(|(at, _)| *at <= read);

@@ -15,9 +15,11 @@ use super::Io;
 use super::alone::Alone;
 use super::clients::{Clients, reply};
 use super::clocks::Clocks;
+use super::databases::Databases;
 use super::directory::DIRECTORY;
 use super::exchange::Exchange;
 use super::floors::Floors;
+use super::jobs::{Jobs, Stepped};
 use super::known::Life;
 use super::liveness::Liveness;
 use super::objections::Objection;
@@ -93,6 +95,8 @@ pub(super) struct Group<S: Service> {
     pub(super) lost_at: Option<Instant>,
     /// When it has last applied an entry.
     pub(super) applied_at: Option<Instant>,
+    /// Until when the log does not warn again that its state is near the limit.
+    pub(super) quiet_until: Instant,
 }
 
 impl<S: Service> Group<S> {
@@ -110,6 +114,7 @@ impl<S: Service> Group<S> {
             was_asked: false,
             lost_at: None,
             applied_at: None,
+            quiet_until: Instant::ORIGIN,
         }
     }
 }
@@ -120,7 +125,9 @@ pub struct Driver<S: Service> {
     pub(super) settings: Settings<S>,
     pub(super) groups: BTreeMap<GroupId, Group<S>>,
     pub(super) backlog: Backlog,
-    outbox: Vec<Output>,
+    pub(super) outbox: Stepped,
+    pub(super) jobs: Jobs,
+    pub(super) databases: Databases<S>,
     pub(crate) frames: BTreeMap<NodeId, Frames>,
     /// An encoded message.
     item: Vec<u8>,
@@ -186,7 +193,9 @@ impl<S: Service> Driver<S> {
             settings,
             groups,
             backlog: Backlog::default(),
-            outbox: Vec::new(),
+            outbox: Stepped::default(),
+            jobs: Jobs::default(),
+            databases: Databases::default(),
             item: Vec::new(),
             last: life.last,
             directory_changed: true,
@@ -235,6 +244,7 @@ impl<S: Service> Driver<S> {
             self.planner.deadline(),
             self.liveness.deadline(),
             self.alone.deadline(),
+            self.databases.deadline(),
         ];
         self.node.deadline().into_iter().chain(others.into_iter().flatten()).min()
     }
@@ -272,6 +282,7 @@ impl<S: Service> Driver<S> {
         self.spread(io);
         self.send_wishes();
         self.plan(io);
+        self.follow_databases(io);
         self.flush(io);
     }
 
@@ -306,6 +317,7 @@ impl<S: Service> Driver<S> {
                             self.hear_gossip(from, &message.chunk);
                             self.hear_alone(from, &message.chunk);
                             self.hear_leftover(from, &message.chunk, io);
+                            self.hear_database(from, &message.chunk);
                         }
                         Item::Group(group, message) => {
                             self.queue_message(
@@ -335,9 +347,11 @@ impl<S: Service> Driver<S> {
                         ..
                     }) if self.node.group(group).is_some_and(|it| {
                         it.is_too_large()
-                            && size::is_refused_for_size(it.raft(), command, S::shrinks(command))
+                            && size::is_refused_for_size(it, command, S::shrinks(command))
                     }) =>
                     {
+                        // A quiesced group has no timer by which it would measure its state again.
+                        self.step(Input::Group { group, input: replica::Input::Tick }, io);
                         Some(Objection::Ever(size::TOO_LARGE.to_owned()))
                     }
                     _ => (group == DIRECTORY).then(|| self.objection(&request)).flatten(),
@@ -434,15 +448,29 @@ impl<S: Service> Driver<S> {
             Input::Group { group, .. } => Some(*group),
             _ => None,
         };
-        let stepped = self.node.step(self.now, input, &mut self.outbox);
-        let mut outputs = std::mem::take(&mut self.outbox);
+        let stepping = match &input {
+            Input::Group { group, .. } | Input::Message { group, .. } => Some(*group),
+            Input::Tick => self.node.next_group(),
+            Input::Detector { .. } => None,
+        };
+        let input =
+            if S::IS_DETACHED { self.databases.admit(&self.node, input) } else { Ok(input) };
+        let stepped = input.and_then(|it| self.node.step(self.now, it, &mut self.outbox));
+        match stepping {
+            Some(group) if S::IS_DETACHED => self.databases.stir(group),
+            Some(group) => self.follow_size(group, io),
+            None => {}
+        }
+        let mut outputs = std::mem::take(&mut self.outbox.outputs);
         for output in outputs.drain(..) {
             match output {
+                Output::Group { group, output }
+                    if self.databases.holds(self.now.mono, group, output) => {}
                 Output::Group { group, output } => self.perform(group, output, io),
                 Output::Detector(output) => self.detected(output, io),
             }
         }
-        self.outbox = outputs;
+        self.outbox.outputs = outputs;
         if let (Err(refused), Some(group)) = (stepped, group)
             && let Some(it) = self.groups.get_mut(&group)
         {
@@ -457,7 +485,7 @@ impl<S: Service> Driver<S> {
         }
     }
 
-    fn perform(&mut self, group: GroupId, output: replica::Output, io: &mut impl Io) {
+    pub(super) fn perform(&mut self, group: GroupId, output: replica::Output, io: &mut impl Io) {
         if matches!(&output, replica::Output::Send { header, .. } if self.holds_back(group, header))
         {
             return;
@@ -496,8 +524,12 @@ impl<S: Service> Driver<S> {
             replica::Output::Applied { index } => {
                 self.directory_changed |= group == DIRECTORY;
                 it.applied_at = Some(self.now.mono);
-                for (from, body) in it.clients.applied(replica, index) {
-                    reply::<S>(group, from, body, io);
+                if self.databases.has(group) {
+                    self.answer_applied(group, index, io);
+                } else {
+                    for (from, body) in it.clients.applied(replica, index) {
+                        reply::<S>(group, from, body, io);
+                    }
                 }
                 self.alone.stir(group);
                 if group != DIRECTORY {

@@ -1,7 +1,7 @@
 //! How the groups of a node follow its [map](super::map): the node opens the replicas that it should have, and closes the others.
 
 use super::Io;
-use super::driver::{Driver, Group};
+use super::driver::Driver;
 use super::map::Update;
 use crate::logging::{Level, Line};
 use crate::service::Service;
@@ -89,6 +89,7 @@ impl<S: Service> Driver<S> {
             return;
         };
         let Some(own) = placement.on(self.view.me, nodes) else { return };
+        let (since, epoch) = (own.epoch, placement.epoch);
         let outcome = match self.groups.contains_key(&group) {
             true => {
                 self.node.assign_slots(group, &placement.slots(nodes)).map_err(|it| it.to_string())
@@ -99,9 +100,7 @@ impl<S: Service> Driver<S> {
                     (group, placement, nodes),
                     Image::default(),
                 );
-                opened
-                    .map(|()| drop(self.groups.insert(group, Group::since(own.epoch))))
-                    .map_err(|it| it.to_string())
+                opened.map(|()| self.add_group(group, since)).map_err(|it| it.to_string())
             }
         };
         if let Err(why) = outcome {
@@ -110,7 +109,7 @@ impl<S: Service> Driver<S> {
                     .by(self.view.me),
             );
         }
-        self.groups.entry(group).and_modify(|it| it.epoch = Some(placement.epoch));
+        self.groups.entry(group).and_modify(|it| it.epoch = Some(epoch));
         self.changing.insert(group);
         self.owe(group, quorate::time::Span::ZERO);
     }

@@ -54,13 +54,19 @@ impl<S: Service> Driver<S> {
         }
         for group in created {
             match self.found(group, io) {
-                Ok(()) => drop(self.groups.insert(group, Group::since(0))),
+                Ok(()) => self.add_group(group, 0),
                 Err(error) => {
                     let line = format!("group {group} cannot be opened: {error}");
                     io.log(&Line::new(Level::Error, line).by(self.settings.me));
                 }
             }
         }
+    }
+
+    /// A replica was just opened, in this epoch of its placement.
+    pub(super) fn add_group(&mut self, group: GroupId, since: u64) {
+        self.groups.insert(group, Group::since(since));
+        self.open_database(group);
     }
 
     pub(super) fn close_removed(&mut self, group: GroupId, io: &mut impl Io) {
@@ -70,6 +76,9 @@ impl<S: Service> Driver<S> {
     /// Closes a group. Each request that has had no effect gets the reply `why`.
     pub(super) fn close(&mut self, group: GroupId, why: impl Fn() -> Body<S>, io: &mut impl Io) {
         self.end_alone(group, io);
+        self.close_database(group, io)
+            .into_iter()
+            .for_each(|from| reply::<S>(group, from, why(), io));
         let _ = self.node.close(group);
         let Some(mut gone) = self.groups.remove(&group) else { return };
         let (submitted, reads) = gone.clients.all();

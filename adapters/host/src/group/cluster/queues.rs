@@ -21,6 +21,8 @@ use std::collections::VecDeque;
 
 /// While so many reads wait in the directory, the node holds no long command for a group that it does not know.
 const UNKNOWN_GROUPS: usize = 16;
+/// The most commands that wait for a database whose backlog is full. So slow groups leave room for the requests of the others.
+const PARKED: usize = 64;
 /// What a group may spend in a turn: a message or a request costs one, and each entry that a message has costs another.
 const QUANTUM: u64 = 64;
 /// What all groups together may spend on messages before the clock is read again, and the same on requests.
@@ -51,11 +53,13 @@ pub(super) struct Queues<S: Service> {
     requests: VecDeque<(u64, RequestOf<S>)>,
     /// The weight of the commands among them.
     bytes: u64,
+    /// Whether they take no turn until the group's database has room.
+    is_parked: bool,
 }
 
 impl<S: Service> Default for Queues<S> {
     fn default() -> Self {
-        Self { messages: VecDeque::new(), requests: VecDeque::new(), bytes: 0 }
+        Self { messages: VecDeque::new(), requests: VecDeque::new(), bytes: 0, is_parked: false }
     }
 }
 
@@ -130,8 +134,15 @@ impl<S: Service> Driver<S> {
             _ => 0,
         };
         if let Some(it) = self.groups.get_mut(&group).map(|it| &mut it.queues) {
+            if it.is_parked && !matches!(request.ask, Ask::Submit(_)) {
+                return self.answer(group, (connection, request.number), request.ask, io);
+            }
             let all = it.bytes.saturating_add(bytes);
-            if all <= WAITING_BYTES && self.backlog.requests.add(group, it.requests.len()) {
+            let has_share = !it.is_parked || it.requests.len() < PARKED;
+            if all <= WAITING_BYTES
+                && has_share
+                && self.backlog.requests.add(group, it.requests.len())
+            {
                 it.bytes = all;
                 return it.requests.push_back((connection, request));
             }
@@ -149,6 +160,24 @@ impl<S: Service> Driver<S> {
         }
         let why = "the group has too many requests; try again later".to_owned();
         reply::<S>(group, (connection, request.number), ReplyBody::Busy(why), io);
+    }
+
+    /// Lets the first commands of a group wait for its database, and refuses the others.
+    fn park(&mut self, group: GroupId, io: &mut impl Io) {
+        let Some(it) = self.groups.get_mut(&group).map(|it| &mut it.queues) else { return };
+        let all = std::mem::take(&mut it.requests);
+        (it.is_parked, it.bytes) = (true, 0);
+        self.backlog.requests.count -= all.len();
+        all.into_iter().for_each(|(connection, it)| self.queue_request(group, connection, it, io));
+    }
+
+    /// Lets requests take turns again that have waited for a database, if that has room.
+    pub(super) fn wake_requests(&mut self, group: GroupId) {
+        if let Some(it) = self.groups.get_mut(&group).filter(|it| it.queues.is_parked)
+            && self.databases.room(&self.node, group) > 0
+        {
+            it.queues.is_parked = self.backlog.requests.turns.wait(group).is_err();
+        }
     }
 
     /// Lets the groups that have something to do take turns. Returns how many timers may be handled after that.
@@ -205,8 +234,15 @@ impl<S: Service> Driver<S> {
             if spent >= budget {
                 return (spent, true);
             }
+            let room = self.databases.room(&self.node, group) as u64;
+            if room == 0
+                && it.queues.requests.front().is_some_and(|it| matches!(it.1.ask, Ask::Submit(_)))
+            {
+                self.park(group, io);
+                return (spent, false);
+            }
             let (most, mut batch) =
-                ((budget - spent).min(self.settings.limits.batch as u64), Vec::new());
+                ((budget - spent).min(self.settings.limits.batch as u64).min(room), Vec::new());
             while (batch.len() as u64) < most
                 && matches!(
                     it.queues.requests.front(),

@@ -4,13 +4,15 @@ use super::directory::DIRECTORY;
 use super::driver::Driver;
 use super::map::placement::Course;
 use super::state::State;
+use super::wire::NODES;
 use crate::observer::health::Readiness;
-use crate::service::Service;
+use crate::service::{Service, size};
 use crate::wire::protocol::{Member, Status};
 use quorate::StateMachine as _;
 use quorate::id::{GroupId, NodeId, Slot};
 use quorate::replica::Replica;
 use quorate::rules::RulesNumber;
+use std::collections::BTreeMap;
 
 /// The role of a node that has no replica of a group, or whose replica is not in the configuration.
 const NONE: &str = "none";
@@ -32,6 +34,12 @@ impl<S: Service> Driver<S> {
         text.extend(
             self.alone.figures(group).iter().map(|(name, value)| format!("{name} {value}\n")),
         );
+        let of_state = self
+            .databases
+            .figures(&self.node, group)
+            .into_iter()
+            .chain(self.figures_of_size(group));
+        text.extend(of_state.map(|(name, value)| format!("{name} {value}\n")));
         let led = self.node.groups().filter(|group| self.takes_commands(*group));
         text += &format!("groups_led {}\n", led.count());
         let (ahead, behind) = self.clock_offsets();
@@ -54,6 +62,17 @@ impl<S: Service> Driver<S> {
             text += &format!("{name} {value}\n");
         }
         text
+    }
+
+    /// The size of one state in memory, or for the directory the highest values of all groups.
+    fn figures_of_size(&self, group: GroupId) -> BTreeMap<&'static str, u64> {
+        let groups = self.groups.range(group..=if group == DIRECTORY { NODES } else { group });
+        let mut most = BTreeMap::new();
+        for (name, value) in groups.filter_map(|it| self.node.group(*it.0)).flat_map(size::figures)
+        {
+            most.entry(name).and_modify(|it| *it = value.max(*it)).or_insert(value);
+        }
+        most
     }
 
     fn figures_of_cluster(&self) -> [(&'static str, usize); 10] {
@@ -124,7 +143,14 @@ impl<S: Service> Driver<S> {
         let (node, number) =
             (self.view.me.number(), |slot| self.node.node_in(group, slot).map(NodeId::number));
         match self.node.group(group) {
-            Some(replica) => Status::of(replica, node, group, number),
+            Some(replica) => {
+                let status = Status::of(replica, node, group, number);
+                let applied = self
+                    .databases
+                    .applied(group)
+                    .map_or(status.applied, |it| status.applied.min(it.number()));
+                Status { applied, ..status }
+            }
             None => Status {
                 node,
                 group: group.number(),

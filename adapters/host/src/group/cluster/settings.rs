@@ -48,6 +48,8 @@ pub struct Settings<S> {
     /// The lines about the keys of the file that have no effect.
     pub(crate) unused: Vec<String>,
     pub(crate) boot: u64,
+    /// Whether the host runs [jobs](super::jobs).
+    pub(crate) has_jobs: bool,
     /// From which each group draws its election timeouts, together with its number.
     pub(crate) seed: u64,
     pub(crate) state: Box<dyn Fn() -> S + Send>,
@@ -180,6 +182,9 @@ impl<S: Service> Settings<S> {
             }
         }
         replica.recall_commit(applied);
-        Ok(replica)
+        let freezes = self.has_jobs
+            && !S::IS_DETACHED
+            && replica.state().service().is_some_and(|it| it.frozen().is_some());
+        Ok(if freezes { replica.freezing() } else { replica }.with_reserve())
     }
 }

@@ -40,6 +40,10 @@ pub enum State<S> {
 }
 
 impl<S: Service> State<S> {
+    pub(super) const fn service(&self) -> Option<&S> {
+        if let Self::Service(it) = self { Some(it) } else { None }
+    }
+
     /// Whether the answer to a query is known to fit no frame.
     pub(super) fn is_too_long(&self, query: &QueryOf<S>) -> bool {
         matches!((self, query), (Self::Service(state), OneOf::Service(it)) if state.is_too_long(it))
@@ -64,6 +68,10 @@ impl<S: Service> StateMachine for State<S> {
     type Response = ResponseOf<S>;
 
     const MEASURES_TIME: bool = S::MEASURES_TIME;
+
+    fn is_detached(&self) -> bool {
+        S::IS_DETACHED && matches!(self, Self::Service(_))
+    }
 
     fn apply(&mut self, at: Position, command: &Self::Command) -> Self::Response {
         match (self, command) {

@@ -10,7 +10,8 @@
 //! - **K4** Each item of a frame has its own length, so a bad one costs no other group a message: `wire::items`. The quota for
 //!   signatures counts for each peer, over all groups.
 //! - **K5** The command that creates a group names its founders, and later seats are only added: `Site::founders`.
-//! - **K6** An idle group quiesces. A request, or the silence of its leader's node, wakes a member: `Member::watch` in the server.
+//! - **K6** A request, or the silence of its leader's node, wakes a quiesced member: `Running::watch` in the server. So Raft may let an idle
+//!   group quiesce.
 
 pub mod directory;
 pub(crate) mod site;

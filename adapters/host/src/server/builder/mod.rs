@@ -1,28 +1,26 @@
 //! Recovers a node of any kind from its data folder, and makes its server.
 
+mod cluster;
+mod database;
 mod hybrid_cluster;
 mod raft;
 
 use super::connections::{Connections, Port};
 use super::dialer::Links;
 use super::disks::Disks;
-use super::handshake::cluster::Nodes;
 use super::handshake::signed::Signed;
 use super::handshake::signed_links::SignedLinks;
 use super::kind::Node;
-use super::kind::cluster::ClusterNode;
 use super::kind::council::{CouncilLog, CouncilNode};
 use super::kind::hybrid::{HybridNode, Left};
 use super::kind::newcomer::Newcomer;
 use super::renewal::Renewal;
-use super::{ConnectionId, Io, Listener, Output, Phase, Server};
+use super::{ConnectionId, Io, Listener, Phase, Server};
 use crate::client::group::Contact;
 use crate::clock::Pulse;
 use crate::config::settings::Settings;
 use crate::config::{self, Config, ServerConfig};
 use crate::disk::{self, log::Options};
-use crate::group::cluster::anew::former_nodes;
-use crate::group::cluster::directory::DIRECTORY;
 use crate::group::council::{self, Beginning};
 use crate::group::degraded::{Alone, Degradable, Merges, MergesOf, Merging};
 use crate::group::hybrid::listing::Tables;
@@ -32,21 +30,20 @@ use crate::group::raft::member::Member;
 use crate::group::raft::outputs::Outputs;
 use crate::group::raft::record::GroupRecord;
 use crate::logging::Logger;
-use crate::observer::health::DiskProbe;
 use crate::observer::recording::Recorder;
 use crate::service::Service;
 use crate::service::application::{Application, Hosted};
 use crate::service::size::CommandLimit;
 use crate::signing::words::Names;
 use crate::start::{self, StartError};
+use crate::storage::divergence;
 use crate::storage::platform::{Os, Platform};
 use crate::storage::records::Outbox;
 use crate::storage::store::OpenError;
-use crate::storage::{divergence, shared_log};
 use crate::tls::Identity;
 use quorate::codec::Codec;
 use quorate::group::{Mergeable, degraded};
-use quorate::id::{GroupId, NodeId};
+use quorate::id::GroupId;
 use quorate::replica::Replica;
 use quorate::time::{Instant, Now};
 use std::fmt;
@@ -143,7 +140,7 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
             }
             ServerConfig::Council(it, settings) => Self::council(it, settings, Hosted::new(false)),
             ServerConfig::Cluster(mut it) => Self::renewing(move |choices, platform, now| {
-                let opened = cluster(choices, platform, now, &it, || Hosted::new(false));
+                let opened = cluster::open(choices, platform, now, &it, || Hosted::new(false));
                 it.accept_copy = false;
                 opened
             })
@@ -221,7 +218,9 @@ impl<S: Service, P: Platform> Builder<S, P> {
         config: config::cluster::Config,
         state: impl Fn() -> S + Send + 'static,
     ) -> Self {
-        Self::new(move |choices, platform, now| cluster(choices, platform, now, &config, state))
+        Self::new(move |choices, platform, now| {
+            cluster::open(choices, platform, now, &config, state)
+        })
     }
 
     /// A node with many groups, each with Raft and PBFT. `state` makes the state of each new group, and must be the same on all nodes.
@@ -595,52 +594,4 @@ fn council<S: Service, P: Platform>(
     let contact = Contact::new(vec![config.listen.clone()], config.group, identity.cloned());
     let contact = Contact { council: Some(config.clone()), ..contact };
     server(Box::new(node), io, &[&config.listen], contact, settings.pulse.clone())
-}
-
-fn cluster<S: Service, P: Platform>(
-    choices: Choices<S, P>,
-    platform: &P,
-    now: Now,
-    config: &config::cluster::Config,
-    state: impl Fn() -> S + Send + 'static,
-) -> Opened {
-    choices.check(true, false)?;
-    let commands = command_limit(config.max_command_bytes)?;
-    let config = &if choices.merge.is_some() { config.clone() } else { config.without_merging() };
-    let (data, me, mut lines) = (&config.node.data, NodeId::new(config.node.id), Vec::new());
-    let opened = start::cluster::open_in(platform, (config, true), now, state, |line| {
-        lines.push(Output::Log(line))
-    });
-    let start::cluster::Opened { mut driver, log, known, life, folder, asides } =
-        opened.map_err(StartError::Open)?;
-    let former = former_nodes(&asides).into_iter().map(|it| it.1);
-    if let Some((_, merges)) = choices.merge {
-        let merged = driver.merge_with(merges(), config.max_divergence_duration, asides);
-        merged.map_err(|it| StartError::Open(OpenError::Aside(it)))?;
-    }
-    let mut disks =
-        Disks::new(platform, data, data).map_err(|it| StartError::Open(unusable(it)))?;
-    disks.add_shared(platform.clone(), (log, data.join(divergence::FOLDER)), folder);
-    disks.prepare(platform, data, shared_log::options());
-    driver.probe = Some(DiskProbe::new(data.clone()));
-    let identity = config.identity.as_ref();
-    identity.inspect(|it| it.watch(DIRECTORY, Some(me)));
-    let port = Port::unsigned(None, identity, platform.connections());
-    let mut io = io(platform, now, identity, vec![port], disks);
-    (io.outputs, io.commands) = (lines, commands);
-    let addresses = [me].into_iter().chain(driver.view.others()).map(|it| driver.view.address(it));
-    let contact = Contact::new(addresses.collect(), GroupId::new(1), identity.cloned());
-    let mut nodes = Nodes::open(&mut io, config, &mut driver.view, known, life);
-    if driver.is_anew() {
-        let others = config.nodes.iter().filter(|it| it.node != me);
-        nodes.seek_rivals(&mut io, others.map(|it| it.address.clone()).chain(former).collect());
-    }
-    let node = ClusterNode::new(now.mono, driver, nodes, life);
-    server(
-        Box::new(node),
-        io,
-        &[&config.node.listen],
-        Contact { is_cluster: true, ..contact },
-        config.pulse.clone(),
-    )
 }

@@ -11,6 +11,7 @@ use crate::group::cluster::known::{Life, REPLACED};
 use crate::group::cluster::state::{OneOf, RequestOf};
 use crate::group::cluster::view::Gone;
 use crate::group::cluster::wire::{Item, NODES, batch_of, request_in};
+use crate::group::raft::jobs::Finished;
 use crate::logging::{Level, Line};
 use crate::observer::health::DiskProbe;
 use crate::server::connections::Peer;
@@ -88,6 +89,8 @@ pub(in crate::server) struct ClusterNode<S: Service> {
     /// The revision of the view that the links have followed.
     revision: u64,
     events: Vec<driver::Event<S>>,
+    /// The results of jobs on the states.
+    finished: Vec<Finished>,
     turn_at: Instant,
     /// Whether the node has heard more of the others' logs than it has written down, and when it may do that.
     is_ahead: bool,
@@ -110,6 +113,7 @@ impl<S: Service> ClusterNode<S> {
             nodes,
             silent_until: Some(now.after(SILENT)),
             events: Vec::new(),
+            finished: Vec::new(),
             turn_at: Instant::ORIGIN,
             is_ahead: false,
             save_at: Instant::ORIGIN,
@@ -261,6 +265,7 @@ impl<S: Service> Node for ClusterNode<S> {
                 }
             }
             Event::Durable(Durable::Shared(Err(failed))) => self.nodes.end = Some(failed.into()),
+            Event::Durable(Durable::State(result)) => self.finished.push(result),
             Event::Durable(Durable::Probed(result)) => {
                 self.driver.probe.iter_mut().for_each(|it| it.ended(io.now.mono, result.clone()));
             }
@@ -290,8 +295,14 @@ impl<S: Service> Node for ClusterNode<S> {
                 self.driver.planner.lives.clone_from(&self.nodes.known.nodes);
                 self.driver.planner.lives.insert(self.driver.me(), self.life);
             }
+            for result in self.finished.drain(..) {
+                self.driver.finish(io.now, result, &mut Effects(io, &mut self.nodes))?;
+            }
             self.driver.turn(io.now, self.events.drain(..), &mut Effects(io, &mut self.nodes));
             self.follow_view(io);
+            while let Some(job) = self.driver.next_job() {
+                io.work_on_state(job);
+            }
             if self.driver.probe.as_mut().is_some_and(DiskProbe::is_wanted) {
                 io.disks.probe.waiting.push(());
             }
@@ -308,7 +319,9 @@ impl<S: Service> Node for ClusterNode<S> {
             Some(_) if self.nodes.seeks_rivals() => None,
             Some(_) if self.driver.view.nodes().is_empty() => self.silent_until,
             Some(it) => it.deadline().filter(|_| it.needs().next().is_none()).or(self.silent_until),
-            None if self.events.is_empty() => self.driver.deadline().map(|at| at.max(self.turn_at)),
+            None if self.events.is_empty() && self.finished.is_empty() => {
+                self.driver.deadline().map(|at| at.max(self.turn_at))
+            }
             None => Some(self.turn_at),
         }
     }
@@ -323,6 +336,7 @@ impl<S: Service> Node for ClusterNode<S> {
 
     fn close(&mut self, io: &mut Io) {
         self.driver.farewell().into_iter().for_each(|line| io.warn(line));
+        self.driver.last_job().into_iter().for_each(|it| io.work_on_state(it));
     }
 
     fn raft(&self) -> Option<&Raft> {

@@ -8,6 +8,7 @@ use crate::config::Config;
 use crate::disk::folder::{self, Folder, Identity, LOCK, Lock, StateLimits};
 use crate::disk::log::Options;
 use crate::service::Service;
+use crate::storage::database::refuse_database;
 use crate::storage::platform::{Os, Platform};
 use crate::storage::store::{self, Disks, OpenError, replica_config};
 use crate::storage::unmerged::Changes;
@@ -178,6 +179,7 @@ impl<S: Service + Mergeable> Survivor<S> {
         if folder::check_empty(data).is_ok() {
             return Err(is_empty());
         }
+        refuse_database(&Os, data)?;
         let lock =
             || folder::lock_with(data, &data.display().to_string(), File::options().read(true));
         let lock = data.join(LOCK).exists().then(lock).transpose()?;

@@ -1,4 +1,4 @@
-//! Begins a new group with the backup of a [`Database`].
+//! The backup of a [`Database`] that no node uses, and a new group that begins with a backup.
 
 use super::first_folder::FirstFolder;
 use super::replacing::replace;
@@ -8,13 +8,13 @@ use crate::disk::folder::{self, StateLimits};
 use crate::service::application::Hosted;
 use crate::service::database::{self, Database, OnDisk};
 use crate::storage::database::blocks::Reader;
-use crate::storage::database::{FOLDER, NotInstalled, Worker, head_of};
+use crate::storage::database::{FOLDER, Head, NotInstalled, Worker, export, head_of};
 use crate::storage::platform::{Os, Platform as _};
 use quorate::Position;
 use quorate::id::Index;
 use quorate::limits::Limits;
 use quorate::time::{Now, Wall};
-use std::io::Read;
+use std::io::{Read, Write};
 use std::path::Path;
 
 /// As [`restore`](super::restore), for the backup of a [`Database`], which it reads once from its beginning to its end. `open` is as for
@@ -29,26 +29,65 @@ pub fn restore_database<D: Database>(
     now: Now,
 ) -> Result<Begun, Error> {
     folder::check_empty(&config.node.data)?;
-    let mut backup = Reader::new(backup);
-    let mut head = head_of(&mut backup).map_err(Error::Export)?;
-    if head.kind != D::KIND {
-        return Err(Error::OtherKind { found: head.kind, wanted: D::KIND });
-    }
+    let export = Export::of::<D>(backup)?;
     let mut replica = empty_replica(config, Hosted::<OnDisk<D>>::new(false))?;
-    replica.assume_applied(Position { entry: head.last, stamp: head.stamp });
+    replica.assume_applied(export.position());
     let first = FirstFolder::of(&Os, config, StateLimits::default(), replica, |_| Ok(()), now)?;
-    head.last.index = Index::new(now.wall.map_or(0, Wall::as_micros));
     let former = replace(&config.node.data, |path| {
         first.write(&Os, path, 0)?;
-        let (owner, folder) =
-            (folder::incarnation_in(path).ok_or(Error::State)?, path.join(FOLDER));
-        Os.open(&folder)?;
-        let worker =
-            open(&folder).and_then(|it| Worker::open(it, owner, Limits::default().sessions));
+        export.import((path, &path.join(FOLDER)), open, Limits::default().sessions, now)
+    })?;
+    Ok(Begun { identity: first.identity, former, unmerged: None })
+}
+
+/// Writes the backup of a database whose node does not run, for a group that has lost its majority for good. The backup has what that
+/// node has applied. A node that was not shut down may have lost the last second of it.
+///
+/// # Errors
+/// [`Error::Database`], if the database or `to` has failed.
+pub fn export_database<D: Database>(database: D, to: impl Write) -> Result<(), Error> {
+    let write = || {
+        let mut worker = Worker::read(database, Limits::default().sessions)?;
+        if worker.progress().0 == Index::ZERO {
+            return Err("it has no entry of any group; open the folder that a node has used".into());
+        }
+        export::<D>(&worker.head()?, &worker.view()?, to)
+    };
+    write().map_err(Error::Database)
+}
+
+/// A backup whose head is read.
+pub(crate) struct Export<R>(Head, Reader<R>);
+
+impl<R: Read> Export<R> {
+    pub(crate) fn of<D: Database>(backup: R) -> Result<Self, Error> {
+        let mut backup = Reader::new(backup);
+        match head_of(&mut backup).map_err(Error::Export)? {
+            head if head.kind == D::KIND => Ok(Self(head, backup)),
+            head => Err(Error::OtherKind { found: head.kind, wanted: D::KIND }),
+        }
+    }
+
+    pub(crate) const fn position(&self) -> Position {
+        Position { entry: self.0.last, stamp: self.0.stamp }
+    }
+
+    /// Fills the database in a `folder` of a new data folder, for a group whose positions begin now.
+    pub(crate) fn import<D: Database>(
+        self,
+        (data, folder): (&Path, &Path),
+        open: impl FnOnce(&Path) -> Result<D, database::Error>,
+        sessions: usize,
+        now: Now,
+    ) -> Result<(), Error> {
+        let (Self(mut head, mut backup), owner) =
+            (self, folder::incarnation_in(data).ok_or(Error::State)?);
+        head.last.index = Index::new(now.wall.map_or(0, Wall::as_micros));
+        Os.open(folder)?;
+        let worker = open(folder).and_then(|it| Worker::open(it, owner, sessions));
         worker.map_err(Error::Database)?.import(&head, &mut backup).map_err(|it| match it {
             NotInstalled::File(why) => Error::Export(why),
             NotInstalled::Database(why) => Error::Database(why),
         })
-    })?;
-    Ok(Begun { identity: first.identity, former, unmerged: None })
+    }
 }

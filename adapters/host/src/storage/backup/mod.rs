@@ -34,7 +34,8 @@ pub use begin::{
     restore_within,
 };
 pub(crate) use begin::{empty_replica, replica_of};
-pub use database::restore_database;
+pub(crate) use database::Export;
+pub use database::{export_database, restore_database};
 pub use file::{Backup, Damaged};
 pub use first_start::begin_now;
 pub(crate) use positions::is_from_clock;

@@ -14,21 +14,38 @@ pub(crate) mod spool;
 
 use crate::service::application::{Command, Response};
 use crate::service::database::{Commit, Database, Error, OnDisk};
+use crate::storage::platform::Platform;
+use crate::storage::store::OpenError;
 use crate::wire::protocol::session_of;
 use blocks::{Reader, Writer};
 use quorate::Position;
 use quorate::hlc::Stamp;
-use quorate::id::{ClientId, EntryId, Index};
+use quorate::id::{ClientId, EntryId, GroupId, Index};
 use quorate::replica::detached::Sessions;
 use quorate::replica::{Body, Outcome};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
+use std::path::Path;
 
 /// The subfolder of the data folder that the database gets.
 pub(crate) const FOLDER: &str = "database";
 const POSITION: &[u8] = b"p";
 const SESSION: &[u8] = b"s";
+
+/// The name of the subfolders of a cluster's replica, which the node has since this epoch of its group's placement.
+pub(crate) fn subfolder(group: GroupId, since: u64) -> String {
+    format!("{}-{since}", group.number())
+}
+
+/// A program whose states are in memory would take the manifests in such a data folder for empty states.
+pub(crate) fn refuse_database(platform: &impl Platform, data: &Path) -> Result<(), OpenError> {
+    let why = "the data folder is that of a node with a database; start the program that wrote it";
+    match platform.has(&data.join(FOLDER)) {
+        Ok(true) => Err(OpenError::Groups(why.to_owned())),
+        _ => Ok(()),
+    }
+}
 
 /// A committed entry.
 pub(crate) type Kept<D> = (EntryId, Stamp, Body<Command<OnDisk<D>>>);
@@ -53,7 +70,7 @@ pub(crate) struct Worker<D: Database> {
     database: D,
     sessions: Sessions<Response<OnDisk<D>>>,
     most_sessions: usize,
-    /// The incarnation of the data folder.
+    /// The incarnation of the data folder. Zero until a node has written a note.
     owner: u64,
     at: Position,
     durable: Index,
@@ -65,7 +82,36 @@ fn key_of(client: ClientId) -> Vec<u8> {
 
 impl<D: Database> Worker<D> {
     /// Reads the notes, and makes the database durable as it is.
-    pub(crate) fn open(mut database: D, owner: u64, most_sessions: usize) -> Result<Self, Error> {
+    pub(crate) fn open(database: D, owner: u64, most_sessions: usize) -> Result<Self, Error> {
+        let mut it = Self::read(database, most_sessions)?;
+        if ![0, owner].contains(&it.owner) {
+            return Err(
+                "it was made with another data folder; empty it, because its log is not this one"
+                    .into(),
+            );
+        }
+        it.owner = owner;
+        it.apply(Vec::new(), true, |_, _| {}).map(|()| it)
+    }
+
+    /// The same for a log that begins after `start`. Only a log that begins with an empty state has no timestamp there.
+    pub(crate) fn open_at(
+        database: D,
+        owner: u64,
+        most_sessions: usize,
+        start: Position,
+    ) -> Result<Self, Error> {
+        let mut it = Self::open(database, owner, most_sessions)?;
+        if start.stamp == Stamp::ZERO && it.at.entry.index < start.entry.index {
+            it.at = start;
+            it.apply(Vec::new(), true, |_, _| {})?;
+        }
+        Ok(it)
+    }
+
+    /// Reads the notes, and writes nothing.
+    pub(crate) fn read(mut database: D, most_sessions: usize) -> Result<Self, Error> {
+        let mut owner = 0;
         let (mut sessions, mut at) =
             (Sessions::new(most_sessions), Position { entry: EntryId::ZERO, stamp: Stamp::ZERO });
         let unknown = || "its notes are damaged, or the type of its responses has changed; start the program that wrote it";
@@ -73,10 +119,7 @@ impl<D: Database> Worker<D> {
             if key == POSITION {
                 let (of, entry, stamp): (u64, _, _) =
                     postcard::from_bytes(&value).map_err(|_| unknown())?;
-                if of != owner {
-                    return Err("it was made with another data folder; empty it, because its log is not this one".into());
-                }
-                at = Position { entry, stamp };
+                (owner, at) = (of, Position { entry, stamp });
             } else {
                 let client = key
                     .strip_prefix(SESSION)
@@ -87,8 +130,7 @@ impl<D: Database> Worker<D> {
                     .map_err(|_| unknown())?;
             }
         }
-        let mut it = Self { database, sessions, most_sessions, owner, at, durable: Index::ZERO };
-        it.apply(Vec::new(), true, |_, _| {}).map(|()| it)
+        Ok(Self { database, sessions, most_sessions, owner, at, durable: Index::ZERO })
     }
 
     /// The last applied entry, and the last durable one.
@@ -174,6 +216,10 @@ impl<D: Database> Worker<D> {
         from: &mut Reader<impl Read>,
     ) -> Result<(), NotInstalled> {
         let mut sessions = Sessions::new(self.most_sessions);
+        if head.sessions.len() > self.most_sessions {
+            let why = "it has more client sessions than a group of a cluster may have, so only a single group can take it";
+            return Err(NotInstalled::File(why.to_owned()));
+        }
         if head.kind != D::KIND
             || head.sessions.iter().any(|it| sessions.restore(it.0, &it.1).is_err())
         {

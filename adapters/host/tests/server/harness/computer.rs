@@ -132,6 +132,20 @@ impl Platform for Computer {
         Ok(self.state().folders.keys().any(|it| it.starts_with(folder)))
     }
 
+    fn subfolders(&self, folder: &Path) -> Result<Vec<String>, Error> {
+        self.open(folder)?;
+        let name =
+            |it: &PathBuf| Some(it.strip_prefix(folder).ok()?.iter().next()?.to_str()?.to_owned());
+        Ok(self.state().folders.keys().filter_map(name).collect())
+    }
+
+    fn remove_all(&self, folder: &Path) -> Result<(), Error> {
+        let name = format!("remove {}", folder.display());
+        self.touch(&name).map_err(|it| Error::new("remove", "a folder", it))?;
+        self.state().folders.retain(|it, _| !it.starts_with(folder));
+        Ok(())
+    }
+
     fn data_folder(&self, path: &Path, of: Identity) -> Result<Folder<Watched>, folder::Error> {
         Folder::open_on(self.open(path)?, of, self.random() >> 16)
     }

@@ -10,6 +10,9 @@ use quorate::id::{GroupId, Incarnation, Index, Members, NodeId, Slot};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, VecDeque};
 
+/// The epoch of all placements in a cluster that begins anew.
+pub(crate) const FIRST_EPOCH: u64 = 1;
+
 /// For how many nodes that have left the directory remembers their last slot.
 const FORMER: usize = 1_024;
 
@@ -94,7 +97,7 @@ impl Master {
         groups: impl Iterator<Item = GroupId>,
         at: Index,
     ) -> Self {
-        let it = Placement::new([(Slot::new(0), node)].into_iter(), 1).beginning_at(at);
+        let it = Placement::new([(Slot::new(0), node)].into_iter(), FIRST_EPOCH).beginning_at(at);
         let groups = groups.map(|group| (group, it.clone())).collect();
         Self { map: Map { membership, version: 1, groups, removal: 0 }, former: VecDeque::new() }
     }

@@ -1,33 +1,41 @@
-//! A [`Detached`] replica with its [`Database`]. Jobs apply commands, answer queries and move states, so none of that stops the event loop.
+//! The [`Database`] of a [detached](quorate::replica::detached) replica. Jobs apply commands, answer queries and move states, so none of
+//! that stops the event loop. A [single group](single) has one, and a cluster one for each group.
 
 mod reads;
 mod receiver;
 mod sender;
+pub(crate) mod single;
+mod task;
 mod wire;
 
-use super::driver::{Core, Errand};
-use super::jobs::{Finished, Job, Working, job};
+pub(crate) use sender::Allowance;
+
+use super::driver::Errand;
+use super::jobs::{Finished, Job, job};
 use crate::group::{Stopped, earlier};
 use crate::logging::{Level, Line};
-use crate::observer::Observed;
+use crate::service::Service;
 use crate::service::application::{Command, Hosted, Response};
 use crate::service::database::{Database, Error, OnDisk};
 use crate::storage::backup::transfer::{Part, frame_of};
-use crate::storage::database::spool::{Progress, Scanner, Spool};
-use crate::storage::database::{Head, Kept, NotInstalled, Worker};
-use crate::wire::diagnostics::{EXPORT, export_asked};
-use crate::wire::protocol::{Ask, ReplyBody, Request};
+use crate::storage::database::Worker;
+use crate::storage::database::spool::{Progress, Spool};
+use crate::wire::diagnostics::EXPORT;
+use crate::wire::protocol::ReplyBody;
+use quorate::StateMachine;
+use quorate::hlc::Stamp;
 use quorate::id::{EntryId, GroupId, Index, Slot};
-use quorate::replica::detached::{Detached, Input, Output};
-use quorate::replica::{self, Outcome, Replica};
-use quorate::time::{Instant, Now, Span};
-use quorate::{Event, Machine as _, Outbox, Refused};
+use quorate::raft::Raft;
+use quorate::replica::detached::{Backlog, Output, committed};
+use quorate::replica::{self, Replica};
+use quorate::time::{Instant, Span};
 use reads::{Answers, Reads};
-use receiver::{Arrived, INCOMING, Receiver};
+use receiver::Receiver;
 use sender::{Asker, Sender};
 use std::collections::VecDeque;
 use std::mem::take;
 use std::sync::Arc;
+use task::{Task, Worked};
 use wire::Message;
 
 /// How long applied entries stay without a sync. A restart applies them again.
@@ -36,6 +44,97 @@ const SYNC: Span = Span::secs(1);
 /// What stands for the state in the replica.
 pub(crate) type Served<D> = Hosted<OnDisk<D>>;
 type Body<D> = ReplyBody<Response<OnDisk<D>>, <D as Database>::Answer>;
+/// What a database sees of its replica.
+type LogOf<'a, D> = Log<'a, Command<OnDisk<D>>>;
+
+/// A log whose commands are, or contain, those of the type `C`.
+pub(crate) trait Entries<C> {
+    /// Copies of these committed entries, for a job.
+    fn copies(&self, first: Index, last: Index) -> Vec<(EntryId, Stamp, replica::Body<C>)>;
+}
+
+impl<S: StateMachine> Entries<S::Command> for Replica<S> {
+    fn copies(
+        &self,
+        first: Index,
+        last: Index,
+    ) -> Vec<(EntryId, Stamp, replica::Body<S::Command>)> {
+        committed(self, first, last).map(|(at, body)| (at.entry, at.stamp, body.clone())).collect()
+    }
+}
+
+/// What a database sees of its replica.
+pub(crate) struct Log<'a, C> {
+    raft: &'a Raft,
+    entries: &'a dyn Entries<C>,
+    committed: Index,
+    applied: Index,
+    durable: Index,
+    /// Whether the state must get entries from another member that the leader's log no longer has.
+    lacks: bool,
+    /// Whether it may ask for them at present.
+    pub(crate) may_fetch: bool,
+}
+
+impl<'a, C> Log<'a, C> {
+    pub(crate) fn of<S: StateMachine>(
+        replica: &'a Replica<S>,
+        backlog: &Backlog,
+        entries: &'a dyn Entries<C>,
+    ) -> Self {
+        Self {
+            raft: replica.raft(),
+            entries,
+            committed: replica.applied().entry.index,
+            applied: backlog.applied(),
+            durable: backlog.durable(),
+            lacks: backlog.lacks(replica).is_some(),
+            may_fetch: true,
+        }
+    }
+
+    /// The entry after which the log begins.
+    fn start(&self) -> Index {
+        self.raft.log().start().index
+    }
+}
+
+/// A database without its type, for a replica whose state machine is `S`.
+pub(crate) trait Attachment<S: Service>: Send {
+    /// Takes an output of the backlog. Those of the replica must be performed too.
+    fn obey(&mut self, now: Instant, output: Output, log: &Log<'_, S::Command>);
+
+    /// Takes the result of a job. Returns how far the state is applied and durable, if the job has worked on it.
+    fn finish(&mut self, now: Instant, result: Finished)
+    -> Result<Option<(Index, Index)>, Stopped>;
+
+    /// The reply to the request in an entry that the last job has applied. Ask in the order of the log.
+    fn outcome(&mut self, index: Index) -> ReplyBody<S::Response, S::Answer>;
+
+    /// Answers the query with this connection and number in an errand, once this entry is applied. Without a query it begins a backup.
+    fn defer(&mut self, now: Instant, from: (u64, u64), query: Option<S::Query>, after: Index);
+
+    /// Takes a client's request for a further part of its backup.
+    fn pull_backup(&mut self, now: Instant, connection: u64, nth: u64);
+
+    /// Takes what the database of another member has sent.
+    fn hear(&mut self, now: Instant, from: Slot, bytes: &[u8], log: &Log<'_, S::Command>);
+
+    /// Does what is due. Call it after any other function.
+    fn errands(&mut self, now: Instant, log: &Log<'_, S::Command>) -> Vec<Errand<S>>;
+
+    fn next_job(&mut self) -> Option<Job>;
+
+    fn deadline(&self) -> Option<Instant>;
+
+    fn figures(&self, log: &Log<'_, S::Command>) -> Vec<(&'static str, u64)>;
+
+    /// When the state that it fetches has last made progress.
+    fn advanced_at(&self) -> Instant;
+
+    /// Ends long jobs. The last job syncs the database and closes it. Returns the clients that have no outcome, and get none from it.
+    fn close(&mut self) -> Vec<(u64, u64)>;
+}
 
 /// The result of a job.
 enum Done<D: Database> {
@@ -46,88 +145,6 @@ enum Done<D: Database> {
     Written(receiver::Written),
     /// The part of a file that had arrived is removed.
     Discarded,
-}
-
-/// What the next job on the database does, in this order.
-struct Task<D: Database> {
-    install: Option<Arrived>,
-    entries: Vec<Kept<D>>,
-    syncs: bool,
-    /// Whether clients may wait for the entries.
-    answers: bool,
-    views: bool,
-    exports: bool,
-}
-
-/// What that job has made.
-struct Worked<D: Database> {
-    worker: Worker<D>,
-    /// If it had a file to install: whether it has, or why not.
-    installed: Option<Result<(), String>>,
-    outcomes: VecDeque<(Index, Body<D>)>,
-    view: Option<Arc<D::View>>,
-    head: Option<Head>,
-}
-
-impl<D: Database> Task<D> {
-    const NONE: Self = Self {
-        install: None,
-        entries: Vec::new(),
-        syncs: false,
-        answers: false,
-        views: false,
-        exports: false,
-    };
-
-    fn run(
-        self,
-        mut worker: Worker<D>,
-        spool: &Spool,
-        progress: &Progress,
-    ) -> Result<Box<Worked<D>>, Error> {
-        let installed = match self.install.map(|it| install(&mut worker, it, spool, progress)) {
-            Some(Err(NotInstalled::Database(why))) => return Err(why),
-            Some(Err(NotInstalled::File(why))) => Some(Err(why)),
-            other => other.map(|_| Ok(())),
-        };
-        let mut outcomes = VecDeque::new();
-        if self.syncs || !self.entries.is_empty() {
-            worker.apply(self.entries, self.syncs, |index, outcome| {
-                outcomes.extend(self.answers.then(|| (index, body::<D>(outcome))))
-            })?;
-        }
-        let view = (self.views || self.exports).then(|| worker.view()).transpose()?.map(Arc::new);
-        let head = self.exports.then(|| worker.head()).transpose()?;
-        Ok(Box::new(Worked { worker, installed, outcomes, view, head }))
-    }
-}
-
-fn install<D: Database>(
-    worker: &mut Worker<D>,
-    it: Arrived,
-    spool: &Spool,
-    progress: &Progress,
-) -> Result<(), NotInstalled> {
-    let mut files = spool().map_err(|it| NotInstalled::File(it.to_string()))?;
-    let from = Scanner { files: &mut *files, file: INCOMING, range: 0..it.length, progress };
-    let installed =
-        if it.is_state { worker.install_state(from) } else { worker.install_entries(from) };
-    files.remove(INCOMING);
-    installed
-}
-
-fn body<D: Database>(outcome: Outcome<'_, Response<OnDisk<D>>>) -> Body<D> {
-    match outcome {
-        Outcome::Opened => ReplyBody::Opened,
-        Outcome::Done(response) => ReplyBody::Done(response.clone()),
-        Outcome::Superseded => ReplyBody::Superseded,
-        Outcome::NoSession => ReplyBody::NoSession,
-    }
-}
-
-/// Copies of these committed entries, for a job.
-fn kept<D: Database>(machine: &Detached<Served<D>>, first: Index, last: Index) -> Vec<Kept<D>> {
-    machine.entries(first, last).map(|(at, body)| (at.entry, at.stamp, body.clone())).collect()
 }
 
 /// What the driver and the server must do.
@@ -154,11 +171,9 @@ impl<D: Database> Orders<D> {
     }
 }
 
-/// The machine that a driver steps for a node with a database.
-pub(crate) struct WithDatabase<D: Database> {
-    machine: Detached<Served<D>>,
+/// A database with all that waits for it.
+pub(crate) struct Attached<D: Database> {
     group: GroupId,
-    now: Instant,
     /// `None` while a job has it.
     worker: Option<Worker<D>>,
     task: Task<D>,
@@ -172,25 +187,16 @@ pub(crate) struct WithDatabase<D: Database> {
     /// Ends the installation of a file when the node ends.
     installing: Arc<Progress>,
     orders: Orders<D>,
-    outputs: Vec<Output>,
 }
 
-impl<D: Database> WithDatabase<D> {
-    /// It sends at most `rate` bytes of files in a second.
-    pub(crate) fn new(
-        machine: Detached<Served<D>>,
-        group: GroupId,
-        worker: Worker<D>,
-        spool: Spool,
-        rate: u64,
-    ) -> Self {
+impl<D: Database> Attached<D> {
+    /// It has no database until it gets one by [`with`](Self::with) or [`opening`](Self::opening).
+    pub(crate) fn new(group: GroupId, raft: &Raft, spool: Spool, allowance: Allowance) -> Self {
         Self {
-            sender: Sender::new(Spool::clone(&spool), machine.replica().raft().config(), rate),
+            sender: Sender::new(Spool::clone(&spool), raft.config(), allowance),
             receiver: Receiver::new(Spool::clone(&spool)),
-            machine,
             group,
-            now: Instant::ORIGIN,
-            worker: Some(worker),
+            worker: None,
             task: Task::NONE,
             sync_at: None,
             outcomes: VecDeque::new(),
@@ -198,53 +204,33 @@ impl<D: Database> WithDatabase<D> {
             spool,
             installing: Arc::default(),
             orders: Orders { errands: Vec::new(), jobs: Vec::new() },
-            outputs: Vec::new(),
         }
     }
 
-    /// Steps the machine, and passes on the outputs for the driver.
-    fn feed(
-        &mut self,
-        now: Now,
-        input: Input<'_, Command<OnDisk<D>>>,
-        out: &mut impl Outbox<replica::Output>,
-    ) -> Result<(), Refused> {
-        let mut outputs = take(&mut self.outputs);
-        let stepped = self.machine.step(now, input, &mut WithEvents(&mut outputs, out));
-        for output in outputs.drain(..) {
-            match output {
-                Output::Replica(output) => {
-                    if let replica::Output::Store { snapshot } = output {
-                        self.sender.keep(
-                            now.mono,
-                            snapshot.boundary.index,
-                            &self.machine,
-                            &mut self.orders,
-                        );
-                    }
-                    out.push(output);
-                }
-                Output::Apply { first, last } => {
-                    self.task.entries = kept(&self.machine, first, last)
-                }
-                Output::Sync => self.task.syncs = true,
-                // `errands` asks what the state lacks.
-                _ => {}
-            }
-        }
-        (self.outputs, self.now) = (outputs, now.mono);
-        stepped
+    pub(crate) fn with(self, worker: Worker<D>) -> Self {
+        Self { worker: Some(worker), ..self }
+    }
+
+    /// Its first job opens the database.
+    pub(crate) fn opening(
+        mut self,
+        open: impl FnOnce() -> Result<Worker<D>, Error> + Send + 'static,
+    ) -> Self {
+        let (spool, progress) = (Spool::clone(&self.spool), Arc::clone(&self.installing));
+        self.orders
+            .run(move || Done::Worked(open().and_then(|it| Task::NONE.run(it, &spool, &progress))));
+        self
     }
 
     /// Begins a job on the database, if it has work and none runs.
-    fn work(&mut self, now: Instant) {
+    fn work(&mut self, now: Instant, log: &LogOf<'_, D>) {
         if self.worker.is_none() {
             return;
         }
-        let last = self.task.entries.last().map_or(self.machine.applied(), |it| it.0.index);
+        let last = self.task.entries.last().map_or(log.applied, |it| it.0.index.max(log.applied));
         let task = Task {
             syncs: self.task.syncs || self.sync_at.is_some_and(|at| at <= now),
-            answers: self.machine.replica().raft().leads(),
+            answers: log.raft.leads(),
             views: self.reads.want(last),
             exports: self.sender.wants_view(),
             ..std::mem::replace(&mut self.task, Task::NONE)
@@ -261,20 +247,19 @@ impl<D: Database> WithDatabase<D> {
         }
     }
 
-    fn take_worked(&mut self, now: Now, worked: Worked<D>, out: &mut Observed<'_>) {
+    fn take_worked(&mut self, now: Instant, worked: Worked<D>) -> (Index, Index) {
         let Worked { worker, installed, outcomes, view, head } = worked;
         let (index, durable) = worker.progress();
-        self.sync_at = (durable < index).then(|| self.sync_at.unwrap_or(now.mono.after(SYNC)));
+        self.sync_at = (durable < index).then(|| self.sync_at.unwrap_or(now.after(SYNC)));
         (self.worker, self.outcomes) = (Some(worker), outcomes);
         if let Some(installed) = installed {
-            self.receiver.ended(now.mono, installed.err(), &mut self.orders);
+            self.receiver.ended(now, installed.err(), &mut self.orders);
         }
         if let Some((head, view)) = head.zip(view.clone()) {
             self.sender.export(head, view, &mut self.orders);
         }
         self.reads.view = view.map(|it| (index, it)).or(self.reads.view.take());
-        // Only a replica that has stopped refuses this.
-        let _ = self.feed(now, Input::Applied { index, durable }, out);
+        (index, durable)
     }
 
     fn send_chunk(&mut self, sender::Chunk { to, nth, length, bytes }: sender::Chunk) {
@@ -289,76 +274,98 @@ impl<D: Database> WithDatabase<D> {
     }
 }
 
-impl<D: Database> Working<Served<D>> for WithDatabase<D> {
-    fn next_job(&mut self) -> Option<Job> {
-        self.orders.jobs.pop()
+impl<D: Database> Attachment<Served<D>> for Attached<D> {
+    fn obey(&mut self, now: Instant, output: Output, log: &LogOf<'_, D>) {
+        match output {
+            Output::Replica(replica::Output::Store { snapshot }) => {
+                self.sender.keep(now, snapshot.boundary.index, log, &mut self.orders);
+            }
+            Output::Apply { first, last } => self.task.entries = log.entries.copies(first, last),
+            Output::Sync => self.task.syncs = true,
+            // `errands` asks what the state lacks.
+            _ => {}
+        }
     }
 
     fn finish(
         &mut self,
-        now: Now,
+        now: Instant,
         result: Finished,
-        out: &mut Observed<'_>,
-    ) -> Result<(), Stopped> {
-        let Ok(done) = result.downcast::<Done<D>>() else { return Ok(()) };
+    ) -> Result<Option<(Index, Index)>, Stopped> {
+        let Ok(done) = result.downcast::<Done<D>>() else { return Ok(None) };
         match *done {
-            Done::Worked(Ok(worked)) => self.take_worked(now, *worked, out),
+            Done::Worked(Ok(worked)) => return Ok(Some(self.take_worked(now, *worked))),
             Done::Worked(Err(why)) => {
                 return Err(Stopped(format!("the database has failed, and the node stops: {why}")));
             }
-            Done::Answered(answers) => self.reads.answered(now.mono, answers, &mut self.orders),
-            Done::Spooled(file, result) => {
-                self.sender.spooled(now.mono, file, result, &mut self.orders)
+            Done::Answered(answers) => self.reads.answered(now, answers, &mut self.orders),
+            Done::Spooled(file, result) => self.sender.spooled(now, file, result, &mut self.orders),
+            Done::Read(read) => {
+                let chunks = self.sender.take_read(now, read, &mut self.orders);
+                chunks.into_iter().for_each(|it| self.send_chunk(it));
             }
-            Done::Read(read) => self
-                .sender
-                .take_read(now.mono, read, &mut self.orders)
-                .into_iter()
-                .for_each(|it| self.send_chunk(it)),
             Done::Discarded => self.receiver.discarded(),
-            Done::Written(written) => self.receiver.written(now.mono, written, &mut self.orders),
+            Done::Written(written) => self.receiver.written(now, written, &mut self.orders),
         }
-        Ok(())
+        Ok(None)
     }
 
-    /// The last job syncs the database and closes it.
-    fn close(&mut self) {
-        self.installing.cancel();
-        self.sender.cancel();
-        let (worker, view, syncs) =
-            (self.worker.take(), self.reads.view.take(), self.sync_at.is_some());
-        // The log has all entries that a failed sync loses.
-        self.orders.jobs = vec![job(move || {
-            drop((
-                view,
-                worker.filter(|_| syncs).map(|mut it| it.apply(Vec::new(), true, |_, _| {})),
-            ))
-        })];
+    fn outcome(&mut self, index: Index) -> Body<D> {
+        self.outcomes.drain(..self.outcomes.partition_point(|it| it.0 < index));
+        let is_next = self.outcomes.front().is_some_and(|it| it.0 == index);
+        is_next.then(|| self.outcomes.pop_front()).flatten().map_or(ReplyBody::Unknown, |it| it.1)
     }
-}
 
-impl<D: Database> Core<Served<D>> for WithDatabase<D> {
-    fn replica(&self) -> &Replica<Served<D>> {
-        self.machine.replica()
+    fn defer(&mut self, now: Instant, from: (u64, u64), query: Option<D::Query>, after: Index) {
+        match query {
+            Some(query) => self.reads.add(after, from, query, &mut self.orders),
+            None => self.sender.begin_backup(now, from.0, after),
+        }
+    }
+
+    fn pull_backup(&mut self, now: Instant, connection: u64, nth: u64) {
+        self.sender.pull_backup(now, connection, nth);
+    }
+
+    fn hear(&mut self, now: Instant, from: Slot, bytes: &[u8], log: &LogOf<'_, D>) {
+        if let Some((message, bytes)) = Message::from_bytes(bytes) {
+            self.receiver.hear(now, (from, log.applied), message, bytes);
+            self.sender.hear(now, (from, message), log, &mut self.orders);
+        }
+    }
+
+    fn errands(&mut self, now: Instant, log: &LogOf<'_, D>) -> Vec<Errand<Served<D>>> {
+        // The sender may have kept only what follows the entries of this log.
+        let after = (log.applied >= log.committed).then_some(log.applied);
+        let standing = (after, log.lacks, log.raft.leader());
+        self.task.install = self
+            .receiver
+            .advance(now, standing, log.may_fetch, &mut self.orders)
+            .or(self.task.install);
+        self.sender.advance(now, log, &mut self.orders);
+        for (connection, nth) in take(&mut self.sender.failed) {
+            let why = "cannot give a backup at present; its log says so if it has failed";
+            self.orders.reply((connection, EXPORT - nth), ReplyBody::Busy(why.to_owned()));
+        }
+        self.reads.advance(log.applied, &mut self.orders);
+        self.work(now, log);
+        take(&mut self.orders.errands)
+    }
+
+    fn next_job(&mut self) -> Option<Job> {
+        self.orders.jobs.pop()
     }
 
     fn deadline(&self) -> Option<Instant> {
         let sync_at = self.sync_at.filter(|_| self.worker.is_some());
-        earlier(
-            earlier(self.machine.deadline(), sync_at),
-            earlier(self.sender.deadline(), self.receiver.deadline()),
-        )
+        earlier(sync_at, earlier(self.sender.deadline(), self.receiver.deadline()))
     }
 
-    fn room_for_requests(&self) -> Option<usize> {
-        Some(self.machine.room_for_requests())
-    }
-
-    fn figures(&self) -> Vec<(&'static str, u64)> {
-        let (applied, (bytes, took)) = (self.machine.applied(), self.receiver.last_state);
+    fn figures(&self, log: &LogOf<'_, D>) -> Vec<(&'static str, u64)> {
+        let (bytes, took) = self.receiver.last_state;
         vec![
-            ("database_backlog", self.replica().applied().entry.index.above(applied)),
-            ("database_unsynced", applied.above(self.machine.durable())),
+            ("database_backlog", log.committed.above(log.applied)),
+            ("database_unsynced", log.applied.above(log.durable)),
             ("transfer_active", self.receiver.is_active().into()),
             ("transfer_sent_bytes", self.sender.bytes),
             ("transfer_kept_bytes", self.sender.kept()),
@@ -369,93 +376,25 @@ impl<D: Database> Core<Served<D>> for WithDatabase<D> {
         ]
     }
 
-    fn recall_commit(&mut self, entry: EntryId) {
-        self.machine.recall_commit(entry);
+    fn advanced_at(&self) -> Instant {
+        self.receiver.advanced_at
     }
 
-    fn applied(&self) -> Index {
-        self.machine.applied()
-    }
-
-    fn outcome(&mut self, index: Index) -> Body<D> {
-        self.outcomes.drain(..self.outcomes.partition_point(|it| it.0 < index));
-        let is_next = self.outcomes.front().is_some_and(|it| it.0 == index);
-        is_next.then(|| self.outcomes.pop_front()).flatten().map_or(ReplyBody::Unknown, |it| it.1)
-    }
-
-    fn defer(&mut self, from: (u64, u64), query: Option<D::Query>, after: Index) {
-        let after = after.max(self.machine.applied());
-        match query {
-            Some(query) => self.reads.add(after, from, query, &mut self.orders),
-            None => self.sender.begin_backup(self.now, from.0, after),
-        }
-    }
-
-    fn take(
-        &mut self,
-        now: Now,
-        connection: u64,
-        request: Request<Command<OnDisk<D>>, D::Query>,
-    ) -> Option<Request<Command<OnDisk<D>>, D::Query>> {
-        match (&request.ask, export_asked(request.number)) {
-            (Ask::Status, Some(nth @ 1..)) => {
-                (self.sender.pull_backup(now.mono, connection, nth), None).1
-            }
-            _ => Some(request),
-        }
-    }
-
-    fn hear(&mut self, now: Now, from: Slot, bytes: &[u8]) {
-        if let Some((message, bytes)) = Message::from_bytes(bytes) {
-            self.receiver.hear(now.mono, (from, self.machine.applied()), message, bytes);
-            self.sender.hear(now.mono, (from, message), &self.machine, &mut self.orders);
-        }
-    }
-
-    fn errands(&mut self, now: Now) -> Vec<Errand<Served<D>>> {
-        let (applied, lacks) = (self.machine.applied(), self.machine.lacks().is_some());
-        // The sender may have kept only what follows the entries of this log.
-        let after = (applied >= self.replica().applied().entry.index).then_some(applied);
-        let standing = (after, lacks, self.replica().raft().leader());
-        self.task.install =
-            self.receiver.advance(now.mono, standing, &mut self.orders).or(self.task.install);
-        self.sender.advance(now.mono, &self.machine, &mut self.orders);
-        for (connection, nth) in take(&mut self.sender.failed) {
-            let why = "cannot give a backup at present; its log says so if it has failed";
-            self.orders.reply((connection, EXPORT - nth), ReplyBody::Busy(why.to_owned()));
-        }
-        self.reads.advance(applied, &mut self.orders);
-        self.work(now.mono);
-        take(&mut self.orders.errands)
-    }
-
-    fn step<X: Outbox<replica::Output>>(
-        &mut self,
-        now: Now,
-        input: replica::Input<'_, Command<OnDisk<D>>>,
-        out: &mut X,
-    ) -> Result<(), Refused> {
-        self.feed(now, Input::Replica(input), out)
-    }
-}
-
-/// Collects the outputs of the machine, and passes its events on.
-struct WithEvents<'a, X>(&'a mut Vec<Output>, &'a mut X);
-
-impl<X: Outbox<replica::Output>> Outbox<Output> for WithEvents<'_, X> {
-    fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    fn room(&self) -> usize {
-        usize::MAX
-    }
-
-    fn push(&mut self, output: Output) {
-        self.0.push(output);
-    }
-
-    fn event(&mut self, event: Event) {
-        self.1.event(event);
+    fn close(&mut self) -> Vec<(u64, u64)> {
+        self.installing.cancel();
+        self.sender.cancel();
+        let (worker, view, syncs) =
+            (self.worker.take(), self.reads.view.take(), self.sync_at.is_some());
+        // The log has all entries that a failed sync loses.
+        self.orders.jobs = vec![job(move || {
+            drop(view);
+            drop(worker.filter(|_| syncs).map(|mut it| it.apply(Vec::new(), true, |_, _| {})));
+        })];
+        let replies = self.orders.errands.drain(..).filter_map(|it| match it {
+            Errand::Reply { connection, number, .. } => Some((connection, number)),
+            _ => None,
+        });
+        let backups = self.sender.clients().map(|(connection, nth)| (connection, EXPORT - nth));
+        replies.chain(self.reads.clients()).chain(backups).collect()
     }
 }

@@ -6,6 +6,7 @@ use crate::service::database::{Database, Error};
 use crate::wire::protocol::ReplyBody;
 use quorate::id::Index;
 use quorate::time::{Instant, Span};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// How many queries wait. Further clients are asked to try again.
@@ -23,6 +24,8 @@ pub(super) struct Reads<D: Database> {
     /// Each with the entry that its view must have.
     waiting: Vec<(Index, From, D::Query)>,
     running: usize,
+    /// The clients whose queries the jobs have.
+    asked: BTreeSet<From>,
     /// The newest view, and its last entry.
     pub(super) view: Option<(Index, Arc<D::View>)>,
     quiet_until: Instant,
@@ -30,7 +33,13 @@ pub(super) struct Reads<D: Database> {
 
 impl<D: Database> Reads<D> {
     pub(super) const fn new() -> Self {
-        Self { waiting: Vec::new(), running: 0, view: None, quiet_until: Instant::ORIGIN }
+        Self {
+            waiting: Vec::new(),
+            running: 0,
+            asked: BTreeSet::new(),
+            view: None,
+            quiet_until: Instant::ORIGIN,
+        }
     }
 
     pub(super) fn add(
@@ -45,6 +54,11 @@ impl<D: Database> Reads<D> {
         } else {
             orders.reply(from, ReplyBody::Busy("too many reads wait; try again later".to_owned()));
         }
+    }
+
+    /// The clients that have no answer yet.
+    pub(super) fn clients(&self) -> impl Iterator<Item = From> {
+        self.waiting.iter().map(|it| it.1).chain(self.asked.iter().copied())
     }
 
     /// Whether a view with this entry would let a query begin that the present view does not.
@@ -64,6 +78,7 @@ impl<D: Database> Reads<D> {
                 Arc::clone(view),
             );
             self.running += 1;
+            self.asked.extend(some.iter().map(|it| it.1));
             orders.run(move || {
                 Done::Answered(some.into_iter().map(|it| (it.1, D::answer(&view, &it.2))).collect())
             });
@@ -75,6 +90,7 @@ impl<D: Database> Reads<D> {
     pub(super) fn answered(&mut self, now: Instant, answers: Answers<D>, orders: &mut Orders<D>) {
         self.running -= 1;
         for (from, answer) in answers {
+            self.asked.remove(&from);
             let answer =
                 answer.map_err(|why| format!("its database has failed to answer a query: {why}"));
             if let Some(why) = answer.as_ref().err().filter(|_| now >= self.quiet_until) {

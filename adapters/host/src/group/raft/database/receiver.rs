@@ -76,6 +76,8 @@ pub(super) struct Receiver {
     /// The bytes of all chunks, and how often a file went on after a pause.
     pub(super) bytes: u64,
     pub(super) resumed: u64,
+    /// When the sender has last sent something, or waited only because of its rate.
+    pub(super) advanced_at: Instant,
     /// The bytes of the last whole state, and how long they have taken to arrive.
     pub(super) last_state: (u64, Span),
 }
@@ -91,6 +93,7 @@ impl Receiver {
             has_part: false,
             bytes: 0,
             resumed: 0,
+            advanced_at: Instant::ORIGIN,
             last_state: (0, Span::ZERO),
         }
     }
@@ -136,9 +139,13 @@ impl Receiver {
             {
                 (it.stage, self.chunks) = (Stage::Asks, Vec::new());
             }
-            (Message::Wait, _) => return (it.silent_since, it.patience) = (now, PATIENCE[0]),
+            (Message::Wait | Message::Paced, _) => {
+                self.advanced_at = if message == Message::Paced { now } else { self.advanced_at };
+                return (it.silent_since, it.patience) = (now, PATIENCE[0]);
+            }
             _ => return,
         }
+        self.advanced_at = now;
         (it.silent_since, it.patience, it.again_at) = (now, PATIENCE[0], now.after(PATIENCE[0]));
     }
 
@@ -190,6 +197,7 @@ impl Receiver {
         &mut self,
         now: Instant,
         (lacks, leader): (bool, Option<Slot>),
+        may_fetch: bool,
         orders: &mut Orders<D>,
     ) {
         if let Some(it) =
@@ -206,7 +214,7 @@ impl Receiver {
                 (self.transfer, self.chunks) = (None, Vec::new());
             }
         }
-        if let Some(from) = leader.filter(|_| lacks && self.transfer.is_none()) {
+        if let Some(from) = leader.filter(|_| lacks && may_fetch && self.transfer.is_none()) {
             let (stage, patience) = (Stage::Asks, PATIENCE[0]);
             self.transfer = Some(Transfer {
                 from,
@@ -236,14 +244,16 @@ impl Receiver {
         self.is_writing = false;
     }
 
-    /// Does what is due. The state `lacks` entries that the leader's log no longer has, and may ask for those after `applied`. Returns a file to install.
+    /// Does what is due. The state `lacks` entries that the leader's log no longer has, and may ask for those after `applied`.
+    /// It asks for nothing unless it `may_fetch`. Returns a file to install.
     pub(super) fn advance<D: Database>(
         &mut self,
         now: Instant,
         (applied, lacks, leader): (Option<Index>, bool, Option<Slot>),
+        may_fetch: bool,
         orders: &mut Orders<D>,
     ) -> Option<Arrived> {
-        self.choose(now, (lacks, leader), orders);
+        self.choose(now, (lacks, leader), may_fetch, orders);
         self.discard(orders);
         let it = self.transfer.as_mut()?;
         let is_late = now >= it.again_at;
@@ -251,7 +261,7 @@ impl Receiver {
             it.again_at = now.after(it.patience);
         }
         let pull = match &mut it.stage {
-            Stage::Asks if is_late && lacks => {
+            Stage::Asks if is_late && lacks && may_fetch => {
                 return (orders.send(it.from, Message::Want(applied?)), None).1;
             }
             Stage::Asks | Stage::Installs(_) => return None,
@@ -260,7 +270,7 @@ impl Receiver {
         if is_late && pull.asked > pull.arrived {
             (pull.asked, it.patience) = (pull.arrived, it.patience.times(2).min(PATIENCE[1]));
         }
-        while pull.length.is_none() && pull.asked < pull.written + WINDOW {
+        while may_fetch && pull.length.is_none() && pull.asked < pull.written + WINDOW {
             orders.send(it.from, Message::Pull { file: pull.file, nth: pull.asked });
             pull.asked += 1;
         }

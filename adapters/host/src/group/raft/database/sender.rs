@@ -1,32 +1,59 @@
 //! Gives other members what their states lack, and gives clients backups.
 //!
-//! A job exports the state into a file, which is sent while it grows. Entries that leave the log meanwhile go into further files. So a
+//! A job exports the state into a file, which is sent while it grows. What has arrived is removed from it. Entries that leave the log meanwhile go into further files. So a
 //! transfer may take any time. A leader also keeps such files for a follower that is away, which then needs no whole state.
 
 use super::wire::{Message, WINDOW};
-use super::{Done, Orders, Served, kept};
+use super::{Done, LogOf, Orders};
 use crate::logging::Level;
 use crate::service::database::{Database, Error};
-use crate::storage::database::spool::{Appender, Files, Progress, Spool};
+use crate::storage::database::spool::{Appender, Files, Progress, Spool, segment_of};
 use crate::storage::database::{Head, export, write_entries};
 use quorate::id::{Index, Slot};
-use quorate::replica::detached::Detached;
 use quorate::time::{Instant, Span};
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// How long files are kept for a member that has stopped asking, and for a client.
 const PATIENCE: [Span; 2] = [Span::secs(300), Span::secs(10)];
-/// How many bytes of entries are kept. It is twice the size of an export if that is more.
-const KEPT: u64 = 1 << 30;
 /// How many clients fetch backups at a time.
 const BACKUPS: usize = 2;
+/// No export begins while so many that are no longer needed have not ended. Each keeps a thread.
+const ABANDONED: usize = 2;
 /// How often the sender looks whether a file has grown that is waited for.
 const LOOK: Span = Span::millis(1);
 /// For how long a chunk counts as on its way. A request for it has then crossed it.
 const CROSSING: Span = Span::millis(250);
 /// For how long no file is made after one has failed. A full disk must keep its room for the log.
 const PAUSE: Span = Span::secs(30);
+
+/// What a sender may use. Its clones share the rate.
+#[derive(Clone)]
+pub(crate) struct Allowance {
+    /// How many bytes of entries are kept. It is twice the size of an export if that is more.
+    kept: u64,
+    /// In bytes a second, and when the next chunk may be read. Only the event loop uses that.
+    rate: u64,
+    read_at: Arc<AtomicU64>,
+}
+
+impl Allowance {
+    pub(crate) fn new(kept: u64, rate: u64) -> Self {
+        Self { kept, rate, read_at: Arc::default() }
+    }
+
+    /// When a chunk of so many bytes may be read. Senders get their turns in the order in which they ask.
+    fn reserve(&self, now: Instant, bytes: u64) -> Instant {
+        let time = Span::micros(bytes * 1_000_000 / self.rate);
+        // Unused time counts for one window at most.
+        let at =
+            Instant::from_micros(self.read_at.load(Relaxed)).max(now.before(time.times(WINDOW)));
+        self.read_at.store(at.after(time).as_micros(), Relaxed);
+        at
+    }
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Asker {
@@ -44,6 +71,8 @@ struct Asking {
     pulls: VecDeque<u64>,
     /// The last chunk that was read for it, and when.
     sent: Option<(u64, Instant)>,
+    /// How many chunks it certainly has.
+    has: u64,
 }
 
 struct File {
@@ -91,11 +120,16 @@ pub(super) struct Sender {
     remove_at: Instant,
     reader: Option<Box<dyn Files>>,
     is_reading: bool,
-    /// The bytes of a chunk.
+    /// The parts of backups that the job reads, each with its connection.
+    reading: Vec<(u64, u64)>,
+    /// The bytes of a chunk, and of a segment.
     chunk: u64,
-    /// In bytes a second, and when the next chunk may be read.
-    rate: u64,
-    read_at: Instant,
+    segment: u64,
+    allowance: Allowance,
+    /// The turn that it has reserved for its next chunk.
+    turn_at: Option<Instant>,
+    /// How many jobs still write a file that was removed.
+    abandoned: usize,
     paused_until: Instant,
     look_at: Option<Instant>,
     /// The clients whose backups have failed, each with the chunk that it waits for.
@@ -104,9 +138,14 @@ pub(super) struct Sender {
 }
 
 impl Sender {
-    pub(super) const fn new(spool: Spool, config: &quorate::raft::Config, rate: u64) -> Self {
+    pub(super) const fn new(
+        spool: Spool,
+        config: &quorate::raft::Config,
+        allowance: Allowance,
+    ) -> Self {
         Self {
             chunk: 2 * config.limits.chunk as u64,
+            segment: segment_of(&config.limits),
             spool,
             askers: BTreeMap::new(),
             files: BTreeMap::new(),
@@ -115,8 +154,10 @@ impl Sender {
             remove_at: Instant::ORIGIN,
             reader: None,
             is_reading: false,
-            rate,
-            read_at: Instant::ORIGIN,
+            reading: Vec::new(),
+            allowance,
+            turn_at: None,
+            abandoned: 0,
             paused_until: Instant::ORIGIN,
             look_at: None,
             failed: Vec::new(),
@@ -126,7 +167,7 @@ impl Sender {
 
     /// The bytes of all files.
     pub(super) fn kept(&self) -> u64 {
-        self.files.values().map(|it| it.progress.bytes()).sum()
+        self.files.values().map(|it| it.progress.bytes() - it.progress.released()).sum()
     }
 
     /// The file with the entry after this one.
@@ -170,12 +211,12 @@ impl Sender {
     /// Begins a file with these entries of the log.
     fn write_log<D: Database>(
         &mut self,
-        machine: &Detached<Served<D>>,
+        log: &LogOf<'_, D>,
         (after, last): (Index, Index),
         orders: &mut Orders<D>,
     ) -> u64 {
         let (new, entries) =
-            (self.add(Some(after), last, Stage::Grows), kept(machine, after.next(), last));
+            (self.add(Some(after), last, Stage::Grows), log.entries.copies(after.next(), last));
         self.write(new, orders, move |to| write_entries::<D>(&entries, to));
         self.number
     }
@@ -209,7 +250,10 @@ impl Sender {
         result: Result<(), Error>,
         orders: &mut Orders<D>,
     ) {
-        let Some(it) = self.files.get_mut(&file) else { return self.removed.push(file) };
+        let Some(it) = self.files.get_mut(&file) else {
+            self.abandoned -= 1;
+            return self.removed.push(file);
+        };
         it.stage = Stage::Whole;
         if let Err(why) = result {
             self.fail(now, file, &why.to_string(), orders);
@@ -230,6 +274,7 @@ impl Sender {
     fn remove(&mut self, file: u64) {
         let Some(it) = self.files.remove(&file) else { return };
         it.progress.cancel();
+        self.abandoned += usize::from(it.stage == Stage::Grows);
         self.removed.extend((it.stage == Stage::Whole).then_some(file));
         for (asker, it) in self.askers.iter_mut().filter(|it| it.1.file == Some(file)) {
             it.file = None;
@@ -245,13 +290,13 @@ impl Sender {
         &mut self,
         now: Instant,
         (from, message): (Slot, Message),
-        machine: &Detached<Served<D>>,
+        log: &LogOf<'_, D>,
         orders: &mut Orders<D>,
     ) {
         let asker = Asker::Member(from);
         match message {
             Message::Want(after) => {
-                let Some((file, is_state)) = self.file_after(now, after, machine, orders) else {
+                let Some((file, is_state)) = self.file_after(now, after, log, orders) else {
                     return;
                 };
                 let needs = self.files.get(&file).filter(|_| is_state).map_or(after, |it| it.last);
@@ -263,16 +308,22 @@ impl Sender {
                         file: Some(file),
                         pulls: VecDeque::new(),
                         sent: None,
+                        has: 0,
                     },
                 );
                 orders
                     .send(from, Message::Offer { after, file, is_state, chunk: self.chunk as u32 });
             }
             Message::Pull { file, nth } => {
-                match self.askers.get_mut(&asker).filter(|it| it.file == Some(file)) {
+                let is_there = self
+                    .files
+                    .get(&file)
+                    .is_some_and(|it| nth.saturating_mul(self.chunk) >= it.progress.released());
+                match self.askers.get_mut(&asker).filter(|it| it.file == Some(file) && is_there) {
                     Some(it) if it.is_coming(now, nth) => {
                         it.heard = now;
-                        orders.send(from, Message::Wait);
+                        let is_paced = it.ready(&self.files, self.chunk).is_some();
+                        orders.send(from, if is_paced { Message::Paced } else { Message::Wait });
                     }
                     Some(it) => it.pull(now, nth),
                     None => orders.send(from, Message::Gone(file)),
@@ -289,27 +340,25 @@ impl Sender {
         &mut self,
         now: Instant,
         after: Index,
-        machine: &Detached<Served<D>>,
+        log: &LogOf<'_, D>,
         orders: &mut Orders<D>,
     ) -> Option<(u64, bool)> {
-        let (start, committed) =
-            (machine.replica().raft().log().start().index, machine.replica().applied().entry.index);
+        let (start, committed) = (log.start(), log.committed);
         let is_useful = |it: &(&u64, &File)| {
-            it.1.after.is_none() && it.1.last > after && self.reach(it.1.last) >= start
+            it.1.after.is_none()
+                && it.1.progress.released() == 0
+                && it.1.last > after
+                && self.reach(it.1.last) >= start
         };
         match self.next_after(after) {
             Some((file, _)) if self.reach(after) >= start => Some((file, false)),
             _ if after >= committed || now < self.paused_until => None,
-            _ if after >= start => {
-                Some((self.write_log(machine, (after, committed), orders), false))
-            }
+            _ if after >= start => Some((self.write_log(log, (after, committed), orders), false)),
             _ => {
                 let shared = self.files.iter().find(is_useful).map(|it| *it.0);
-                Some((
-                    shared
-                        .unwrap_or_else(|| self.add(None, machine.applied(), Stage::AwaitsView).0),
-                    true,
-                ))
+                let may_export = self.abandoned < ABANDONED;
+                let new = || may_export.then(|| self.add(None, log.applied, Stage::AwaitsView).0);
+                Some((shared.or_else(new)?, true))
             }
         }
     }
@@ -318,11 +367,12 @@ impl Sender {
     pub(super) fn begin_backup(&mut self, now: Instant, connection: u64, last: Index) {
         let asker = Asker::Client(connection);
         let others = self.askers.iter().filter(|it| it.1.needs.is_none() && *it.0 != asker).count();
-        if others >= BACKUPS || now < self.paused_until {
+        if others >= BACKUPS || self.abandoned >= ABANDONED || now < self.paused_until {
             return self.failed.push((connection, 0));
         }
         let file = Some(self.add(None, last, Stage::AwaitsView).0);
-        let asking = Asking { heard: now, needs: None, file, pulls: [0].into(), sent: None };
+        let asking =
+            Asking { heard: now, needs: None, file, pulls: [0].into(), sent: None, has: 0 };
         let replaced = self.askers.insert(asker, asking).map(|it| it.pulls).unwrap_or_default();
         self.failed.extend(replaced.into_iter().map(|nth| (connection, nth)));
     }
@@ -339,8 +389,8 @@ impl Sender {
     }
 
     /// The entry after which all are kept.
-    fn needed<D: Database>(&self, machine: &Detached<Served<D>>) -> Option<Index> {
-        let raft = machine.replica().raft();
+    fn needed<D: Database>(&self, log: &LogOf<'_, D>) -> Option<Index> {
+        let raft = log.raft;
         let all = self
             .askers
             .values()
@@ -354,35 +404,37 @@ impl Sender {
         &mut self,
         now: Instant,
         boundary: Index,
-        machine: &Detached<Served<D>>,
+        log: &LogOf<'_, D>,
         orders: &mut Orders<D>,
     ) {
-        let Some(needed) = self.needed(machine).filter(|_| now >= self.paused_until) else {
+        let Some(needed) = self.needed(log).filter(|_| now >= self.paused_until) else {
             return;
         };
         // Several members may need several ranges, so the file begins at the first gap.
         let after = self.reach(needed);
-        if after < boundary && boundary <= machine.replica().applied().entry.index {
+        if after < boundary && boundary <= log.committed {
             // A follower that has crashed also lacks the entries that its database had not synced.
-            let after =
-                if after == needed { machine.replica().raft().log().start().index } else { after };
-            self.write_log(machine, (after, boundary), orders);
+            let after = if after == needed { log.start() } else { after };
+            self.write_log(log, (after, boundary), orders);
         }
     }
 
     /// Removes the files that no member or client needs, and the oldest entries beyond the limit.
-    fn trim<D: Database>(&mut self, now: Instant, machine: &Detached<Served<D>>) {
+    fn trim<D: Database>(&mut self, now: Instant, log: &LogOf<'_, D>) {
         // A member repeats its requests, and a client waits for its outcome.
         self.askers.retain(|_, it| {
             let is_client = it.needs.is_none();
             (is_client && !it.pulls.is_empty())
                 || now.since(it.heard) < PATIENCE[usize::from(is_client)]
         });
-        let (needed, askers) = (self.needed(machine), &self.askers);
+        let (needed, askers) = (self.needed(log), &self.askers);
         let is_used = |file: &u64| askers.values().any(|it| it.file == Some(*file));
         let (entries, states): (Vec<_>, Vec<_>) =
             self.files.iter().partition(|it| it.1.after.is_some());
-        let limit = KEPT.max(2 * states.iter().map(|it| it.1.progress.bytes()).max().unwrap_or(0));
+        let limit = self
+            .allowance
+            .kept
+            .max(2 * states.iter().map(|it| it.1.progress.bytes()).max().unwrap_or(0));
         let is_full = entries.iter().map(|it| it.1.progress.bytes()).sum::<u64>() > limit;
         let oldest = entries.iter().min_by_key(|it| it.1.last).filter(|_| is_full).map(|it| *it.0);
         let is_needed =
@@ -396,7 +448,7 @@ impl Sender {
     pub(super) fn advance<D: Database>(
         &mut self,
         now: Instant,
-        machine: &Detached<Served<D>>,
+        log: &LogOf<'_, D>,
         orders: &mut Orders<D>,
     ) {
         if self.look_at.is_none()
@@ -406,12 +458,13 @@ impl Sender {
         {
             return;
         }
-        self.trim(now, machine);
+        self.trim(now, log);
         if !self.is_reading {
             self.read(now, orders);
         }
         let waits = !self.is_reading && self.askers.values().any(|it| !it.pulls.is_empty());
-        let pause = if waits { LOOK.max(self.read_at.since(now)) } else { Span::secs(1) };
+        let pause =
+            if waits { LOOK.max(self.turn_at.unwrap_or(now).since(now)) } else { Span::secs(1) };
         self.look_at =
             (!self.askers.is_empty() || !self.removed.is_empty()).then(|| now.after(pause));
     }
@@ -419,45 +472,46 @@ impl Sender {
     /// Begins a job that reads the next chunks, as far as the rate allows, and that removes files.
     fn read<D: Database>(&mut self, now: Instant, orders: &mut Orders<D>) {
         let mut wanted = Vec::new();
-        // Unused time counts for one window at most.
-        let time = Span::micros(self.chunk * 1_000_000 / self.rate);
-        self.read_at = self.read_at.max(now.before(time.times(WINDOW)));
-        for _ in 0..if self.read_at <= now { WINDOW } else { 0 } {
+        for _ in 0..WINDOW {
+            let is_ready = |it: &Asking| it.ready(&self.files, self.chunk).is_some();
+            if !self.askers.values().any(is_ready) {
+                break;
+            }
+            let at = *self.turn_at.get_or_insert_with(|| self.allowance.reserve(now, self.chunk));
+            if now < at {
+                break;
+            }
+            self.turn_at = None;
+            let before = wanted.len();
             for (to, asking) in &mut self.askers {
-                let Some((number, file)) = asking.file.and_then(|it| self.files.get_key_value(&it))
-                else {
+                let Some((file, nth, bytes)) = asking.ready(&self.files, self.chunk) else {
                     continue;
                 };
-                let (bytes, is_whole) = (file.progress.bytes(), file.stage == Stage::Whole);
-                let Some(&nth) = asking.pulls.front() else { continue };
-                let (begin, end) = (
-                    nth.saturating_mul(self.chunk),
-                    nth.saturating_add(1).saturating_mul(self.chunk),
-                );
-                if !is_whole && end >= bytes {
-                    continue;
-                }
+                let [begin, end] =
+                    [nth, nth.saturating_add(1)].map(|it| it.saturating_mul(self.chunk));
                 (asking.heard, asking.sent, _) = (now, Some((nth, now)), asking.pulls.pop_front());
                 match to {
                     _ if begin < bytes => {
-                        wanted.push((*to, *number, nth, (end >= bytes).then_some(bytes)))
+                        wanted.push((*to, file, nth, (end >= bytes).then_some(bytes)))
                     }
                     Asker::Client(connection) => self.failed.push((*connection, nth)),
                     Asker::Member(_) => {}
                 }
-                self.read_at = self.read_at.after(if begin < bytes { time } else { Span::ZERO });
             }
-            if self.read_at > now {
-                break;
-            }
+            // One turn serves all that wait, and the next one comes so much later.
+            (before + 1..wanted.len()).for_each(|_| _ = self.allowance.reserve(now, self.chunk));
         }
         if wanted.is_empty() && (self.removed.is_empty() || now < self.remove_at) {
             return;
         }
         let (spool, files, removed) =
             (Spool::clone(&self.spool), self.reader.take(), std::mem::take(&mut self.removed));
-        let size = self.chunk;
+        let (size, released) = (self.chunk, self.release());
         self.is_reading = true;
+        self.reading.extend(wanted.iter().filter_map(|it| match it.0 {
+            Asker::Client(connection) => Some((connection, it.2)),
+            Asker::Member(_) => None,
+        }));
         orders.run(move || {
             let mut files = files.map_or_else(|| spool(), Ok).map_err(|it| it.to_string());
             let read = |(to, file, nth, length): (Asker, u64, u64, Option<u64>)| {
@@ -467,10 +521,30 @@ impl Sender {
                 (file, chunk, read)
             };
             let chunks = wanted.into_iter().map(read).collect();
-            files.iter_mut().for_each(|files| removed.iter().for_each(|it| files.remove(*it)));
+            if let Ok(files) = &mut files {
+                released.into_iter().for_each(|(file, range)| files.release(file, range));
+                removed.iter().for_each(|it| files.remove(*it));
+            }
             let left = if files.is_ok() { Vec::new() } else { removed };
             Done::Read(Read { reader: files.ok(), chunks, left })
         });
+    }
+
+    /// The segments of states that all their askers have. No further asker gets such a file.
+    fn release(&self) -> Vec<(u64, Range<u64>)> {
+        let states = self.files.iter().filter(|it| it.1.after.is_none());
+        let released = states.filter_map(|(number, file)| {
+            let has = self
+                .askers
+                .values()
+                .filter(|it| it.file == Some(*number))
+                .map(|it| it.has)
+                .min()?;
+            let end = has.saturating_mul(self.chunk).min(file.progress.bytes()) / self.segment
+                * self.segment;
+            (end > file.progress.released()).then(|| (*number, file.progress.release(end)))
+        });
+        released.collect()
     }
 
     /// Takes the result of that job. Returns the chunks to send.
@@ -481,6 +555,7 @@ impl Sender {
         orders: &mut Orders<D>,
     ) -> Vec<Chunk> {
         (self.reader, self.is_reading) = (reader, false);
+        self.reading.clear();
         self.remove_at = if left.is_empty() { now } else { now.after(Span::secs(1)) };
         self.removed.extend(left);
         let mut chunks = Vec::new();
@@ -503,6 +578,15 @@ impl Sender {
         chunks
     }
 
+    /// The connections that wait for a part of a backup, each with that part.
+    pub(super) fn clients(&self) -> impl Iterator<Item = (u64, u64)> {
+        let waiting = self.askers.iter().filter_map(|(asker, it)| match asker {
+            Asker::Client(connection) => Some((*connection, *it.pulls.front()?)),
+            Asker::Member(_) => None,
+        });
+        waiting.chain(self.failed.iter().copied()).chain(self.reading.iter().copied())
+    }
+
     /// Ends the jobs that write files.
     pub(super) fn cancel(&self) {
         self.files.values().for_each(|it| it.progress.cancel());
@@ -514,6 +598,15 @@ impl Sender {
 }
 
 impl Asking {
+    /// The file and the chunk that it waits for, if that is written, and the bytes that the file has.
+    fn ready(&self, files: &BTreeMap<u64, File>, chunk: u64) -> Option<(u64, u64, u64)> {
+        let ((number, file), nth) = (files.get_key_value(&self.file?)?, *self.pulls.front()?);
+        let bytes = file.progress.bytes();
+        let is_written =
+            file.stage == Stage::Whole || nth.saturating_add(1).saturating_mul(chunk) < bytes;
+        is_written.then_some((*number, nth, bytes))
+    }
+
     fn is_coming(&self, now: Instant, nth: u64) -> bool {
         self.pulls.contains(&nth)
             || self.sent.is_some_and(|it| it.0 == nth && now.since(it.1) < CROSSING)
@@ -521,7 +614,7 @@ impl Asking {
 
     /// A receiver takes chunks only in their order.
     fn pull(&mut self, now: Instant, nth: u64) {
-        self.heard = now;
+        (self.heard, self.has) = (now, self.has.max(nth.saturating_sub(WINDOW)));
         self.pulls.insert(self.pulls.partition_point(|it| *it < nth), nth);
         self.pulls.truncate(WINDOW as usize);
     }

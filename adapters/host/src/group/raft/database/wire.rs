@@ -29,7 +29,7 @@ pub(super) enum Message {
         nth: u64,
         is_last: bool,
     },
-    /// The sender has not written the chunk yet, or waits because of its rate.
+    /// The sender has not written the chunk yet.
     Wait,
     /// It no longer has this file.
     Gone(u64),
@@ -37,6 +37,8 @@ pub(super) enum Message {
     Done,
     /// The asker cannot read this file.
     Damaged(u64),
+    /// The sender has the chunk, and waits because of its rate.
+    Paced,
 }
 
 impl Message {

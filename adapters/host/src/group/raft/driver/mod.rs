@@ -321,7 +321,7 @@ fn refused<S: Service>(
         Ask::Submit(request) if rules::is_reserved::<S>(request) => Some(rules::NOT_FOR_CLIENTS),
         Ask::Submit(replica::Request::Command { command, .. })
             if replica.is_too_large()
-                && size::is_refused_for_size(replica.raft(), command, S::shrinks(command)) =>
+                && size::is_refused_for_size(replica, command, S::shrinks(command)) =>
         {
             Some(size::TOO_LARGE)
         }
@@ -836,7 +836,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 self.queries.push((connection, number, Reading::Backup));
             }
             Ask::Status if S::IS_DETACHED && part_asked(number).is_some() => {
-                let why = "keeps its state in a database; fetch its backup with `Asker::export` of `quorate-std`";
+                let why = crate::service::database::ONLY_EXPORTS;
                 self.reply(connection, number, ReplyBody::Rejected(why.to_owned()), io);
             }
             Ask::Status if part_asked(number).is_some_and(|part| part > 0) => {
