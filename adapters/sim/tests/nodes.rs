@@ -16,7 +16,7 @@ fn reads_by_lease_are_linearizable() {
 #[test]
 fn databases_apply_each_command_once_and_catch_up() {
     let number = |name, usual: u64| std::env::var(name).map_or(usual, |it| it.parse().unwrap());
-    let (first, seeds) = (number("FIRST_SEED", 0), number("SEEDS", 24));
+    let (first, seeds) = (number("FIRST_SEED", 0), number("SEEDS", 48));
     let mut seen =
         ["has received the state", "has received earlier entries", "the database has failed"]
             .map(|it| (it, 0));
@@ -32,5 +32,5 @@ fn databases_apply_each_command_once_and_catch_up() {
     }
     println!("{seen:?}");
     assert!(failed.is_empty(), "{failed:#?}");
-    assert!(seeds < 24 || seen.iter().all(|it| it.1 > 0), "{seen:?}");
+    assert!(seeds < 48 || seen.iter().all(|it| it.1 > 0), "{seen:?}");
 }

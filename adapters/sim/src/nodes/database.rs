@@ -178,7 +178,7 @@ impl Database for Simulated {
     }
 }
 
-/// The [`Opener`](super::files::Opener) of a Raft node with such a database.
+/// The [`Opener`](super::files::Opener) of a Raft node or a cluster's node with such databases.
 pub(super) fn open(
     file: &File,
     computer: &Computer,
@@ -186,14 +186,21 @@ pub(super) fn open(
     _: bool,
     _: Option<&Liar>,
 ) -> Result<(Server, Vec<Listener>), String> {
-    let (config, all) = file
-        .clone()
-        .of_raft()
-        .cloned()
-        .zip(computer.databases.clone())
-        .ok_or("only a Raft node has a database")?;
-    let (config, platform) = (ServerConfig::Raft(config, Settings::default()), computer.clone());
-    let builder =
-        Builder::database(config, move |folder| Simulated::open(platform.open(folder)?, all));
+    let (all, platform) = (computer.databases.clone().unwrap_or_default(), computer.clone());
+    let builder = match file.clone() {
+        File::Raft(config) => {
+            Builder::database(ServerConfig::Raft(config, Settings::default()), move |folder| {
+                Simulated::open(platform.open(folder)?, all)
+            })
+        }
+        File::Cluster(config) => {
+            Builder::databases(ServerConfig::Cluster(config), move |group, folder| {
+                Simulated::open(platform.open(folder)?, all.in_group(group.number() as usize))
+            })
+        }
+        File::Hybrid(_) | File::Council(_) => {
+            return Err("a node among liars has no database".to_owned());
+        }
+    };
     builder.open_on(computer, now).map_err(|error| error.to_string())
 }

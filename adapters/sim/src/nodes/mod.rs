@@ -138,11 +138,13 @@ pub fn run_with_read_lease(seed: u64, with_story: bool) -> Report {
     report(seed, site)
 }
 
-/// Runs a seed with Raft nodes whose state is a [`Database`](quorate_host::service::database::Database). A command takes it up to 400 ms, and
-/// the power may fail between any two of its writes. Beside the other guarantees, all nodes must apply the same commands, each once.
+/// Runs a seed with nodes whose states are [`Database`](quorate_host::service::database::Database)s: single Raft groups if it is even, and
+/// else a cluster. A command takes a database up to 400 ms, and the power may fail between any two of its writes. All nodes must apply the
+/// same commands, each once. The other guarantees hold too, except N1: a database has no clock by which leases could be measured.
 #[must_use]
 pub fn run_with_database(seed: u64, with_story: bool) -> Report {
-    let mut site = Site::new(seed, Kind::Raft, with_story);
+    let kind = if seed.is_multiple_of(2) { Kind::Raft } else { Kind::Cluster };
+    let mut site = Site::new(seed, kind, with_story);
     let each = [0, 0, 1_000, 1_000, 10_000, 10_000, 50_000, 400_000][site.rng.below(8) as usize];
     (site.databases, site.opener) = (Some((database::Databases::default(), each)), database::open);
     // A database takes no changes without a quorum, and its timestamps follow the civil clock.

@@ -152,6 +152,18 @@ impl Platform for Computer {
         Ok(locked(&self.data.0).folders.keys().any(|it| it.starts_with(folder)))
     }
 
+    fn subfolders(&self, folder: &Path) -> Result<Vec<String>, disk::Error> {
+        self.data.disk(folder);
+        let name =
+            |it: &PathBuf| Some(it.strip_prefix(folder).ok()?.iter().next()?.to_str()?.to_owned());
+        Ok(locked(&self.data.0).folders.keys().filter_map(name).collect())
+    }
+
+    fn remove_all(&self, folder: &Path) -> Result<(), disk::Error> {
+        locked(&self.data.0).folders.retain(|it, _| !it.starts_with(folder));
+        Ok(())
+    }
+
     fn data_folder(
         &self,
         path: &Path,

@@ -310,6 +310,9 @@ impl Site {
         self.compare_replicas(at)?;
         self.hash = fold(self.hash, &(at, now.mono, outputs.len()));
         self.watch(at, &mut process);
+        // A node that starts again by itself says so only in its log.
+        let has_moved =
+            outputs.iter().any(|it| matches!(it, Output::Log(line) if line.text == HAS_MOVED));
         let mut stopped = None;
         for output in outputs {
             ensure(stopped.is_none(), "N5", || format!("{} goes on after its end", self_name(at)))?;
@@ -339,6 +342,9 @@ impl Site {
         }
         let spins = process.spins;
         self.nodes[at].process = Some(process);
+        if has_moved && self.directory.replaced == Some(at) {
+            self.took_place(at)?;
+        }
         ensure(spins < SPINS, "N5", || format!("{} takes steps without a pause", self_name(at)))
     }
 
