@@ -22,6 +22,7 @@ mod init;
 #[cfg(target_os = "linux")]
 mod jobs;
 mod leases;
+mod long_lists;
 mod members;
 mod node_log;
 mod planted;
