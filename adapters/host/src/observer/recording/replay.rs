@@ -102,7 +102,6 @@ impl<S: Service, R: Read> Replay<S, R> {
         }
         let recover = |snapshot: Option<(Snapshot, &[u8])>| {
             Replica::recover(head.setup.clone(), crate::service::rules::at_first(state), snapshot)
-                .map(Replica::with_reserve)
                 .map_err(Error::Recover)
         };
         let (mut at, mut record) = next::<S, _>(&mut reader)?;

@@ -74,8 +74,9 @@ pub(super) fn open_with<S: Service, P: Platform, M: Working<S>>(
     let alone = choices
         .merge
         .map(|(merge, _)| merge(platform, (data, settings.degraded), &inner, &mut disks));
-    let inner =
-        machine(inner.with_reserve(), book.me().incarnation.number()).map_err(StartError::Open)?;
+    // A replay has the limits that the recording names.
+    let inner = if choices.recorder.is_none() { inner.with_reserve() } else { inner };
+    let inner = machine(inner, book.me().incarnation.number()).map_err(StartError::Open)?;
     let core = Degradable { inner, alone: alone.transpose().map_err(StartError::Open)? };
     let contact = Contact {
         known: KnownGroup::of_own_node(),
