@@ -25,7 +25,7 @@ use quorate_host::group::council::{Answered, Asked};
 use quorate_host::group::hybrid::Certified;
 use quorate_host::service::lease::{Answer, Lease, Query, page};
 use quorate_std::ask::Asker;
-use quorate_std::client::{self, Client};
+use quorate_std::client::Client;
 use quorate_std::council;
 use requests::Requests;
 use serde::Serialize;
@@ -314,12 +314,15 @@ fn list(
     (certified, without_quorum): (bool, bool),
     json: bool,
 ) -> Verdict {
-    let (query, mut age) = (Query::List { prefix: prefix.kept() }, None);
+    let mut age = None;
     let answer = match client {
         LeaseClient::Raft(client) if without_quorum => {
             let waiting = Waiting::show("waiting for an answer");
-            let answer;
-            (answer, age) = client.query_anyway(query)?;
+            let answer = whole_list(prefix, |query| {
+                let (answer, own) = client.query_anyway(query)?;
+                age = age.max(own);
+                Ok(answer)
+            })?;
             drop(waiting);
             tell_age(age);
             answer
@@ -331,6 +334,7 @@ fn list(
                 ));
             }
             let waiting = Waiting::show("waiting for an answer");
+            let query = Query::List { prefix: prefix.kept() };
             let Certified { epoch, at, answer, .. } = asking::read(client, &query, false)?;
             drop(waiting);
             tell(&format!("as of entry {}, at the beginning of epoch {epoch}", at.entry.index));
@@ -341,11 +345,7 @@ fn list(
                 "only a group with `tolerates = \"byzantine\"` has epochs; leave out --certified";
             return Err(Failure::Usage(line.to_owned()));
         }
-        LeaseClient::Raft(client) => match client.query(query) {
-            Err(why @ client::Failure::Refused(_)) => in_pages(client, prefix)?.ok_or(why)?,
-            whole => whole?,
-        },
-        _ => client.query(query)?,
+        _ => whole_list(prefix, |query| client.query(query))?,
     };
     let Answer::Leases(leases) = answer else { return Err(unexpected_answer()) };
     let leases = prefix.select(leases, |lease| lease.scope);
@@ -368,17 +368,23 @@ fn list(
     })
 }
 
-/// A list that is too long for one answer. Each page is of its own moment. `None` if the node does not know pages.
-fn in_pages(client: &mut Client<Table>, prefix: &Prefix) -> Result<Option<Answer>, Failure> {
+/// Asks for a list. One that is too long for an answer comes in pages, each of its own moment, if the node knows pages.
+fn whole_list(
+    prefix: &Prefix,
+    mut ask: impl FnMut(Query) -> Result<Answer, Failure>,
+) -> Result<Answer, Failure> {
     const PAGE: usize = 10_000;
+    let refusal = match ask(Query::List { prefix: prefix.kept() }) {
+        Err(refusal @ Failure::Refused(_)) => refusal,
+        whole => return whole,
+    };
     let mut all: Vec<Lease> = Vec::new();
     loop {
-        let answer =
-            client.query(page::query(&prefix.kept(), all.last().map(|it| it.scope), PAGE))?;
-        let Some(leases) = page::leases_in(answer) else { return Ok(None) };
+        let answer = ask(page::query(&prefix.kept(), all.last().map(|it| it.scope), PAGE))?;
+        let Some(leases) = page::leases_in(answer) else { return Err(refusal) };
         all.extend_from_slice(&leases);
         if leases.len() < PAGE {
-            return Ok(Some(Answer::Leases(all)));
+            return Ok(Answer::Leases(all));
         }
     }
 }

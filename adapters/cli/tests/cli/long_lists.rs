@@ -7,6 +7,7 @@ use quorate::lease::{Command, Name};
 use quorate::time::Span;
 use quorate::{Position, StateMachine};
 use quorate_host::clock::Clock;
+use quorate_host::service::data::Beside;
 use quorate_std::{Builder, GroupSetup, Node, ServerConfig};
 
 /// With the longest names, the list has 17 MB.
@@ -29,7 +30,7 @@ fn the_program_fetches_a_long_list_in_pages() {
         (tempfile::tempdir().unwrap(), crate::ports::free_addresses(1)[0].to_string());
     let config = GroupSetup::new().member(1, &address).node(1, folder.path()).build().unwrap();
     let ServerConfig::Raft(config, settings) = config else { panic!("it is a Raft node") };
-    let _node = Node::run(Builder::raft(config, settings, table)).unwrap();
+    let _node = Node::run(Builder::raft(config, settings, Beside::new(table))).unwrap();
     let get = format!("lease get {:047} --nodes {address}", 1);
     await_some("a leader", || command(&get).output().ok().filter(|it| it.status.success()));
 
