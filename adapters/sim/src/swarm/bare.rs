@@ -39,7 +39,68 @@ const BARRIER: u64 = 0;
 /// Extra bytes in a snapshot, so that it needs several chunks.
 const PADDING: usize = 600;
 
+/// Is shown each step of Raft: the machine after the step, the input, the outputs and the events.
+type Watch<'a> = &'a mut dyn FnMut(&Raft, &raft::Input, &[raft::Output], &[Event]);
+
 impl Bare {
+    /// Takes a step as [`Hosted::step`] does, and shows each step of Raft in it to `watch`. The
+    /// example `trace_raft` writes its traces with this.
+    #[doc(hidden)]
+    pub fn step_watched(
+        &mut self,
+        now: Now,
+        input: Input<'_, Self>,
+        said: &mut Said,
+        watch: Watch<'_>,
+    ) -> Result<(), Refused> {
+        match input {
+            Input::Tick => self.step_raft(now, raft::Input::Tick, None, said, watch)?,
+            Input::Message { from, header: Header { message, .. }, entries, chunk } => {
+                let source = match message {
+                    Message::Append { prev, count, .. } if count as usize == entries.len() => {
+                        Some((prev.index.next(), entries))
+                    }
+                    Message::Configure { prev, .. } if entries.len() == 1 => {
+                        Some((prev.index.next(), entries))
+                    }
+                    Message::Append { .. } | Message::Configure { .. } => return Ok(()),
+                    _ => None,
+                };
+                let before = self.raft.incoming();
+                self.step_raft(now, raft::Input::Message { from, message }, source, said, watch)?;
+                self.store_chunk(now, before, chunk, said, watch)?;
+            }
+            Input::Submit(payloads) => {
+                let (term, first) = (self.raft.term(), self.raft.log().last().index.next());
+                let count = payloads.len() as u32;
+                let propose = raft::Input::Propose { count };
+                self.step_raft(now, propose, Some((first, payloads)), said, watch)?;
+                said.push(Output::Submitted { first: EntryId::new(term, first), count });
+            }
+            Input::Read => self.step_raft(now, raft::Input::Read, None, said, watch)?,
+            Input::Persisted(receipt) => {
+                self.step_raft(now, raft::Input::Persisted(receipt), None, said, watch)?;
+            }
+            Input::PersistFailed => {
+                self.step_raft(now, raft::Input::PersistFailed, None, said, watch)?
+            }
+            Input::Stored(snapshot) => self.stored(now, snapshot, said, watch)?,
+            Input::Suspect(slot) => {
+                self.step_raft(now, raft::Input::Suspect(slot), None, said, watch)?
+            }
+            Input::StepDown => self.step_raft(now, raft::Input::StepDown, None, said, watch)?,
+            Input::Transfer(to) => {
+                self.step_raft(now, raft::Input::Transfer(to), None, said, watch)?
+            }
+            Input::Admit { .. } | Input::Dismiss(_) => return Err(Refused::Meaningless),
+            Input::Reconfigure(to) => {
+                self.step_raft(now, raft::Input::Reconfigure(to), None, said, watch)?
+            }
+        }
+        self.apply_committed(said);
+        Ok(())
+    }
+
     fn snapshot_bytes(&self) -> Vec<u8> {
         let mut bytes = self.state.to_le_bytes().to_vec();
         bytes.extend(self.applied.term.number().to_le_bytes());
@@ -71,10 +132,12 @@ impl Bare {
         input: raft::Input,
         source: Option<(Index, &[u64])>,
         said: &mut Said,
+        watch: Watch<'_>,
     ) -> Result<(), Refused> {
         let mut told =
             RaftOutputs { outputs: Vec::new(), events: Vec::new(), most: self.raft.max_outputs() };
         self.raft.step(now, input, &mut told)?;
+        watch(&self.raft, &input, &told.outputs, &told.events);
         told.events.into_iter().for_each(|event| Outbox::<Output>::event(said, event));
         for output in told.outputs {
             match output {
@@ -130,6 +193,7 @@ impl Bare {
         before: Option<raft::Incoming>,
         chunk: &[u8],
         said: &mut Said,
+        watch: Watch<'_>,
     ) -> Result<(), Refused> {
         let incoming = self.raft.incoming();
         if before.is_some() && incoming.is_none() {
@@ -145,7 +209,7 @@ impl Bare {
         let is_complete = self.received.take() == Some(snapshot);
         if bytes.len() != received || (is_complete && digest(bytes) != snapshot.digest) {
             self.next = None;
-            return self.step_raft(now, raft::Input::Discard, None, said);
+            return self.step_raft(now, raft::Input::Discard, None, said, watch);
         }
         if is_complete {
             said.push(Output::Store { snapshot });
@@ -210,12 +274,18 @@ impl Bare {
         }
     }
 
-    fn stored(&mut self, now: Now, snapshot: Snapshot, said: &mut Said) -> Result<(), Refused> {
+    fn stored(
+        &mut self,
+        now: Now,
+        snapshot: Snapshot,
+        said: &mut Said,
+        watch: Watch<'_>,
+    ) -> Result<(), Refused> {
         let is_meant = |(next, bytes): &mut (Snapshot, Vec<u8>)| {
             *next == snapshot && bytes.len() == snapshot.size as usize
         };
         let Some(held) = self.next.take_if(is_meant) else { return Ok(()) };
-        self.step_raft(now, raft::Input::Stored(base_of(snapshot, &held.1)), None, said)?;
+        self.step_raft(now, raft::Input::Stored(base_of(snapshot, &held.1)), None, said, watch)?;
         if self.raft.log().start() == snapshot.boundary {
             if self.applied.index < snapshot.boundary.index {
                 self.restore(snapshot, &held.1);
@@ -327,46 +397,7 @@ impl Hosted for Bare {
     }
 
     fn step(&mut self, now: Now, input: Input<'_, Self>, said: &mut Said) -> Result<(), Refused> {
-        match input {
-            Input::Tick => self.step_raft(now, raft::Input::Tick, None, said)?,
-            Input::Message { from, header: Header { message, .. }, entries, chunk } => {
-                let source = match message {
-                    Message::Append { prev, count, .. } if count as usize == entries.len() => {
-                        Some((prev.index.next(), entries))
-                    }
-                    Message::Configure { prev, .. } if entries.len() == 1 => {
-                        Some((prev.index.next(), entries))
-                    }
-                    Message::Append { .. } | Message::Configure { .. } => return Ok(()),
-                    _ => None,
-                };
-                let before = self.raft.incoming();
-                self.step_raft(now, raft::Input::Message { from, message }, source, said)?;
-                self.store_chunk(now, before, chunk, said)?;
-            }
-            Input::Submit(payloads) => {
-                let (term, first) = (self.raft.term(), self.raft.log().last().index.next());
-                let count = payloads.len() as u32;
-                let propose = raft::Input::Propose { count };
-                self.step_raft(now, propose, Some((first, payloads)), said)?;
-                said.push(Output::Submitted { first: EntryId::new(term, first), count });
-            }
-            Input::Read => self.step_raft(now, raft::Input::Read, None, said)?,
-            Input::Persisted(receipt) => {
-                self.step_raft(now, raft::Input::Persisted(receipt), None, said)?;
-            }
-            Input::PersistFailed => self.step_raft(now, raft::Input::PersistFailed, None, said)?,
-            Input::Stored(snapshot) => self.stored(now, snapshot, said)?,
-            Input::Suspect(slot) => self.step_raft(now, raft::Input::Suspect(slot), None, said)?,
-            Input::StepDown => self.step_raft(now, raft::Input::StepDown, None, said)?,
-            Input::Transfer(to) => self.step_raft(now, raft::Input::Transfer(to), None, said)?,
-            Input::Admit { .. } | Input::Dismiss(_) => return Err(Refused::Meaningless),
-            Input::Reconfigure(to) => {
-                self.step_raft(now, raft::Input::Reconfigure(to), None, said)?
-            }
-        }
-        self.apply_committed(said);
-        Ok(())
+        self.step_watched(now, input, said, &mut |_, _, _, _| {})
     }
 
     fn max_outputs(&self) -> usize {
