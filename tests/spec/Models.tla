@@ -79,9 +79,11 @@ IsLive(m) ==
 View == <<state, disk, node, {m \in sent : IsLive(m)}, history>>
 
 (* Second, some steps come before all others. A member sends what it may,   *)
-(* counts the replies, leads and commits. A disk that does not lag finishes.*)
-(* So a request may be late or lost, but a reply is counted at once.        *)
+(* counts the replies, leads and commits. A disk that does not lag syncs.   *)
+(* So a request may be late, repeated or lost, but a vote or an             *)
+(* acknowledgement is counted at once.                                      *)
 
+\* The action, if it sends something new that is of use.
 Sends(action) == action /\ \E m \in sent' \ sent : IsLive(m)
 
 Early(n) ==
