@@ -32,8 +32,7 @@ fn main() -> ExitCode {
             code = ExitCode::FAILURE;
         }
     }
-    // An empty line stands before and after each run.
-    println!("---- MODULE Recorded ----\nEXTENDS Values\nRuns == <<\n");
-    println!("{}\n\n>>\n====", runs.join("\n\n,\n\n"));
+    println!("---- MODULE Recorded ----\nEXTENDS Values\nRuns == <<");
+    println!("{}\n>>\n====", runs.join(",\n"));
     code
 }
