@@ -129,3 +129,31 @@ fn the_description_has_wide_integers_every_error_and_no_body_of_a_delete() {
     }
     assert!(found > 10);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "it takes half a minute, and 1 GB of memory"]
+async fn a_million_leases_are_listed_in_pages() {
+    use quorate::id::{EntryId, Index, Term};
+    use quorate::lease::{Command, Name};
+    use quorate::{Position, StateMachine, hlc::Stamp, time::Span};
+
+    let (mut table, name) = (super::table(), |number: u64| format!("lease-{number:07}"));
+    let stamp =
+        Stamp::at_millis(quorate_host::clock::Clock::default().now().wall.unwrap().as_millis());
+    assert!(table.resize(1_000_000));
+    for number in 1..=1_000_000 {
+        let (scope, entry) =
+            (Name::new(&name(number)).unwrap(), EntryId::new(Term::new(1), Index::new(number)));
+        table.apply(
+            Position { entry, stamp },
+            &Command::Acquire { scope, holder: scope, duration: Span::secs(3_600) },
+        );
+    }
+    let (group, mut after) = (Group::start_beside(&[], "", table).await, name(0));
+    for first in (1..=1_000_000).step_by(10_000) {
+        let page = scopes(&group, &format!("limit=10000&after={after}")).await;
+        assert!(page.into_iter().eq((first..first + 10_000).map(name)));
+        after = name(first + 9_999);
+    }
+    assert!(scopes(&group, &format!("limit=10000&after={after}")).await.is_empty());
+}
