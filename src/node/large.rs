@@ -9,6 +9,7 @@ use crate::state_machine::StateMachine;
 
 impl<S: StateMachine> Node<S> {
     /// The group that the next tick steps, once that is due.
+    #[doc(hidden)]
     #[must_use]
     pub fn next_group(&self) -> Option<GroupId> {
         let (_, Due::Group(place)) = self.due()? else { return None };

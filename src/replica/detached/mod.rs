@@ -125,6 +125,7 @@ impl StateBehind {
     ///
     /// # Errors
     /// It cannot.
+    #[doc(hidden)]
     pub fn check(applied: Index, start: Index) -> Result<(), Self> {
         if applied < start { Err(Self { applied, start }) } else { Ok(()) }
     }
