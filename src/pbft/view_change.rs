@@ -23,6 +23,11 @@ impl Pbft {
         why: ViewLeft,
         out: &mut X,
     ) {
+        if self.view.next() == self.view {
+            // Only more than `f` liars can lead a member to the last view. It stays there, and no timer may stay expired.
+            (self.new_view_due, self.turn_ends) = (None, None);
+            self.requests.restart_timers(self.now);
+        }
         if next <= self.view {
             return;
         }

@@ -50,6 +50,10 @@ impl Alone {
         next
     }
 
+    pub(crate) fn now(&self) -> Instant {
+        self.now
+    }
+
     pub(crate) fn step(&mut self, input: Input<'_>) -> Result<(), Refused> {
         let wall = Wall::from_micros(TODAY * 1_000 + self.now.as_micros());
         let mut out = Outputs::with_room(self.machine.max_outputs());

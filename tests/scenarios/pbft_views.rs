@@ -83,6 +83,23 @@ fn one_view_change_for_a_distant_view_moves_no_member() {
     assert_eq!(view(&c), 7, "two of seven members may be faulty");
 }
 
+#[test]
+fn a_member_that_too_many_liars_lead_to_the_last_view_does_not_spin() {
+    for is_entered in [false, true] {
+        let mut c = Alone::new(4, 0);
+        leave(&mut c, [1, 2, 3], u64::MAX);
+        if is_entered {
+            new_view(&mut c, u64::MAX);
+        }
+        assert_eq!((view(&c), c.machine.is_active()), (u64::MAX, is_entered));
+        for _ in 0..20 {
+            c.busy_for(Span::secs(5));
+            c.step(Input::Tick).unwrap();
+            assert!(c.machine.deadline().is_none_or(|at| at > c.now()), "a timer stays expired");
+        }
+    }
+}
+
 // narwhal#3, asonnino/hotstuff: votes and timeouts for arbitrary rounds used unbounded memory.
 #[test]
 fn only_the_newest_view_change_of_a_member_is_stored() {
