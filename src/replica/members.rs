@@ -27,18 +27,50 @@ impl<S: StateMachine> Replica<S> {
             return Err(Refused::Meaningless);
         }
         let present = self.roster.find(life).map(|(slot, _)| slot);
-        let slot = present.or(founder).or_else(|| self.free_slot());
-        let slot = slot.ok_or(Refused::Unfit(Unfit::NoSeat))?;
-        self.propose_roster_change(now, Command::Admit { life, address, slot, replaces }, out)
+        let admit = |slot| Command::Admit { life, address, slot, replaces };
+        let command = match present.or(founder) {
+            Some(slot) => Some(admit(slot)),
+            None => self.make_room(life, replaces, admit),
+        };
+        self.propose_roster_change(now, command.ok_or(Refused::Unfit(Unfit::NoSeat))?, out)
     }
 
-    /// Finds a free slot. A founder's slot is never reused: a member that has received nothing since the
+    /// The command that gives a new member a free slot, or that vacates one for its next request.
+    ///
+    /// While the only member that stays may not know of a removal, the last free slot is kept for its replacement. Otherwise a
+    /// full group could never change again after that member lost its disk.
+    fn make_room(
+        &self,
+        new: MemberId,
+        replaces: Option<Incarnation>,
+        admit: impl Fn(Slot) -> Command,
+    ) -> Option<Command> {
+        let free = self.free_slots();
+        let admission = free.iter().next().map(admit);
+        let Some(sight) = self.raft.sight(None).filter(|_| free.len() <= 1) else {
+            return admission;
+        };
+        let Some((slot, last)) = self.roster.uninformed_last_member(&sight) else {
+            return admission;
+        };
+        if new.node != last.node || new <= last || replaces != Some(last.incarnation) {
+            return None;
+        }
+        // With an older roster, this leader could vacate a second slot.
+        let is_current = self.applied.entry.index >= self.raft.log().configured().at;
+        let founders = self.raft.config().voters;
+        admission.or_else(|| {
+            self.roster.vacate_to_replace(slot, founders, &sight).filter(|_| is_current)
+        })
+    }
+
+    /// The free slots. A founder's slot is never reused: a member that has received nothing since the
     /// group was founded would take the new member for the founder.
-    fn free_slot(&self) -> Option<Slot> {
+    fn free_slots(&self) -> Members {
         let config = self.raft.config();
         let taken: Members = self.roster.members().map(|(slot, _)| slot).collect();
         let taken = taken.and(config.voters).and(self.raft.configuration().members());
-        Members::first(config.limits.members).minus(taken).iter().next()
+        Members::first(config.limits.members).minus(taken)
     }
 
     /// Proposes a change of the roster that the host requested.

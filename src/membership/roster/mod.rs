@@ -167,7 +167,9 @@ impl fmt::Display for Unfit {
             Self::Leaves => {
                 f.write_str("this member is leaving the group; join again with an empty disk")
             }
-            Self::NoSeat => f.write_str("no slot is free; let a member leave first"),
+            Self::NoSeat => f.write_str(
+                "no slot is free; let a member leave first, or replace the one that has lost its disk",
+            ),
             Self::NotHere => f.write_str("the node is no member; ask for the list of members"),
             Self::LastMember => f.write_str(
                 "the node is the last member; stop it instead, or let another join first",

@@ -9,7 +9,7 @@
 //! > also leave a quorum of the previous group, and at least [`Config::min_voters`] voters.
 //! > (consul#5922 removed one dead server after the other until a minority was a quorum.)
 
-use super::{Command, Roster};
+use super::{Command, MemberId, Roster};
 use crate::id::{Members, Slot};
 use crate::quorum::Vote;
 use crate::raft::{Change, Configuration};
@@ -158,6 +158,29 @@ impl Roster {
         let all_know = members.minus(sight.informed).is_empty();
         let is_done = all_know && !sight.changing;
         Some(if is_done { Step::Propose(Command::Vacate { slot, since }) } else { Step::Wait })
+    }
+
+    /// The only member that stays, if it may not know of a removal. It cannot be dismissed, so if it has lost its disk, no
+    /// slot is vacated until its node replaces it.
+    pub(crate) fn uninformed_last_member(&self, sight: &Sight) -> Option<(Slot, MemberId)> {
+        let staying = self.slots(|member| !member.leaves);
+        let slot = staying.minus(sight.informed).without(sight.me).iter().next()?;
+        Some((slot, self.member(slot)?.life)).filter(|_| staying.len() == 1)
+    }
+
+    /// Vacates a slot for the node that replaces the member at `replaced`, when all other members know of the removal. The
+    /// replaced member need not know: only its own node gets that slot, and a node ignores its other incarnations.
+    pub(crate) fn vacate_to_replace(
+        &self,
+        replaced: Slot,
+        founders: Members,
+        sight: &Sight,
+    ) -> Option<Command> {
+        let sight = Sight { informed: sight.informed.with(replaced), ..*sight };
+        match self.vacate(self.slots(|member| member.leaves).minus(founders), &sight)? {
+            Step::Propose(command) => Some(command),
+            _ => None,
+        }
     }
 
     /// Evicts a voter that has been silent for too long.

@@ -151,10 +151,13 @@ impl<H: Hosted> SimulatedGroup<H> {
             return Ok(()); // The founder is running already.
         }
         let agreed = self.books.agreed();
-        let late = agreed
-            .members()
-            .iter()
-            .find(|member| self.books.in_force(member.position()).members().contains(at));
+        // The new owner's own node has lost the disk with that configuration.
+        let is_replaced = |slot: usize| {
+            self.members[slot].is_lost && self.owner_of(slot).is_some_and(|it| it.node == life.node)
+        };
+        let late = agreed.members().iter().map(Slot::position).find(|member| {
+            self.books.in_force(*member).members().contains(at) && !is_replaced(*member)
+        });
         ensure(late.is_none(), "M4", || {
             format!("{at} is given to {life} at {since}, but n{late:?} still uses its last owner")
         })?;
