@@ -7,18 +7,47 @@ use crate::event::Event;
 use crate::id::{EntryId, Index, Term};
 use crate::limits::MOST;
 use crate::machine::{Outbox, Refused};
-use crate::replica::Entry;
+use crate::replica::{Entry, Replica};
 use crate::state_machine::StateMachine;
 use crate::time::Now;
 
-impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
-    /// The points of this member's log, from the nearest known one that is not after this index.
-    pub(super) fn points(&self, index: Index) -> impl Iterator<Item = Point> + '_ {
-        let log = self.replica.raft().log();
-        let known = [self.hashed, self.certified].into_iter().flatten();
+/// The points of a member's log whose digests it knows. The digests of later ones follow from them.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct CertifiedLog {
+    /// The last point that is known to be certified.
+    end: Option<Point>,
+    /// A point that is committed.
+    hashed: Option<Point>,
+}
+
+impl CertifiedLog {
+    pub(super) const UNKNOWN: Self = Self { end: None, hashed: None };
+
+    pub(super) const fn end(&self) -> Option<Point> {
+        self.end
+    }
+
+    #[inline]
+    pub(super) fn ends_at(&self, point: &Point) -> bool {
+        self.end.as_ref() == Some(point)
+    }
+
+    /// Takes the log as certified up to this point, or none of it.
+    pub(super) const fn set_end(&mut self, end: Option<Point>) {
+        self.end = end;
+    }
+
+    /// The points of the replica's log, from the nearest known one that is not after this index.
+    pub(super) fn points<S: StateMachine<Command: Command>, H: HashFunction>(
+        &self,
+        replica: &Replica<S>,
+        index: Index,
+    ) -> impl Iterator<Item = Point> {
+        let log = replica.raft().log();
+        let known = [self.hashed, self.end].into_iter().flatten();
         let mut next = known.filter(|it| it.entry.index <= index).max_by_key(|it| it.entry.index);
         let after = next.map_or(log.last().index, |it| it.entry.index);
-        let mut entries = self.replica.entries(after.next(), log.last().index);
+        let mut entries = replica.entries(after.next(), log.last().index);
         core::iter::from_fn(move || {
             let point = next?;
             next = entries.next().and_then(|entry| {
@@ -29,20 +58,35 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         })
     }
 
-    fn point_at(&self, index: Index) -> Option<Point> {
-        let is_in_log = index <= self.replica.raft().log().last().index;
-        self.points(index).take_while(|_| is_in_log).find(|it| it.entry.index == index)
+    fn point_at<S: StateMachine<Command: Command>, H: HashFunction>(
+        &self,
+        replica: &Replica<S>,
+        index: Index,
+    ) -> Option<Point> {
+        let is_in_log = index <= replica.raft().log().last().index;
+        let points = self.points::<S, H>(replica, index);
+        points.take_while(|_| is_in_log).find(|it| it.entry.index == index)
     }
 
     /// Computes the digest of what is committed and durable, so that the end of an epoch costs the same however long the epoch was.
-    pub(super) fn hash_log(&mut self) {
-        let raft = self.replica.raft();
-        self.hashed = self.point_at(raft.commit().min(raft.durable()));
+    pub(super) fn hash<S: StateMachine<Command: Command>, H: HashFunction>(
+        &mut self,
+        replica: &Replica<S>,
+    ) {
+        let raft = replica.raft();
+        self.hashed = self.point_at::<S, H>(replica, raft.commit().min(raft.durable()));
     }
 
+    /// Forgets the digest of what was only committed, because these entries may be replaced.
+    const fn forget_hash(&mut self) {
+        self.hashed = None;
+    }
+}
+
+impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Whether this member's own log has the point (C15).
     pub(super) fn has_point(&self, point: &Point) -> bool {
-        self.point_at(point.entry.index).as_ref() == Some(point)
+        self.certified.point_at::<S, H>(&self.replica, point.entry.index).as_ref() == Some(point)
     }
 
     /// Continues the log from the opening's base with the opening's entries, or fetches what it lacks for that.
@@ -51,20 +95,20 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         now: Now,
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
-        let (base, end) = (self.opening.base, self.opening.end);
-        self.replica.set_members(self.members);
-        if self.certified.is_none() && !self.is_storing_state() {
-            self.certified = self.log_start();
+        let (base, end) = (self.opening().base, self.opening().end);
+        self.replica.set_members(self.decided.members());
+        if self.certified.end().is_none() && !self.is_storing_state() {
+            self.certified.set_end(self.log_start());
         }
-        let Some(certified) = self.certified else {
+        let Some(certified) = self.certified.end() else {
             self.fetch_state(now, out);
             return Ok(());
         };
         if self.has_point(&end) {
             return self.certify(now, end, out);
         }
-        if self.replica.raft().term().epoch() > self.opening.epoch {
-            self.fetching = None;
+        if self.replica.raft().term().epoch() > self.opening().epoch {
+            self.fetcher.stop();
             return Ok(()); // The council has not executed yet what this member has left that epoch for.
         }
         if !self.has_point(&base) {
@@ -72,8 +116,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             return Ok(());
         }
         let mut entries: List<Entry<S::Command>, { MOST.batch }> = List::new();
-        self.opening.entries().for_each(|entry| drop(entries.push(entry)));
-        self.continue_log(now, base.entry, (self.opening.term(), &entries), out)?;
+        self.opening().entries().for_each(|entry| drop(entries.push(entry)));
+        self.continue_log(now, base.entry, (self.opening().term(), &entries), out)?;
         if self.has_point(&end) {
             return self.certify(now, end, out);
         }
@@ -105,7 +149,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if differs && (first <= raft.commit() || has_term(first)) {
             self.go_back(first.previous(), out);
         }
-        self.replica.append_certified(now, self.sender(), prev, (term, entries), out)
+        let sender = self.decided.sender(self.me());
+        self.replica.append_certified(now, sender, prev, (term, entries), out)
     }
 
     /// Takes the log up to the end of an opening as committed. Raft alone would forget this in a restart, and a lying leader
@@ -116,14 +161,17 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         end: Point,
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
-        (self.certified, self.fetching) = (Some(end), None);
-        if end == self.opening.end {
-            (self.opened_at, self.stuck, self.asked) = (now.mono, None, self.first_leader());
-            if self.first_leader() == self.me() && self.opening.epoch > 0 {
-                // Give the others the time to install the opening too: they ignore candidates until then.
-                self.campaign_at = Some(now.mono.after(self.replica.raft().config().heartbeat));
-            }
-            out.event(Event::EpochOpened { epoch: self.opening.epoch });
+        self.certified.set_end(Some(end));
+        self.fetcher.stop();
+        if end == self.opening().end {
+            let first = self.decided.first_leader(self.me());
+            let leads_first = first == self.me() && self.opening().epoch > 0;
+            // Give the others the time to install the opening too: they ignore candidates until then.
+            let heartbeat = self.replica.raft().config().heartbeat;
+            self.epoch.open(now.mono, leads_first.then_some(heartbeat));
+            self.progress.trust_raft();
+            self.fetcher.begin_after(first);
+            out.event(Event::EpochOpened { epoch: self.opening().epoch });
         }
         self.replica.certify(now, end.entry, out)
     }
@@ -132,8 +180,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// epoch. Before that, it would pass the state at that opening, which it must keep.
     #[doc(hidden)]
     pub fn recall_commit(&mut self, entry: EntryId) {
-        if self.certified == Some(self.opening.end) && entry.term.epoch() == self.opening.epoch {
-            self.steady = None;
+        if self.certified.ends_at(&self.opening().end) && entry.term.epoch() == self.opening().epoch
+        {
+            self.schedule.unsettle();
             self.replica.recall_commit(entry);
         }
     }
@@ -151,7 +200,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         last: Index,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        self.hashed = None;
+        self.certified.forget_hash();
         if self.replica.roll_back(last, &self.founded).is_err() {
             self.replica.stop_corrupt(out);
         }

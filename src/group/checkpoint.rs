@@ -1,22 +1,23 @@
 //! Snapshots of the state at openings. Once members have certified one, the log begins there.
 
+use super::certified::CertifiedLog;
 use super::outbox::GroupOutbox;
 use super::point::digest_of;
 use super::{Checkpoint, Command, Group, HashFunction, Output, Point};
-use crate::id::Digest;
+use crate::id::{Digest, Index};
 use crate::machine::{Machine, Outbox, Refused};
 use crate::raft::Snapshot;
-use crate::replica;
+use crate::replica::{self, Replica};
 use crate::state_machine::StateMachine;
 use crate::time::Now;
 
 /// A snapshot that this member has taken at an opening, or fetched.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Taken {
-    pub(super) snapshot: Snapshot,
+    snapshot: Snapshot,
     /// The digest of the state.
     pub(super) state: Digest,
-    pub(super) is_stored: bool,
+    is_stored: bool,
 }
 
 impl Taken {
@@ -26,26 +27,116 @@ impl Taken {
     }
 }
 
+/// The snapshot that waits to be certified, and what decides whether a member takes the next one.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Snapshots {
+    taken: Option<Taken>,
+    /// The earliest epoch whose state a backup accepts. It only rises.
+    wanted_epoch: u32,
+    /// The last entry after which the state was found larger than a snapshot may be. The log fills up, and then leaders refuse requests.
+    too_large_at: Option<Index>,
+}
+
+impl Snapshots {
+    pub(super) const NONE: Self = Self { taken: None, wanted_epoch: 0, too_large_at: None };
+
+    /// Holds a snapshot that is on the disk from before a restart, if it is intact.
+    pub(super) fn recover(&mut self, snapshot: Option<Snapshot>, state: Digest) {
+        self.taken = snapshot.map(|snapshot| Taken { snapshot, state, is_stored: true });
+    }
+
+    /// Holds a snapshot that the host must store, in the place of the earlier one.
+    pub(super) const fn hold(&mut self, snapshot: Snapshot, state: Digest) {
+        self.taken = Some(Taken { snapshot, state, is_stored: false });
+    }
+
+    /// The host has stored this snapshot.
+    pub(super) fn confirm(&mut self, snapshot: Snapshot) {
+        if let Some(taken) = self.taken.as_mut().filter(|it| it.snapshot == snapshot) {
+            taken.is_stored = true;
+        }
+    }
+
+    const fn release(&mut self) {
+        self.taken = None;
+    }
+
+    /// The snapshot, once it is on the disk.
+    pub(super) fn stored(&self) -> Option<Taken> {
+        self.taken.filter(|it| it.is_stored)
+    }
+
+    pub(super) fn waits_for_disk(&self) -> bool {
+        self.taken.is_some_and(|it| !it.is_stored)
+    }
+
+    /// Whether the snapshot is this certified state, on the disk or on its way there.
+    pub(super) fn holds(&self, checkpoint: &Checkpoint) -> bool {
+        self.taken.is_some_and(|it| it.is_at(&checkpoint.at) && it.state == checkpoint.state)
+    }
+
+    pub(super) const fn is_state_too_large(&self) -> bool {
+        self.too_large_at.is_some()
+    }
+
+    fn want(&mut self, epoch: u32) {
+        self.wanted_epoch = self.wanted_epoch.max(epoch);
+    }
+
+    /// Whether the state of this epoch is too old for a backup that waits.
+    const fn is_too_old(&self, epoch: u32) -> bool {
+        epoch < self.wanted_epoch
+    }
+
+    /// Whether the state at this point was taken, or found too large.
+    fn has_tried(&self, point: &Point) -> bool {
+        self.taken.is_some_and(|it| it.is_at(point)) || self.too_large_at == Some(point.entry.index)
+    }
+
+    /// Takes a snapshot of the replica's state, or notes that it is too large.
+    fn take<S: StateMachine, H: HashFunction, X: Outbox<replica::Output> + ?Sized>(
+        &mut self,
+        replica: &mut Replica<S>,
+        out: &mut X,
+    ) {
+        let snapshot = replica.take_checkpoint(out);
+        self.too_large_at = snapshot.is_none().then_some(replica.applied().entry.index);
+        if let Some(snapshot) = snapshot {
+            self.hold(snapshot, digest_of::<H>(replica.bytes_of(&snapshot)));
+        }
+    }
+
+    /// Finds out whether a state that was too large has become small enough.
+    fn measure_again<S: StateMachine>(&mut self, replica: &Replica<S>) {
+        let applied = replica.applied().entry.index;
+        if self.too_large_at.is_some_and(|at| at != applied) {
+            self.too_large_at = (!replica.fits_snapshot()).then_some(applied);
+        }
+    }
+}
+
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// The newest certified state.
     #[must_use]
     pub const fn checkpoint(&self) -> &Checkpoint {
-        &self.checkpoints[0]
+        self.decided.checkpoint()
     }
 
     pub(super) fn want_state(&mut self, epoch: u32) {
-        self.measure_state_again();
-        self.wanted_epoch = self.wanted_epoch.max(epoch.min(self.opening.epoch.saturating_add(1)));
+        self.snapshots.measure_again(&self.replica);
+        self.snapshots.want(epoch.min(self.opening().epoch.saturating_add(1)));
     }
 
     /// Whether a backup waits for a state that can be certified.
     pub(super) fn is_state_wanted(&self) -> bool {
-        self.checkpoint().at.entry.term.epoch() < self.wanted_epoch && self.too_large_at.is_none()
+        self.snapshots.is_too_old(self.checkpoint().at.entry.term.epoch())
+            && !self.snapshots.is_state_too_large()
     }
 
     /// Whether the next opening should be a checkpoint.
     pub(super) fn needs_checkpoint(&self) -> bool {
-        let is_on_its_way = self.opening.is_checkpoint && self.opening.epoch >= self.wanted_epoch;
+        let opening = self.opening();
+        let is_on_its_way = opening.is_checkpoint && !self.snapshots.is_too_old(opening.epoch);
         self.uses_log(4) || self.replica.is_heavy(2) || (self.is_state_wanted() && !is_on_its_way)
     }
 
@@ -54,37 +145,22 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         &mut self,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        if !self.lacks_checkpoint() {
+        if self.lacks_checkpoint() {
+            self.snapshots.take::<S, H, _>(&mut self.replica, out);
+        } else if self.snapshots.is_state_too_large()
+            && (self.uses_log(1) || self.replica.has_no_bytes_left())
+        {
             // Normal commands may have made the state smaller before the log was full.
-            if self.too_large_at.is_some() && (self.uses_log(1) || self.replica.has_no_bytes_left())
-            {
-                self.measure_state_again();
-            }
-            return;
-        }
-        let snapshot = self.replica.take_checkpoint(out);
-        self.too_large_at = snapshot.is_none().then_some(self.replica.applied().entry.index);
-        if let Some(snapshot) = snapshot {
-            let state = digest_of::<H>(self.replica.bytes_of(&snapshot));
-            self.taken = Some(Taken { snapshot, state, is_stored: false });
-        }
-    }
-
-    /// Finds out whether a state that was too large has become small enough.
-    fn measure_state_again(&mut self) {
-        let applied = self.replica.applied().entry.index;
-        if self.too_large_at.is_some_and(|at| at != applied) {
-            self.too_large_at = (!self.replica.fits_snapshot()).then_some(applied);
+            self.snapshots.measure_again(&self.replica);
         }
     }
 
     pub(super) fn lacks_checkpoint(&self) -> bool {
-        let end = self.opening.end;
-        self.opening.is_checkpoint
-            && self.certified == Some(end)
+        let end = self.opening().end;
+        self.opening().is_checkpoint
+            && self.certified.ends_at(&end)
             && self.replica.applied().entry == end.entry
-            && !self.taken.is_some_and(|it| it.is_at(&end))
-            && self.too_large_at != Some(end.entry.index)
+            && !self.snapshots.has_tried(&end)
     }
 
     /// Lets the log begin at a state that is certified and durable (C10).
@@ -93,21 +169,22 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         now: Now,
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
-        let newest = self.checkpoints[0];
-        let Some(taken) = self.taken.filter(|it| it.is_stored && it.is_at(&newest.at)) else {
+        let newest = *self.checkpoint();
+        let Some(taken) = self.snapshots.stored().filter(|it| it.is_at(&newest.at)) else {
             return Ok(());
         };
+        self.snapshots.release();
         if taken.state != newest.state {
-            (self.taken, self.certified, self.hashed) = (None, None, None);
+            self.certified = CertifiedLog::UNKNOWN;
             self.fetch_state(now, out);
             return Ok(());
         }
-        self.taken = None;
         self.replica.step(now, replica::Input::Stored(taken.snapshot), out)?;
         let start = self.replica.raft().log().start().index;
-        if self.certified.is_none_or(|it| it.entry.index < start) {
+        if self.certified.end().is_none_or(|it| it.entry.index < start) {
             // The state came from another member.
-            (self.certified, self.fetching) = (self.log_start(), None);
+            self.certified.set_end(self.log_start());
+            self.fetcher.stop();
             return self.install(now, out);
         }
         Ok(())

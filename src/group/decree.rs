@@ -3,10 +3,11 @@
 use super::outbox::GroupOutbox;
 use super::{Command, Decree, Group, HashFunction, Mode, Output, Report};
 use crate::bounded::List;
+use crate::hlc::Stamp;
 use crate::id::Index;
 use crate::machine::Outbox;
 use crate::state_machine::StateMachine;
-use crate::time::Now;
+use crate::time::{Instant, Now, Span};
 
 const fn wish_number(epoch: u32) -> u64 {
     (epoch as u64).saturating_mul(2).saturating_add(1)
@@ -16,13 +17,50 @@ const fn report_number(epoch: u32) -> u64 {
     wish_number(epoch).saturating_add(1)
 }
 
+/// What a member has sent to the council. A decree is repeated until the next one replaces it.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Decrees {
+    /// The number of the last decree, and when it is sent again.
+    last: u64,
+    repeat_at: Instant,
+    /// The time of the group when this member left the epoch. Within an epoch it only rises.
+    left_at: Stamp,
+}
+
+impl Decrees {
+    pub(super) const NONE: Self =
+        Self { last: 0, repeat_at: Instant::ORIGIN, left_at: Stamp::ZERO };
+
+    /// Whether this decree is to be sent now. If so, it is due again after `timeout`.
+    fn take_due(&mut self, now: Instant, sequence: u64, timeout: Span) -> bool {
+        let is_due = sequence != self.last || now >= self.repeat_at;
+        if is_due {
+            (self.last, self.repeat_at) = (sequence, now.after(timeout));
+        }
+        is_due
+    }
+
+    pub(super) const fn repeat_at(&self) -> Instant {
+        self.repeat_at
+    }
+
+    fn raise_time(&mut self, time: Stamp) {
+        self.left_at = self.left_at.max(time);
+    }
+
+    /// Forgets the time of the report, because another epoch has begun.
+    pub(super) const fn forget_time(&mut self) {
+        self.left_at = Stamp::ZERO;
+    }
+}
+
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// The decree of [`Output::Decree`].
     #[must_use]
     pub fn decree(&self, sequence: u64) -> Decree<S::Command> {
-        let epoch = self.opening.epoch;
-        match self.expected.filter(|_| self.mode() == Mode::Closed) {
-            _ if sequence == report_number(epoch) && self.is_idle => {
+        let epoch = self.opening().epoch;
+        match self.epoch.expected().filter(|_| self.mode() == Mode::Closed) {
+            _ if sequence == report_number(epoch) && self.idleness.is_idle() => {
                 Decree::IdleReport(self.report())
             }
             _ if sequence == report_number(epoch) => Decree::Report(self.report()),
@@ -33,40 +71,43 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
 
     /// What this member's log holds. It begins at the last entry that certainly is in the logs of others (C6).
     fn report(&self) -> Report {
-        let (raft, end) = (self.replica.raft(), self.opening.end);
+        let (raft, end) = (self.replica.raft(), self.opening().end);
         let durable = raft.durable();
         let (first, has_gaps) =
             self.reported_from(raft.commit().min(durable).max(end.entry.index), durable);
         let is_shown =
             |it: Index| it >= first && (!has_gaps || it == durable || self.ends_proposal(it));
         let mut points = List::new();
-        for point in self.points(first).take_while(|it| it.entry.index <= durable) {
+        let known = self.certified.points::<S, H>(&self.replica, first);
+        for point in known.take_while(|it| it.entry.index <= durable) {
             if is_shown(point.entry.index) {
                 let _ = points.push(point);
             }
         }
-        let taken = self.taken.filter(|it| self.opening.is_checkpoint && it.is_at(&end));
+        let taken =
+            self.snapshots.stored().filter(|it| self.opening().is_checkpoint && it.is_at(&end));
         Report {
-            epoch: self.opening.epoch,
+            epoch: self.opening().epoch,
             points,
-            time: self.left_at,
-            state: taken.filter(|it| it.is_stored).map(|it| it.state),
+            time: self.decrees.left_at,
+            state: taken.map(|it| it.state),
             is_log_long: self.needs_checkpoint(),
         }
     }
 
     /// The number of the decree that the council should execute next.
     pub(super) fn next_decree(&self) -> Option<u64> {
-        let (raft, epoch) = (self.replica.raft(), self.opening.epoch);
+        let (raft, epoch) = (self.replica.raft(), self.opening().epoch);
+        let (is_closing, has_wished) = (self.decided.is_closing(), self.decided.has_wished());
         match self.mode() {
             // The report leaves only when this member cannot return to the epoch, not even by a restart (C4).
-            Mode::Closed if !self.has_reported && raft.has_durable_ballot() => {
+            Mode::Closed if !self.decided.has_reported() && raft.has_durable_ballot() => {
                 // A plain report counts for every command that is due, so it waits until the charter has fixed these (C16).
-                let is_early = self.expected.is_some() || !self.is_closing;
-                let wish = (is_early && !self.has_wished).then(|| wish_number(epoch));
-                wish.or(self.is_closing.then(|| report_number(epoch)))
+                let is_early = self.epoch.expected().is_some() || !is_closing;
+                let wish = (is_early && !has_wished).then(|| wish_number(epoch));
+                wish.or(is_closing.then(|| report_number(epoch)))
             }
-            Mode::Open if !self.is_closing && !self.has_wished && self.wishes_to_close() => {
+            Mode::Open if !is_closing && !has_wished && self.wishes_to_close() => {
                 Some(wish_number(epoch))
             }
             _ => None,
@@ -78,13 +119,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         now: Now,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let is_due = |sequence: &u64| *sequence != self.decreed || now.mono >= self.decree_at;
-        if let Some(sequence) = self.next_decree().filter(is_due) {
-            self.decreed = sequence;
+        let Some(sequence) = self.next_decree() else { return };
+        if self.decrees.take_due(now.mono, sequence, self.election_timeout()) {
             if self.mode() == Mode::Closed {
-                self.left_at = self.left_at.max(self.replica.report_time(now));
+                self.decrees.raise_time(self.replica.report_time(now));
             }
-            self.decree_at = now.mono.after(self.replica.raft().config().election_timeout);
             out.out.push(Output::Decree { sequence });
         }
     }

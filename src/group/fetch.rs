@@ -13,12 +13,13 @@
 use super::forged::is_too_new;
 use super::outbox::GroupOutbox;
 use super::point::{HashFunction, Point, digest_of};
-use super::{Checkpoint, Command, Group, Output, Taken};
+use super::{Checkpoint, Command, Group, Output};
 use crate::id::{EntryId, Index, Members, Slot, Term};
 use crate::machine::{Outbox, Refused};
+use crate::raft::{Log, Raft};
 use crate::replica::Entry;
 use crate::state_machine::StateMachine;
-use crate::time::{Instant, Now};
+use crate::time::{Instant, Now, Span};
 
 /// The longest turn, in election timeouts.
 const LONGEST_TURN: u64 = 256;
@@ -55,11 +56,84 @@ impl Segment {
     }
 }
 
+/// What a member is fetching, and whom it asks next.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Fetcher {
+    fetching: Option<Fetching>,
+    /// The next attempt to fetch entries begins with the member after this one.
+    asked: Slot,
+}
+
+impl Fetcher {
+    pub(super) const fn new(me: Slot) -> Self {
+        Self { fetching: None, asked: me }
+    }
+
+    /// When to ask again. None unless the member is fetching.
+    pub(super) fn retry_at(&self) -> Option<Instant> {
+        self.fetching.map(|it| it.retry_at)
+    }
+
+    pub(super) const fn stop(&mut self) {
+        self.fetching = None;
+    }
+
+    /// Stops if the member waits for a state, because another one is certified now.
+    pub(super) fn stop_waiting_for_state(&mut self) {
+        self.fetching.take_if(|it| it.waits_for_state());
+    }
+
+    /// Lets the next attempt begin with the member after this one.
+    pub(super) const fn begin_after(&mut self, member: Slot) {
+        self.asked = member;
+    }
+
+    const fn is_fetching(&self) -> bool {
+        self.fetching.is_some()
+    }
+
+    fn transfer(&self) -> Option<Transfer> {
+        self.fetching?.transfer
+    }
+
+    /// What the member is fetching. It begins now if it was not fetching.
+    fn fetching(&mut self, now: Now, log: &Log) -> &mut Fetching {
+        self.fetching.get_or_insert_with(|| {
+            let opening = log.runs().iter().rfind(|it| it.term.is_certified());
+            let held = opening.map_or(log.start(), |it| EntryId::new(it.term, it.last));
+            Fetching { retry_at: now.mono, held, attempts: 0, turn: 1, transfer: None }
+        })
+    }
+
+    /// Counts an attempt, and returns its transfer before the first turn. Each attempt begins with another of the `sources`.
+    fn attempt(&mut self, now: Now, goal: Point, after: EntryId, sources: Members) -> Transfer {
+        if let Some(fetching) = &mut self.fetching {
+            fetching.attempts = fetching.attempts.saturating_add(1);
+        }
+        let from = self.asked;
+        self.asked = next_of(sources, from);
+        Transfer {
+            goal,
+            from,
+            after,
+            has_entries: false,
+            is_continued: false,
+            turn_ends: now.mono,
+            is_answered: false,
+        }
+    }
+}
+
+/// The source whose turn follows that of `member`.
+fn next_of(sources: Members, member: Slot) -> Slot {
+    sources.iter().find(|it| *it > member).or(sources.iter().next()).unwrap_or(member)
+}
+
 /// What a member is fetching.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(super) struct Fetching {
+struct Fetching {
     /// When to ask again.
-    pub(super) retry_at: Instant,
+    retry_at: Instant,
     /// The last entry of an opening in the log, before any member sent one. A restarted member does not know that it is certified.
     held: EntryId,
     /// How often the member has begun.
@@ -71,8 +145,42 @@ pub(super) struct Fetching {
 }
 
 impl Fetching {
-    pub(super) const fn waits_for_state(&self) -> bool {
+    const fn waits_for_state(&self) -> bool {
         self.transfer.is_none()
+    }
+
+    const fn wait_for_state(&mut self, now: Now, timeout: Span) {
+        (self.retry_at, self.transfer) = (now.mono.after(timeout), None);
+    }
+
+    /// Waits for the answer to a request, but not beyond the end of the turn.
+    fn wait_for_entries(&mut self, now: Now, timeout: Span, transfer: Transfer) {
+        self.retry_at = now.mono.after(timeout).min(transfer.turn_ends);
+        self.transfer = Some(transfer);
+    }
+
+    fn lengthen_turns(&mut self) {
+        self.turn = self.turn.saturating_mul(2).min(LONGEST_TURN);
+    }
+
+    /// The entry after which an attempt begins. The commit may be a liar's word, and so may the entries that a member was fetching
+    /// before a restart. So the first attempt trusts both, one with each member trusts the entries, and all later ones neither.
+    fn last_likely_entry(
+        &self,
+        raft: &Raft,
+        (certified, goal): (Point, Point),
+        sources: Members,
+    ) -> EntryId {
+        let (log, commit) = (raft.log(), raft.commit());
+        let commit = log.term_at(commit).map(|term| EntryId::new(term, commit));
+        let likely = [
+            commit.filter(|_| self.attempts == 0),
+            Some(self.held).filter(|_| self.attempts <= sources.len()),
+        ];
+        let is_useful = |it: &EntryId| log.contains(*it) && it.index < goal.entry.index;
+        let later =
+            |one: EntryId, other: EntryId| if other.index > one.index { other } else { one };
+        likely.into_iter().flatten().filter(is_useful).fold(certified.entry, later)
     }
 }
 
@@ -110,33 +218,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
 
     /// The certified point at which this member's log begins, if the charter still knows it.
     pub(super) fn log_start(&self) -> Option<Point> {
-        let start = self.replica.raft().log().start();
-        let mut known = self.checkpoints.iter().map(|it| it.at);
-        if start == EntryId::ZERO {
-            Some(Point::ORIGIN)
-        } else {
-            known.find(|it| it.entry == start)
-        }
+        self.decided.point_of_state(self.replica.raft().log().start())
     }
 
-    /// The members that may be asked. A removed one may be the only correct member that has the newest entries.
-    const fn sources(&self) -> Members {
-        self.members.and(self.former).without(self.me())
-    }
-
-    fn source_after(&self, member: Slot) -> Slot {
-        let sources = self.sources();
-        sources.iter().find(|it| *it > member).or(sources.iter().next()).unwrap_or(member)
-    }
-
-    /// What this member is fetching. It begins now if it was not fetching.
     fn fetching(&mut self, now: Now) -> &mut Fetching {
-        let log = self.replica.raft().log();
-        self.fetching.get_or_insert_with(|| {
-            let opening = log.runs().iter().rfind(|it| it.term.is_certified());
-            let held = opening.map_or(log.start(), |it| EntryId::new(it.term, it.last));
-            Fetching { retry_at: now.mono, held, attempts: 0, turn: 1, transfer: None }
-        })
+        self.fetcher.fetching(now, self.replica.raft().log())
     }
 
     /// Begins an attempt to fetch what follows the certified log.
@@ -146,44 +232,19 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         certified: Point,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let is_first = self.fetching.is_none();
+        let is_first = !self.fetcher.is_fetching();
         let fetching = *self.fetching(now);
-        let (goal, after) = (self.opening.end, self.last_likely_entry(certified, &fetching));
+        let (goal, sources) = (self.opening().end, self.decided.sources(self.me()));
+        let after = fetching.last_likely_entry(self.replica.raft(), (certified, goal), sources);
         // Most members have the certified state and no longer the entries before it. But those that restarted may have
         // lost the state and still have the entries. So both are tried in turn.
-        if after.index < self.checkpoints[0].at.entry.index
+        if after.index < self.checkpoint().at.entry.index
             && (is_first || !fetching.waits_for_state())
         {
             return self.fetch_state(now, out);
         }
-        self.fetching(now).attempts = fetching.attempts.saturating_add(1);
-        let from = self.asked;
-        self.asked = self.source_after(from);
-        let transfer = Transfer {
-            goal,
-            from,
-            after,
-            has_entries: false,
-            is_continued: false,
-            turn_ends: now.mono,
-            is_answered: false,
-        };
+        let transfer = self.fetcher.attempt(now, goal, after, sources);
         self.next_turn(now, transfer, out);
-    }
-
-    /// The entry after which an attempt begins. The commit may be a liar's word, and so may the entries that a member was fetching
-    /// before a restart. So the first attempt trusts both, one with each member trusts the entries, and all later ones neither.
-    fn last_likely_entry(&self, certified: Point, fetching: &Fetching) -> EntryId {
-        let (log, commit) = (self.replica.raft().log(), self.replica.raft().commit());
-        let commit = log.term_at(commit).map(|term| EntryId::new(term, commit));
-        let likely = [
-            commit.filter(|_| fetching.attempts == 0),
-            Some(fetching.held).filter(|_| fetching.attempts <= self.sources().len()),
-        ];
-        let is_useful = |it: &EntryId| log.contains(*it) && it.index < self.opening.end.entry.index;
-        let later =
-            |one: EntryId, other: EntryId| if other.index > one.index { other } else { one };
-        likely.into_iter().flatten().filter(is_useful).fold(certified.entry, later)
     }
 
     /// Gives the next member its turn.
@@ -193,8 +254,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         transfer: Transfer,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let from = self.source_after(transfer.from);
-        let timeout = self.replica.raft().config().election_timeout;
+        let from = next_of(self.decided.sources(self.me()), transfer.from);
+        let timeout = self.election_timeout();
         let turn_ends = now.mono.after(timeout.times(self.fetching(now).turn));
         let is_continued = transfer.has_entries;
         self.ask(
@@ -210,11 +271,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         transfer: Transfer,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let timeout = self.replica.raft().config().election_timeout;
-        let fetching = self.fetching(now);
-        fetching.retry_at = now.mono.after(timeout).min(transfer.turn_ends);
-        fetching.transfer = Some(transfer);
-        let request = Fetch { epoch: self.opening.epoch, after: transfer.after };
+        let timeout = self.election_timeout();
+        self.fetching(now).wait_for_entries(now, timeout, transfer);
+        let request = Fetch { epoch: self.opening().epoch, after: transfer.after };
         out.out.push(Output::Fetch { to: transfer.from, request });
     }
 
@@ -224,7 +283,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         now: Now,
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
-        match self.fetching(now).transfer {
+        match self.fetcher.transfer() {
             Some(it) if now.mono < it.turn_ends => self.ask(now, it, out),
             Some(it) if it.is_answered => self.next_turn(now, it, out),
             Some(it) => return self.begin_again(now, it.has_entries, out),
@@ -240,21 +299,19 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
         if was_turn_short {
-            let fetching = self.fetching(now);
-            fetching.turn = fetching.turn.saturating_mul(2).min(LONGEST_TURN);
+            self.fetching(now).lengthen_turns();
         }
         self.install(now, out)
     }
 
     /// Whether there is a certified state that is newer than the beginning of this member's log.
     fn lacks_state(&self) -> bool {
-        self.checkpoints[0].at.entry.index > self.replica.raft().log().start().index
+        self.checkpoint().at.entry.index > self.replica.raft().log().start().index
     }
 
     /// Whether the newest certified state is on its way to this member's disk.
     pub(super) fn is_storing_state(&self) -> bool {
-        let newest = &self.checkpoints[0];
-        self.taken.is_some_and(|it| it.is_at(&newest.at) && it.state == newest.state)
+        self.snapshots.holds(self.checkpoint())
     }
 
     /// Fetches the newest certified state, if it is newer than what this member has. Otherwise waits for the disk, or for the council
@@ -264,11 +321,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         now: Now,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let retry_at = now.mono.after(self.replica.raft().config().election_timeout);
-        let fetching = self.fetching(now);
-        (fetching.retry_at, fetching.transfer) = (retry_at, None);
+        let timeout = self.election_timeout();
+        self.fetching(now).wait_for_state(now, timeout);
         if self.lacks_state() && !self.is_storing_state() {
-            out.out.push(Output::State(self.checkpoints[0]));
+            out.out.push(Output::State(*self.checkpoint()));
         }
     }
 
@@ -282,7 +338,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     ) {
         let Fetch { epoch, after } = request;
         let log = self.replica.raft().log();
-        let end = self.certified.map_or(Index::ZERO, |it| it.entry.index);
+        let end = self.certified.end().map_or(Index::ZERO, |it| it.entry.index);
         if !log.contains(after) || after.index >= end {
             return;
         }
@@ -300,7 +356,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         (segment, entries): (Segment, &[Entry<S::Command>]),
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
-        let Some(transfer) = self.fetching.and_then(|it| it.transfer) else { return Ok(()) };
+        let Some(transfer) = self.fetcher.transfer() else { return Ok(()) };
         let goal = transfer.goal;
         let is_wanted = from == transfer.from
             && segment.after == transfer.after
@@ -308,7 +364,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             && !entries.is_empty()
             && segment.last() <= goal.entry.index
             && (segment.after.term..=goal.entry.term).contains(&segment.term)
-            && !entries.iter().any(|it| is_too_new::<S>(it, self.rules))
+            && !entries.iter().any(|it| is_too_new::<S>(it, self.decided.rules()))
             // A timestamp far ahead would stop this member's clock. A liar can make timestamps fall along the log.
             && entries.iter().all(|it| it.stamp <= goal.stamp || self.replica.accepts_stamp(now, it.stamp));
         if !is_wanted {
@@ -343,17 +399,17 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         bytes: &[u8],
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let checkpoint = self.checkpoints[0];
-        let is_wanted = self.fetching.is_some() && self.lacks_state() && !self.is_storing_state();
+        let checkpoint = *self.checkpoint();
+        let is_wanted =
+            self.fetcher.is_fetching() && self.lacks_state() && !self.is_storing_state();
         if !is_wanted || digest_of::<H>(bytes) != checkpoint.state {
             return;
         }
         // What this member has committed may contradict the state. Its log stays: it may have acknowledged entries after the state.
         self.roll_back(self.replica.raft().log().last().index, out);
-        self.certified = None;
+        self.certified.set_end(None);
         if let Some(snapshot) = self.replica.receive_certified(bytes, out) {
-            let state = checkpoint.state;
-            self.taken = Some(Taken { snapshot, state, is_stored: false });
+            self.snapshots.hold(snapshot, checkpoint.state);
         }
         self.fetch_state(now, out);
     }

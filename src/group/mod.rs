@@ -61,8 +61,10 @@ mod certified;
 mod charter;
 mod checkpoint;
 mod clients;
+mod decided;
 mod decree;
 pub mod degraded;
+mod epoch;
 mod fetch;
 mod forged;
 mod mergeable;
@@ -71,6 +73,8 @@ mod outbox;
 mod point;
 mod proposals;
 mod reading;
+mod room;
+mod schedule;
 mod seats;
 mod time;
 mod watch;
@@ -88,28 +92,28 @@ pub use seats::{Seat, Seats};
 
 use crate::bounded::List;
 use crate::event::{Event, Ignored};
-use crate::hlc::Stamp;
 use crate::id::{ClientId, EntryId, Index, Members, Slot};
 use crate::limits::MOST;
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
-use crate::raft::RESERVED;
 use crate::replica::{self, Entry, Outcome, Replica};
-use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
-use checkpoint::Taken;
+use certified::CertifiedLog;
+use checkpoint::Snapshots;
 use core::fmt;
 use core::marker::PhantomData;
-use fetch::Fetching;
+use decided::Decided;
+use decree::Decrees;
+use epoch::Epoch;
+use fetch::Fetcher;
 use forged::{is_forged, is_reserved_request};
-use opening::is_client;
 use outbox::GroupOutbox;
 use point::digest_of;
 use proposals::Proposals;
-use watch::Steady;
+use schedule::Schedule;
+use time::Idleness;
+use watch::Progress;
 
-/// How long an epoch usually lasts at least, so that normal commands progress and critical ones form batches.
-const SHORTEST: Span = Span::millis(100);
 /// How many replica steps one step of the group takes at most.
 const SUBSTEPS: usize = 8;
 
@@ -254,65 +258,20 @@ impl core::error::Error for ConfigError {}
 
 /// A member of a group whose members may lie.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct Group<S: StateMachine, H> {
     replica: Replica<S>,
     /// The state before the first entry.
     founded: List<u8, { MOST.snapshot }>,
-    /// What the charter says: the members of this epoch and of the one before, the last opening, the certified states, whether the epoch is to end, and whether it has
-    /// this member's wish and report.
-    members: Members,
-    former: Members,
-    opening: Opening<S::Command>,
-    checkpoints: [Checkpoint; 2],
-    is_closing: bool,
-    /// Whether so many critical commands wait that the next opening is full.
-    is_crowded: bool,
-    /// The rules number of the charter.
-    rules: RulesNumber,
-    /// The critical request that arrived first in this epoch, if the epoch was not closing yet.
-    expected: Option<(ClientId, u64)>,
-    has_wished: bool,
-    has_reported: bool,
-    /// The last point of this member's log that is known to be certified.
-    certified: Option<Point>,
-    /// A point of this member's log that is committed. The digests of later ones follow from it.
-    hashed: Option<Point>,
-    /// What this member lacks and asks others for.
-    fetching: Option<Fetching>,
-    /// The next attempt to fetch entries begins with the member after this one.
-    asked: Slot,
-    taken: Option<Taken>,
-    /// The earliest epoch whose state a backup accepts.
-    wanted_epoch: u32,
+    decided: Decided<S::Command>,
+    certified: CertifiedLog,
+    fetcher: Fetcher,
+    snapshots: Snapshots,
     proposals: Proposals,
-    now: Instant,
-    /// When this member began to take part in the epoch.
-    opened_at: Instant,
-    /// When to ask for votes, if this is the member that leads first in the epoch.
-    campaign_at: Option<Instant>,
-    /// The time of the group when this member left the epoch.
-    left_at: Stamp,
-    /// The number of the last decree, and when it is sent again.
-    decreed: u64,
-    decree_at: Instant,
-    /// If entries wait: the commit, and since when it has not changed.
-    stuck: Option<(Index, Instant)>,
-    /// If this member has reported: when it suspects the council's primary, and how often it has.
-    suspects: Option<(Instant, usize)>,
-    steady: Option<Steady>,
-    /// When this member itself has something to do, and whether its replica takes part in Raft.
-    wakes_at: Option<Instant>,
-    has_ticks: bool,
-    /// A leader has contradicted what is committed.
-    is_contradicted: bool,
-    /// A reader or the group's time waits for the next opening.
-    is_asked_to_close: bool,
-    /// The group's time is held back here although nothing is measured; and when the member may next ask for an opening for that.
-    is_idle: bool,
-    wishes_return_at: Instant,
-    /// The last entry after which the state was found larger than a snapshot may be. The log fills up, and then leaders refuse requests.
-    too_large_at: Option<Index>,
+    epoch: Epoch,
+    decrees: Decrees,
+    progress: Progress,
+    idleness: Idleness,
+    schedule: Schedule,
     hash: PhantomData<fn() -> H>,
 }
 
@@ -353,39 +312,16 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         Ok(Self {
             replica: replica.among_liars(),
             founded,
-            members,
-            former: members,
-            opening: Opening::first(),
-            checkpoints: [Checkpoint::FIRST; 2],
-            is_closing: false,
-            is_crowded: false,
-            rules: RulesNumber::FIRST,
-            expected: None,
-            has_wished: false,
-            has_reported: false,
-            certified: None,
-            hashed: None,
-            fetching: None,
-            asked: me,
-            taken: None,
-            wanted_epoch: 0,
-            proposals: List::new(),
-            now: Instant::ORIGIN,
-            opened_at: Instant::ORIGIN,
-            campaign_at: None,
-            left_at: Stamp::ZERO,
-            decreed: 0,
-            decree_at: Instant::ORIGIN,
-            stuck: None,
-            suspects: None,
-            steady: None,
-            wakes_at: None,
-            has_ticks: false,
-            is_contradicted: false,
-            is_asked_to_close: false,
-            is_idle: false,
-            wishes_return_at: Instant::ORIGIN,
-            too_large_at: None,
+            decided: Decided::first(members),
+            certified: CertifiedLog::UNKNOWN,
+            fetcher: Fetcher::new(me),
+            snapshots: Snapshots::NONE,
+            proposals: Proposals::new(),
+            epoch: Epoch::FIRST,
+            decrees: Decrees::NONE,
+            progress: Progress::UNWATCHED,
+            idleness: Idleness::BUSY,
+            schedule: Schedule::EMPTY,
             hash: PhantomData,
         })
     }
@@ -396,7 +332,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub fn with_snapshot(mut self, bytes: &[u8]) -> Self {
         let state = digest_of::<H>(bytes);
         let snapshot = self.replica.hold_snapshot(bytes);
-        self.taken = snapshot.map(|snapshot| Taken { snapshot, state, is_stored: true });
+        self.snapshots.recover(snapshot, state);
         self
     }
 
@@ -409,25 +345,25 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// The last opening that this member knows of.
     #[must_use]
     pub const fn opening(&self) -> &Opening<S::Command> {
-        &self.opening
+        self.decided.opening()
     }
 
     /// The members of this epoch, and those of the one before.
     #[must_use]
     pub const fn members(&self) -> [Members; 2] {
-        [self.members, self.former]
+        [self.decided.members(), self.decided.former()]
     }
 
     /// What this member does at present.
     #[must_use]
     pub fn mode(&self) -> Mode {
-        let (raft, end) = (self.replica.raft(), self.opening.end.entry.index);
+        let (raft, end) = (self.replica.raft(), self.opening().end.entry.index);
         let epoch = raft.term().epoch();
-        if !self.holds_opening() || epoch < self.opening.epoch {
+        if !self.holds_opening() || epoch < self.opening().epoch {
             Mode::Behind
-        } else if !self.members.contains(self.me()) {
+        } else if !self.decided.members().contains(self.me()) {
             Mode::Removed
-        } else if epoch > self.opening.epoch {
+        } else if epoch > self.opening().epoch {
             Mode::Closed
         } else if self.replica.applied().entry.index < end {
             Mode::Behind
@@ -438,8 +374,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
 
     /// Whether the last opening is in this member's log, on disk.
     fn holds_opening(&self) -> bool {
-        let end = self.opening.end;
-        self.certified == Some(end) && self.replica.raft().durable() >= end.entry.index
+        let end = self.opening().end;
+        self.certified.ends_at(&end) && self.replica.raft().durable() >= end.entry.index
     }
 
     /// The response to a critical command. `sequence` is the position at which the council has accepted it:
@@ -457,44 +393,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.replica.earlier_response(session_of(client), sequence.number())
     }
 
-    /// Whether one part in `parts` of the log is used that Raft may use. The rest is for openings: without room for the
-    /// next ones, no state could be certified any more, and the log could not be compacted.
-    fn uses_log(&self, parts: usize) -> bool {
-        let (log, limits) = (self.replica.raft().log(), &self.replica.raft().config().limits);
-        let runs = limits.runs.saturating_sub(RESERVED);
-        log.last().index >= self.part_of_log(parts)
-            || log.runs().len() >= runs.checked_div(parts).unwrap_or(runs)
-    }
-
-    /// The index at which so much of the log's entries is used.
-    fn part_of_log(&self, parts: usize) -> Index {
-        let (log, limits) = (self.replica.raft().log(), &self.replica.raft().config().limits);
-        // Raft keeps one entry free for each run.
-        let reserved = limits.runs.saturating_add(limits.batch.saturating_mul(RESERVED));
-        let all = limits.entries.saturating_sub(reserved);
-        log.start().index.plus(all.checked_div(parts).unwrap_or(all) as u64)
-    }
-
-    /// Whether a leader of this epoch may append more entries.
-    fn has_room(&self) -> bool {
-        !self.uses_log(1) && !self.has_many_failed_leaders()
-    }
-
-    /// The member that stands for the leader of the epoch's first term, and that campaigns first.
-    fn first_leader(&self) -> Slot {
-        let nth = (self.opening.epoch as usize).checked_rem(self.members.len()).unwrap_or(0);
-        self.members.iter().nth(nth).unwrap_or(self.me())
-    }
-
     const fn me(&self) -> Slot {
         self.replica.raft().config().me
     }
 
-    /// The sender that the replica is told for entries that PBFT has ordered. No member can send messages to itself.
-    fn sender(&self) -> Slot {
-        let (first, me) = (self.first_leader(), self.me());
-        let other = || self.members.iter().find(|it| *it != me);
-        if first == me { other().unwrap_or(me) } else { first }
+    const fn election_timeout(&self) -> Span {
+        self.replica.raft().config().election_timeout
     }
 }
 
@@ -514,14 +418,14 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
         }
         let is_steady = self.is_steady(now, &input);
         if !is_steady {
-            self.steady = None;
+            self.schedule.unsettle();
         }
         let mode = if is_steady { Mode::Open } else { self.mode() };
         let out = &mut GroupOutbox { out, is_silent: mode != Mode::Open };
         match (&input, mode) {
             (Input::Charter(charter), _) => self.learn(now, charter),
             (&Input::Request { client, sequence }, _) => self.expect(client, sequence),
-            (Input::Wish, _) => self.is_asked_to_close = true,
+            (Input::Wish, _) => self.epoch.ask_to_close(),
             (&Input::Certify { epoch }, _) => self.want_state(epoch),
             (&Input::Fetch { from, request }, _) => self.send_segment(from, request, out),
             (&Input::Segment { from, segment, entries }, Mode::Behind) => {
@@ -551,16 +455,15 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
         if is_steady {
             return Ok(());
         }
-        self.now = self.now.max(now.mono);
-        self.settle(Now { mono: self.now, ..now }, out)
+        let now = self.schedule.advance(now);
+        self.settle(now, out)
     }
 
     fn deadline(&self) -> Option<Instant> {
         if self.replica.raft().stopped().is_some() {
             return None;
         }
-        let replica = self.replica.deadline().filter(|_| self.has_ticks);
-        replica.into_iter().chain(self.wakes_at).min()
+        self.schedule.deadline(self.replica.deadline())
     }
 
     fn max_outputs(&self) -> usize {
@@ -572,29 +475,15 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Takes over what the charter says.
     #[inline(never)]
     fn learn(&mut self, now: Now, charter: &Charter<S::Command, H>) {
-        let me = self.me();
-        if charter.opening().epoch != self.opening.epoch {
-            self.opening = charter.opening().clone();
+        let news = self.decided.learn(charter, self.me());
+        if news.has_opening {
             self.follow_opening(now, charter.returned_in());
-            (self.campaign_at, self.is_asked_to_close) = (None, false);
-            (self.is_contradicted, self.expected, self.suspects) = (false, None, None);
+            self.epoch.end();
+            self.decrees.forget_time();
+            self.progress.trust_council();
         }
-        (self.members, self.former) = (charter.members(), charter.former());
-        if self.checkpoints != *charter.checkpoints() {
-            self.checkpoints = *charter.checkpoints();
-            self.fetching.take_if(|it| it.waits_for_state());
-        }
-        self.rules = charter.rules_number().unwrap_or_default();
-        (self.is_closing, self.is_crowded) = (charter.is_closing(), charter.is_crowded());
-        self.has_wished = charter.wishes().contains(me);
-        self.has_reported = charter.reported().contains(me);
-    }
-
-    /// Notes a request that will end the epoch. The charter refuses those of members and of the operator.
-    fn expect(&mut self, client: ClientId, sequence: u64) {
-        let is_first = self.expected.is_none() && !self.is_closing && self.mode() != Mode::Closed;
-        if is_first && self.rules >= RulesNumber::SECOND && is_client(client) {
-            self.expected = Some((client, sequence));
+        if news.has_checkpoint {
+            self.fetcher.stop_waiting_for_state();
         }
     }
 
@@ -611,15 +500,14 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         match *input {
             In::Persisted(_) | In::PersistFailed => self.replica.take_step(now, input, out),
             In::Stored(snapshot) => {
-                if let Some(taken) = self.taken.as_mut().filter(|it| it.snapshot == snapshot) {
-                    taken.is_stored = true;
-                }
+                self.snapshots.confirm(snapshot);
                 Ok(())
             }
             In::Message { from, ref header, entries, .. } => {
-                if is_forged::<S>(header, entries, (self.opening.end.entry.index, self.rules)) {
+                let end = self.opening().end.entry.index;
+                if is_forged::<S>(header, entries, (end, self.decided.rules())) {
                     out.event(Event::Ignored { from, why: Ignored::Impossible });
-                } else if !entries.is_empty() && self.steady.is_none() && !self.has_room() {
+                } else if !entries.is_empty() && !self.schedule.is_steady() && !self.has_room() {
                     out.event(Event::Ignored { from, why: Ignored::NoRoom });
                 } else if mode == Mode::Open {
                     self.replica.take_step(now, input, out)?;
@@ -628,7 +516,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             }
             In::Admit { .. } | In::Dismiss(_) | In::Reconfigure(_) => Err(Refused::Meaningless),
             In::Submit { requests }
-                if requests.iter().any(|it| is_reserved_request::<S>(it, self.rules)) =>
+                if requests.iter().any(|it| is_reserved_request::<S>(it, self.decided.rules())) =>
             {
                 Err(Refused::Meaningless)
             }
@@ -646,74 +534,27 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
         out.is_silent = self.mode() != Mode::Open;
-        if self.replica.raft().term().epoch() < self.opening.epoch {
+        if self.replica.raft().term().epoch() < self.opening().epoch {
             // First, so that this member proposes nothing more in the epoch before.
-            self.replica.enter_epoch(now, self.opening.epoch, out)?;
+            self.replica.enter_epoch(now, self.opening().epoch, out)?;
         }
         self.compact(now, out)?;
-        if self.certified != Some(self.opening.end) {
-            match self.fetching {
+        if !self.certified.ends_at(&self.opening().end) {
+            match self.fetcher.retry_at() {
                 None => self.install(now, out)?,
-                Some(it) if it.retry_at <= now.mono => self.fetch_again(now, out)?,
+                Some(at) if at <= now.mono => self.fetch_again(now, out)?,
                 Some(_) => {}
             }
         }
         self.take_checkpoint(out);
-        self.hash_log();
+        self.certified.hash::<S, H>(&self.replica);
         self.close(now, out)?;
         self.watch_time(now);
         self.campaign(now, out)?;
         self.watch_progress(now);
-        self.watch_council(out);
+        self.watch_council(now, out);
         self.send_decree(now, out);
         self.look_ahead(now);
         Ok(())
-    }
-
-    /// Whether the epoch ends, or will end because of a request that has arrived. A member first waits until the state at
-    /// the opening is on its disk: a correct member must have each certified state (C14).
-    fn must_leave(&self) -> bool {
-        (self.is_closing || self.expected.is_some()) && self.taken.is_none_or(|it| it.is_stored)
-    }
-
-    /// An epoch ends at once if the next opening is full, except for one of `2n + 1`. That period shares no factor with the number of
-    /// members, so each of them leads such an epoch in turn.
-    fn may_leave_at(&self) -> Instant {
-        let period = self.members.len().saturating_mul(2).saturating_add(1);
-        let is_hurried = self.is_crowded && !(self.opening.epoch as usize).is_multiple_of(period);
-        if is_hurried { self.opened_at } else { self.opened_at.after(SHORTEST) }
-    }
-
-    /// Leaves the epoch if the charter ends it. A member that lacks the epoch's opening stays: all others that have it
-    /// may fail (C3).
-    fn close<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        out: &mut GroupOutbox<'_, X>,
-    ) -> Result<(), Refused> {
-        let is_due = self.must_leave() && now.mono >= self.may_leave_at();
-        if !is_due || self.mode() != Mode::Open {
-            return Ok(());
-        }
-        out.event(Event::EpochLeft { epoch: self.opening.epoch });
-        self.campaign_at = None;
-        self.expected.take_if(|_| self.is_closing);
-        self.replica.enter_epoch(now, self.opening.epoch.saturating_add(1), out)
-    }
-
-    /// Lets the member that leads first in the epoch ask for votes, so that no election timeout has to pass.
-    fn campaign<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        out: &mut GroupOutbox<'_, X>,
-    ) -> Result<(), Refused> {
-        if self.campaign_at.take_if(|at| *at <= now.mono).is_none() {
-            return Ok(());
-        }
-        if self.mode() != Mode::Open || self.replica.raft().term() != self.opening.term() {
-            return Ok(()); // The epoch has ended, or another member was faster.
-        }
-        let sender = self.sender();
-        self.replica.campaign(now, sender, out)
     }
 }

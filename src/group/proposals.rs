@@ -12,13 +12,40 @@ use crate::bounded::List;
 use crate::id::{EntryId, Index};
 use crate::limits::Limit;
 use crate::machine::{Outbox, Refused};
+use crate::raft::Raft;
 use crate::replica::{self, Body, Entry};
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::Now;
 
 /// The last entries of a leader's proposals of requests. The first ones may be committed.
-pub(super) type Proposals = List<EntryId, { WINDOW / 2 }>;
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Proposals(List<EntryId, { WINDOW / 2 }>);
+
+impl Proposals {
+    pub(super) const fn new() -> Self {
+        Self(List::new())
+    }
+
+    /// Those of earlier terms count as committed.
+    #[inline]
+    fn committed(&self, raft: &Raft) -> usize {
+        self.0.iter().take_while(|it| it.term != raft.term() || it.index <= raft.commit()).count()
+    }
+
+    #[inline]
+    fn uncommitted(&self, raft: &Raft) -> usize {
+        self.0.len().saturating_sub(self.committed(raft))
+    }
+
+    /// Notes that a proposal ends with the last entry of the log, and forgets the committed ones.
+    #[inline]
+    fn push_last(&mut self, raft: &Raft) {
+        self.0.drop_front(self.committed(raft));
+        // There was room for a proposal.
+        let _ = self.0.push(raft.log().last());
+    }
+}
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// How many points before its last one a member reports at most.
@@ -32,7 +59,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
 
     /// Only an opening raises the number of the state, so all members agree on this for a whole epoch.
     fn counts_proposals(&self) -> bool {
-        self.replica.state().rules_number().min(Some(self.rules)) >= Some(RulesNumber::SIXTH)
+        self.replica.state().rules_number().min(Some(self.decided.rules()))
+            >= Some(RulesNumber::SIXTH)
     }
 
     /// Whether a leader may have committed the log up to this entry and no further.
@@ -63,21 +91,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let uncommitted = usize::try_from(raft.log().last().index.above(raft.commit())).ok()?;
         // Until it has committed an entry, a leader does not know all uncommitted proposals.
         let knows_all = self.counts_proposals() && self.replica.applied().entry.term == raft.term();
-        let most = match self.proposals.len().saturating_sub(self.committed_proposals()) {
+        let most = match self.proposals.uncommitted(raft) {
             proposals if knows_all && proposals < half => self.most_uncommitted(),
             _ if knows_all => 0,
             _ => half,
         };
         raft.leads().then(|| most.saturating_sub(uncommitted).min(raft.config().limits.batch))
-    }
-
-    /// Those of earlier terms count as committed.
-    fn committed_proposals(&self) -> usize {
-        let raft = self.replica.raft();
-        self.proposals
-            .iter()
-            .take_while(|it| it.term != raft.term() || it.index <= raft.commit())
-            .count()
     }
 
     /// Gives the replica a proposal of so many requests.
@@ -92,9 +111,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
         self.replica.take_step(now, input, out)?;
         self.replica.skip_stamp();
-        self.proposals.drop_front(self.committed_proposals());
-        // There was room for a proposal.
-        let _ = self.proposals.push(self.replica.raft().log().last());
+        self.proposals.push_last(self.replica.raft());
         Ok(())
     }
 

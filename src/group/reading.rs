@@ -19,11 +19,11 @@ impl<S: StateMachine<Command: Command>> CertifiedState<S> {
     /// Applies what the group has certified since the last call, and returns the state at the end of
     /// [`Group::opening`]. `None` while the member lacks that opening. Call it after each step of the group, or it must begin again with a snapshot.
     pub fn follow<H: HashFunction>(&mut self, group: &Group<S, H>) -> Option<&S> {
-        let end = group.opening.end;
-        if group.certified.is_none() {
+        let end = group.opening().end;
+        if group.certified.end().is_none() {
             self.0.forget(); // The member's state may have differed from the certified one.
         }
-        if group.certified != Some(end) {
+        if !group.certified.ends_at(&end) {
             return None;
         }
         self.0.advance(&group.replica, &group.founded, end.entry)
@@ -34,8 +34,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// The replica's state, if it is that at the end of the [opening](Self::opening): the epoch has applied nothing yet.
     #[must_use]
     pub fn certified_state(&self) -> Option<&S> {
-        let end = self.opening.end;
-        let is_there = self.certified == Some(end) && self.replica.applied().entry == end.entry;
+        let end = self.opening().end;
+        let is_there = self.certified.ends_at(&end) && self.replica.applied().entry == end.entry;
         is_there.then(|| self.replica.state())
     }
 }

@@ -2,13 +2,38 @@
 //! although no leader is believed.
 
 use super::{Command, Group, HashFunction, Mode};
-use crate::hlc::Stamp;
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
-use crate::time::{Now, Span};
+use crate::time::{Instant, Now, Span};
 
 /// How long a member waits before it wishes again to return to civil time. A liar or an entry that waits can prevent the return.
 const BETWEEN_WISHES: Span = Span::secs(10);
+
+/// Whether a member could return to civil time. It wishes for that at most once in [`BETWEEN_WISHES`].
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Idleness {
+    /// The group's time is held back here although nothing is measured.
+    is_idle: bool,
+    next_wish_at: Instant,
+}
+
+impl Idleness {
+    pub(super) const BUSY: Self = Self { is_idle: false, next_wish_at: Instant::ORIGIN };
+
+    pub(super) const fn is_idle(&self) -> bool {
+        self.is_idle
+    }
+
+    /// Notes whether the member is idle, and returns whether it wishes for an opening now.
+    fn note(&mut self, now: Instant, is_idle: bool, mode: Mode) -> bool {
+        self.is_idle = is_idle;
+        let wishes = is_idle && mode == Mode::Open && now >= self.next_wish_at;
+        if wishes {
+            self.next_wish_at = now.after(BETWEEN_WISHES);
+        }
+        wishes
+    }
+}
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// The same member, whose time was so far behind its civil clock before a restart. A host stores
@@ -27,21 +52,19 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.replica.return_to_civil_time();
         }
         // Otherwise the timestamp follows from that of the base, which may be a liar's.
-        if self.opening.stamp > self.opening.base.stamp.plus(1) {
-            self.replica.follow_reports(now, self.opening.stamp);
+        if self.opening().stamp > self.opening().base.stamp.plus(1) {
+            self.replica.follow_reports(now, self.opening().stamp);
         }
-        self.left_at = Stamp::ZERO;
     }
 
     /// Notes whether this member could return to civil time, and wishes for the opening that decides it. It does not return by
     /// itself: it may lack a lease that the others have.
     pub(super) fn watch_time(&mut self, now: Now) {
-        self.is_idle = self.rules >= RulesNumber::THIRD
+        let is_idle = self.decided.rules() >= RulesNumber::THIRD
             && self.replica.held_back(now) > Span::ZERO
             && self.replica.measures_nothing();
-        if self.is_idle && self.mode() == Mode::Open && now.mono >= self.wishes_return_at {
-            (self.is_asked_to_close, self.wishes_return_at) =
-                (true, now.mono.after(BETWEEN_WISHES));
+        if self.idleness.note(now.mono, is_idle, self.mode()) {
+            self.epoch.ask_to_close();
         }
     }
 }

@@ -1,0 +1,131 @@
+//! What the charter has decided, as far as this member has learned it.
+
+use super::{Charter, Checkpoint, Command, HashFunction, Opening, Point};
+use crate::id::{EntryId, Members, Slot};
+use crate::rules::RulesNumber;
+use crate::state_machine::StateMachine;
+
+/// The part of the charter that a member acts on. Only [`learn`](Self::learn) changes it, so all of it is of one moment.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of the charter")]
+pub(super) struct Decided<C> {
+    members: Members,
+    former: Members,
+    opening: Opening<C>,
+    /// The newest certified state, and the one before it.
+    checkpoints: [Checkpoint; 2],
+    rules: RulesNumber,
+    is_closing: bool,
+    /// Whether so many critical commands wait that the next opening is full.
+    is_crowded: bool,
+    has_wished: bool,
+    has_reported: bool,
+}
+
+/// What is new to a member that has learned the charter.
+pub(super) struct News {
+    pub(super) has_opening: bool,
+    pub(super) has_checkpoint: bool,
+}
+
+impl<C: Command> Decided<C> {
+    /// The charter of a new group.
+    pub(super) const fn first(members: Members) -> Self {
+        Self {
+            members,
+            former: members,
+            opening: Opening::first(),
+            checkpoints: [Checkpoint::FIRST; 2],
+            rules: RulesNumber::FIRST,
+            is_closing: false,
+            is_crowded: false,
+            has_wished: false,
+            has_reported: false,
+        }
+    }
+
+    /// Takes over what the charter says.
+    pub(super) fn learn<H: HashFunction>(&mut self, charter: &Charter<C, H>, me: Slot) -> News {
+        let has_opening = charter.opening().epoch != self.opening.epoch;
+        let has_checkpoint = *charter.checkpoints() != self.checkpoints;
+        if has_opening {
+            self.opening = charter.opening().clone();
+        }
+        (self.members, self.former) = (charter.members(), charter.former());
+        self.checkpoints = *charter.checkpoints();
+        self.rules = charter.rules_number().unwrap_or_default();
+        (self.is_closing, self.is_crowded) = (charter.is_closing(), charter.is_crowded());
+        self.has_wished = charter.wishes().contains(me);
+        self.has_reported = charter.reported().contains(me);
+        News { has_opening, has_checkpoint }
+    }
+
+    /// The members of this epoch.
+    pub(super) const fn members(&self) -> Members {
+        self.members
+    }
+
+    /// The members of the epoch before.
+    pub(super) const fn former(&self) -> Members {
+        self.former
+    }
+
+    pub(super) const fn opening(&self) -> &Opening<C> {
+        &self.opening
+    }
+
+    /// The newest certified state.
+    pub(super) const fn checkpoint(&self) -> &Checkpoint {
+        &self.checkpoints[0]
+    }
+
+    pub(super) const fn rules(&self) -> RulesNumber {
+        self.rules
+    }
+
+    /// Whether the epoch is to end.
+    pub(super) const fn is_closing(&self) -> bool {
+        self.is_closing
+    }
+
+    /// Whether the charter has this member's wish.
+    pub(super) const fn has_wished(&self) -> bool {
+        self.has_wished
+    }
+
+    /// Whether the charter has this member's report.
+    pub(super) const fn has_reported(&self) -> bool {
+        self.has_reported
+    }
+
+    /// An epoch ends at once if the next opening is full, except for one of `2n + 1`. That period shares no factor with the number of
+    /// members, so each of them leads such an epoch in turn.
+    pub(super) const fn is_hurried(&self) -> bool {
+        let period = self.members.len().saturating_mul(2).saturating_add(1);
+        self.is_crowded && !(self.opening.epoch as usize).is_multiple_of(period)
+    }
+
+    /// The point of the certified state that ends with this entry, if the charter still knows it.
+    pub(super) fn point_of_state(&self, last: EntryId) -> Option<Point> {
+        let mut known = self.checkpoints.iter().map(|it| it.at);
+        if last == EntryId::ZERO { Some(Point::ORIGIN) } else { known.find(|it| it.entry == last) }
+    }
+
+    /// The member that stands for the leader of the epoch's first term, and that campaigns first.
+    pub(super) fn first_leader(&self, me: Slot) -> Slot {
+        let nth = (self.opening.epoch as usize).checked_rem(self.members.len()).unwrap_or(0);
+        self.members.iter().nth(nth).unwrap_or(me)
+    }
+
+    /// The sender that the replica is told for entries that PBFT has ordered. No member can send messages to itself.
+    pub(super) fn sender(&self, me: Slot) -> Slot {
+        let first = self.first_leader(me);
+        let other = || self.members.iter().find(|it| *it != me);
+        if first == me { other().unwrap_or(me) } else { first }
+    }
+
+    /// The members that may be asked for entries. A removed one may be the only correct member that has the newest.
+    pub(super) const fn sources(&self, me: Slot) -> Members {
+        self.members.and(self.former).without(me)
+    }
+}

@@ -1,0 +1,136 @@
+//! How a member takes part in an epoch: when it campaigns, and when it leaves.
+
+use super::opening::is_client;
+use super::outbox::GroupOutbox;
+use super::{Command, Group, HashFunction, Mode, Output};
+use crate::event::Event;
+use crate::id::ClientId;
+use crate::machine::{Outbox, Refused};
+use crate::rules::RulesNumber;
+use crate::state_machine::StateMachine;
+use crate::time::{Instant, Now, Span};
+
+/// How long an epoch usually lasts at least, so that normal commands progress and critical ones form batches.
+const SHORTEST: Span = Span::millis(100);
+
+/// A member's own part in the present epoch. No plan, request or wish outlasts the epoch.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Epoch {
+    /// When this member began to take part.
+    opened_at: Instant,
+    /// When to ask for votes, if this is the member that leads first.
+    campaign_at: Option<Instant>,
+    /// The critical request that arrived first, if the epoch was not closing yet.
+    expected: Option<(ClientId, u64)>,
+    /// A reader or the group's time waits for the next opening, or a leader has contradicted what is committed.
+    is_asked_to_close: bool,
+}
+
+impl Epoch {
+    pub(super) const FIRST: Self = Self {
+        opened_at: Instant::ORIGIN,
+        campaign_at: None,
+        expected: None,
+        is_asked_to_close: false,
+    };
+
+    /// The charter has begun another epoch.
+    pub(super) const fn end(&mut self) {
+        *self = Self { opened_at: self.opened_at, ..Self::FIRST };
+    }
+
+    /// The member holds the opening. If it leads first, it asks for votes after `campaign_in`.
+    pub(super) fn open(&mut self, now: Instant, campaign_in: Option<Span>) {
+        self.opened_at = now;
+        self.campaign_at = campaign_in.map(|it| now.after(it)).or(self.campaign_at);
+    }
+
+    /// The member leaves. Its report names the expected request only if the charter is not closing the epoch yet.
+    fn leave(&mut self, is_closing: bool) {
+        self.campaign_at = None;
+        self.expected.take_if(|_| is_closing);
+    }
+
+    fn may_leave_at(&self, is_hurried: bool) -> Instant {
+        if is_hurried { self.opened_at } else { self.opened_at.after(SHORTEST) }
+    }
+
+    /// Notes a request, unless another one was first.
+    fn expect(&mut self, request: (ClientId, u64)) {
+        self.expected.get_or_insert(request);
+    }
+
+    pub(super) const fn expected(&self) -> Option<(ClientId, u64)> {
+        self.expected
+    }
+
+    pub(super) const fn ask_to_close(&mut self) {
+        self.is_asked_to_close = true;
+    }
+
+    pub(super) const fn is_asked_to_close(&self) -> bool {
+        self.is_asked_to_close
+    }
+
+    pub(super) const fn campaign_at(&self) -> Option<Instant> {
+        self.campaign_at
+    }
+
+    /// Whether the campaign is due. It is so only once.
+    fn take_campaign(&mut self, now: Instant) -> bool {
+        self.campaign_at.take_if(|at| *at <= now).is_some()
+    }
+}
+
+impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
+    /// Notes a request that will end the epoch. The charter refuses those of members and of the operator.
+    pub(super) fn expect(&mut self, client: ClientId, sequence: u64) {
+        let is_in_time = !self.decided.is_closing() && self.mode() != Mode::Closed;
+        if is_in_time && self.decided.rules() >= RulesNumber::SECOND && is_client(client) {
+            self.epoch.expect((client, sequence));
+        }
+    }
+
+    /// Whether the epoch ends, or will end because of a request that has arrived. A member first waits until the state at
+    /// the opening is on its disk: a correct member must have each certified state (C14).
+    pub(super) fn must_leave(&self) -> bool {
+        let ends = self.decided.is_closing() || self.epoch.expected().is_some();
+        ends && !self.snapshots.waits_for_disk()
+    }
+
+    pub(super) fn may_leave_at(&self) -> Instant {
+        self.epoch.may_leave_at(self.decided.is_hurried())
+    }
+
+    /// Leaves the epoch if the charter ends it. A member that lacks the epoch's opening stays: all others that have it
+    /// may fail (C3).
+    pub(super) fn close<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        out: &mut GroupOutbox<'_, X>,
+    ) -> Result<(), Refused> {
+        let is_due = self.must_leave() && now.mono >= self.may_leave_at();
+        if !is_due || self.mode() != Mode::Open {
+            return Ok(());
+        }
+        let epoch = self.opening().epoch;
+        out.event(Event::EpochLeft { epoch });
+        self.epoch.leave(self.decided.is_closing());
+        self.replica.enter_epoch(now, epoch.saturating_add(1), out)
+    }
+
+    /// Lets the member that leads first in the epoch ask for votes, so that no election timeout has to pass.
+    pub(super) fn campaign<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        out: &mut GroupOutbox<'_, X>,
+    ) -> Result<(), Refused> {
+        if !self.epoch.take_campaign(now.mono) {
+            return Ok(());
+        }
+        if self.mode() != Mode::Open || self.replica.raft().term() != self.opening().term() {
+            return Ok(()); // The epoch has ended, or another member was faster.
+        }
+        self.replica.campaign(now, self.decided.sender(self.me()), out)
+    }
+}

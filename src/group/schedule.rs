@@ -1,0 +1,116 @@
+//! When a member must act by itself, and until when it only passes inputs on to its replica.
+
+use super::{Command, Group, HashFunction, Input, Mode};
+use crate::id::{Index, Term};
+use crate::raft::Raft;
+use crate::replica;
+use crate::state_machine::StateMachine;
+use crate::time::{Instant, Now};
+
+/// Until when a member only passes inputs on to its replica. It looks at everything else again once the time has come, the
+/// term has changed, or its log is longer.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct Steady {
+    until: Instant,
+    term: Term,
+    last: Index,
+    /// The number of runs in the log. A lying leader can add some without a new term.
+    runs: usize,
+}
+
+/// What a member has planned at the end of its last full step. Its time never goes back.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Schedule {
+    now: Instant,
+    steady: Option<Steady>,
+    /// When this member itself has something to do.
+    wakes_at: Option<Instant>,
+    /// Whether its replica takes part in Raft.
+    has_ticks: bool,
+}
+
+impl Schedule {
+    pub(super) const EMPTY: Self =
+        Self { now: Instant::ORIGIN, steady: None, wakes_at: None, has_ticks: false };
+
+    /// The time of the last full step.
+    pub(super) const fn now(&self) -> Instant {
+        self.now
+    }
+
+    /// Begins a full step, and returns its time.
+    #[inline]
+    pub(super) fn advance(&mut self, now: Now) -> Now {
+        self.now = self.now.max(now.mono);
+        Now { mono: self.now, ..now }
+    }
+
+    /// Makes the next step a full one.
+    #[inline]
+    pub(super) const fn unsettle(&mut self) {
+        self.steady = None;
+    }
+
+    /// Whether the present step only passes its input on.
+    #[inline]
+    pub(super) const fn is_steady(&self) -> bool {
+        self.steady.is_some()
+    }
+
+    #[inline]
+    fn stays_steady(&self, now: Instant, raft: &Raft) -> bool {
+        self.steady.as_ref().is_some_and(|it| {
+            now < it.until
+                && raft.term() == it.term
+                && raft.log().last().index < it.last
+                && raft.log().runs().len() == it.runs
+        })
+    }
+
+    /// The deadline of a member whose replica has this one.
+    #[inline]
+    pub(super) fn deadline(&self, of_replica: Option<Instant>) -> Option<Instant> {
+        of_replica.filter(|_| self.has_ticks).into_iter().chain(self.wakes_at).min()
+    }
+}
+
+impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
+    /// Whether this input concerns only the replica.
+    pub(super) fn is_steady(&self, now: Now, input: &Input<'_, S::Command, H>) -> bool {
+        use replica::Input as In;
+        let is_usual = matches!(
+            input,
+            Input::Replica(In::Message { .. } | In::Persisted(_) | In::Submit { .. })
+        );
+        is_usual && self.schedule.stays_steady(now.mono, self.replica.raft())
+    }
+
+    /// Records until when this member is steady, and when it must act by itself.
+    pub(super) fn look_ahead(&mut self, now: Now) {
+        let is_open = self.mode() == Mode::Open;
+        let decree = self.next_decree();
+        let (raft, is_leaving) = (self.replica.raft(), is_open && self.must_leave());
+        let has_ticks = is_open && self.has_room();
+        let is_steady = has_ticks
+            && !is_leaving
+            && decree.is_none()
+            && self.epoch.campaign_at().is_none()
+            && !self.lacks_checkpoint();
+        let steady = is_steady.then(|| Steady {
+            until: now.mono.after(raft.config().heartbeat),
+            term: raft.term(),
+            last: self.part_of_log(2),
+            runs: raft.log().runs().len(),
+        });
+        let timers = [
+            is_leaving.then(|| self.may_leave_at()),
+            self.fetcher.retry_at(),
+            decree.map(|_| self.decrees.repeat_at()),
+            self.progress.impatient_at(self.election_timeout()).filter(|at| *at > now.mono),
+            self.progress.suspects_at(),
+            self.epoch.campaign_at(),
+        ];
+        let wakes_at = timers.into_iter().flatten().min();
+        self.schedule = Schedule { steady, wakes_at, has_ticks, ..self.schedule };
+    }
+}
