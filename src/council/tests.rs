@@ -8,10 +8,13 @@ mod stamps;
 mod timed_net;
 
 use super::*;
-use crate::hlc;
-use crate::id::{Members, View};
-use crate::pbft::{Status, Vote};
-use crate::time::{Span, Wall};
+use crate::bounded::List;
+use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::hlc::{self, Stamp};
+use crate::id::{Members, Slot, View};
+use crate::machine::{Machine, Refused};
+use crate::pbft::{Checkpoint, Message, NewView, Phase, Status, Verified, ViewChange, Vote};
+use crate::time::{Now, Span, Wall};
 use std::collections::{BTreeMap, VecDeque};
 use std::vec;
 use std::vec::Vec;

@@ -2,21 +2,23 @@
 //! from which entry the next one continues, and which critical commands stand at its beginning.
 
 mod backup;
+mod closing;
+mod members;
+mod queue;
 mod requests;
 
 pub use requests::{Answer, Decree, Report};
 
-use super::clients::{Clients, Listing, Offer};
+use super::clients::Clients;
 use super::opening::{
     COMMANDS, Checkpoint, Critical, OPERATOR, Opening, decode_list, encode_list, is_client,
-    is_listable, member_listing_as, member_of,
+    member_listing_as, member_of,
 };
-use super::point::{HashFunction, Point};
-use super::seats::{self, Seats};
+use super::point::HashFunction;
+use super::seats::Seats;
 use crate::bounded::{List, Map};
-use crate::codec::{Codec, Count, Malformed, NoRoom, Sink};
-use crate::hlc::Stamp;
-use crate::id::{ClientId, Digest, Members, Slot};
+use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::id::{ClientId, Members, Slot};
 use crate::limits::{Limits, MOST, REQUESTS};
 use crate::quorum;
 use crate::rules::{RAISER, RulesNumber};
@@ -201,226 +203,9 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         quorum::liars(self.members.len()).saturating_add(1)
     }
 
-    /// The entry from which the next epoch continues: the highest that at least one correct member has. If there is
-    /// none, nothing after the last opening was committed, and that opening itself must stay (C1).
-    #[must_use]
-    pub fn select_base(&self) -> Point {
-        let end = self.opening.end;
-        let support = |point: &Point| {
-            self.reports.iter().filter(|(_, it)| it.same_index(point) == Some(point)).count()
-        };
-        let order = |point: &Point| (point.entry.term, point.entry.index);
-        let all = self.reports.iter().flat_map(|(_, it)| it.points.iter());
-        let mut best = (order(&end), 0, end);
-        for point in all.filter(|it| order(it) >= order(&end)) {
-            // Most points are below the best one, and their support need not be counted.
-            if order(point) < best.0 {
-                continue;
-            }
-            let support = support(point);
-            let candidate = (order(point), support, *point);
-            if support >= self.weak()
-                && (candidate.0, support, point.digest) > (best.0, best.1, best.2.digest)
-            {
-                best = candidate;
-            }
-        }
-        best.2
-    }
-
-    /// The time of the group: a report's, with at most as many earlier ones as there may be liars. So it is neither
-    /// before nor after that of all correct members, and leases do not run out early because PBFT orders by civil
-    /// time.
-    fn time(&self) -> Stamp {
-        let times = || self.reports.iter().map(|(_, it)| it.time);
-        let liars = quorum::liars(self.members.len());
-        let is_meant = |time: &Stamp| {
-            times().filter(|it| it < time).count() <= liars
-                && times().filter(|it| it <= time).count() > liars
-        };
-        times().find(is_meant).unwrap_or(Stamp::ZERO)
-    }
-
-    /// Begins the next epoch.
-    fn open(&mut self, at: Position) {
-        let states = || self.reports.iter().filter_map(|(_, it)| it.state);
-        let is_supported =
-            |state: &Digest| states().filter(|it| it == state).count() >= self.weak();
-        if let Some(state) = states().find(is_supported).filter(|_| self.opening.is_checkpoint) {
-            self.checkpoints = [Checkpoint { at: self.opening.end, state }, self.checkpoints[0]];
-        }
-        let is_checkpoint =
-            self.reports.iter().filter(|(_, it)| it.is_log_long).count() >= self.weak();
-        let (base, time) = (self.select_base(), self.time());
-        let (mut commands, mut bytes) = (List::new(), 0_usize);
-        while let Some(first) = self.queue.first().filter(|_| commands.len() < self.due) {
-            bytes = bytes.saturating_add(Count::of(&first.command));
-            let fits = commands.is_empty() || bytes <= self.most_bytes as usize;
-            if !fits || commands.len() >= self.most {
-                break;
-            }
-            let Some(first) = self.queue.remove(0) else { break };
-            let _ = commands.push(first);
-        }
-        let epoch = self.opening.epoch.saturating_add(1);
-        if core::mem::take(&mut self.idle) == self.reported() && commands.is_empty() {
-            self.returned_in = epoch;
-        }
-        // A member whose file differed finds out at this checkpoint, and new members need no earlier command.
-        let completes_list = self.clients.is_complete()
-            && self.clients.complete_since.is_none()
-            && self.queue.iter().all(|it| it.client != ClientId::ZERO);
-        if completes_list {
-            self.clients.complete_since = Some(epoch);
-        }
-        let is_checkpoint = is_checkpoint || completes_list;
-        self.opening = Opening::new::<H>(epoch, base, time, commands, is_checkpoint);
-        (self.wishes, self.reports, self.cause) = (Members::NONE, Map::new(), None);
-        self.queue_raise(at);
-        self.due = self.queue.len();
-        self.former = self.members;
-        if let Some(members) = self.change.take().filter(|it| *it != self.members) {
-            self.members = members;
-            self.clients.forget_offers();
-            self.generation = self.generation.saturating_add(1);
-        }
-    }
-
-    /// Lets the next epoch have other members. A quorum of them must be members already, so that the group goes on while
-    /// the new ones fetch the log (C13).
-    fn plan_change(&mut self, members: Members) -> Answer {
-        let quorum = quorum::correct(members.len());
-        let is_known = |it: Slot| it.position() < MOST.members;
-        if members.len() < 4
-            || members.minus(self.members).len() > members.len().saturating_sub(quorum)
-            || !members.iter().all(is_known)
-        {
-            return Answer::TooManyNew;
-        }
-        // Members may have reported for a change that is taken back, so the epoch still ends (C16).
-        let is_closing = self.change.is_some() && self.rules >= RulesNumber::SECOND;
-        self.change = Some(members).filter(|it| *it != self.members || is_closing);
-        Answer::Noted
-    }
-
-    /// Takes a change that names no nodes. Once nodes are listed, it can only remove members.
-    fn change_slots(&mut self, members: Members) -> Answer {
-        if self.seats.is_empty() {
-            self.plan_change(members)
-        } else if self.change.is_some() {
-            Answer::Overtaken
-        } else if members.minus(self.members).is_empty() {
-            self.plan_change(members)
-        } else {
-            Answer::Taken
-        }
-    }
-
-    /// Plans a change, and lists its nodes (C22). It cannot be taken back, so the list changes only with the generation.
-    fn seat(&mut self, generation: u32, members: Members, named: &Seats) -> Answer {
-        if generation != self.generation || self.change.is_some() {
-            return Answer::Overtaken;
-        }
-        if members == self.members {
-            return Answer::Noted;
-        }
-        let Some(seats) = seats::extended(&self.seats, named, self.members, members) else {
-            return Answer::Taken;
-        };
-        let answer = self.plan_change(members);
-        if answer == Answer::Noted {
-            self.seats = seats;
-        }
-        answer
-    }
-
-    fn take_wish(&mut self, member: Slot, epoch: u32) -> Answer {
-        if epoch == self.opening.epoch {
-            self.wishes = self.wishes.with(member);
-        }
-        Answer::Noted
-    }
-
-    fn take_report(&mut self, member: Slot, report: &Report) -> Answer {
-        let is_first = self.reports.get(&member).is_none();
-        if report.epoch == self.opening.epoch && is_first && report.is_well_formed(self.rules) {
-            let _ = self.reports.insert(member, report.clone());
-        }
-        Answer::Noted
-    }
-
-    fn take_idle_report(&mut self, member: Slot, report: &Report) -> Answer {
-        let before = self.reported();
-        let answer = self.take_report(member, report);
-        self.idle = self.idle.and(self.reported().minus(before));
-        answer
-    }
-
     /// Whether no member can have fixed its time for a command that is accepted now.
     fn is_open(&self) -> bool {
         !self.is_closing() && self.reports.is_empty()
-    }
-
-    fn queue_critical(&mut self, client: ClientId, at: Position, command: &C) -> Answer {
-        if Count::of(command) > self.most_bytes as usize {
-            return Answer::TooLarge;
-        }
-        let mut sequence = at.entry.index.number();
-        if client == ClientId::ZERO && self.rules >= RulesNumber::THIRD {
-            // One position may queue several of them.
-            sequence = sequence.max(self.own_sequence.saturating_add(1));
-            self.own_sequence = sequence;
-        }
-        let critical = Critical { client, sequence, command: command.clone() };
-        if self.queue.push(critical).is_ok() { Answer::Accepted } else { Answer::Full }
-    }
-
-    /// Whether the queue takes the commands of these listings. Otherwise the answer.
-    fn check_listings(&self, all: &[Listing<C>]) -> Result<(), Answer> {
-        let commands = || all.iter().filter_map(|it| it.command.as_ref());
-        if self.rules < RulesNumber::THIRD || !all.iter().all(|it| is_listable(it.client)) {
-            Err(Answer::NotAllowed)
-        } else if commands().any(|it| Count::of(it) > self.most_bytes as usize) {
-            Err(Answer::TooLarge)
-        } else if self.raise.is_some() || self.queue.len().saturating_add(all.len()) > REQUESTS {
-            Err(Answer::Full)
-        } else {
-            Ok(())
-        }
-    }
-
-    fn list(&mut self, at: Position, it: &Listing<C>, is_from_operator: bool) -> Answer {
-        if !self.clients.list(it, is_from_operator) {
-            return Answer::Full;
-        }
-        if let Some(command) = &it.command {
-            self.queue_critical(ClientId::ZERO, at, command);
-        }
-        Answer::Noted
-    }
-
-    /// Lists the new clients of an offer that a correct member has offered too (C20).
-    fn take_offer(&mut self, member: Slot, at: Position, offer: &Offer<C>) -> Answer {
-        if let Err(answer) = self.check_listings(offer) {
-            return answer;
-        }
-        let agreed = self.clients.offer::<H, C>(member, offer, self.weak());
-        for (it, is_agreed) in offer.iter().zip(agreed.iter()) {
-            if *is_agreed && self.clients.get(it.client).is_none() {
-                self.list(at, it, false);
-            }
-        }
-        Answer::Noted
-    }
-
-    /// Queues the command that raises the rules number of the replicas. The members decree a number only once, so the command
-    /// waits if the queue is full. It uses the session of client zero, which identifies no client.
-    fn queue_raise(&mut self, at: Position) {
-        if let Some(command) = self.raise.take()
-            && self.queue_critical(ClientId::ZERO, at, &command) == Answer::Full
-        {
-            self.raise = Some(command);
-        }
     }
 }
 

@@ -67,15 +67,18 @@ pub mod degraded;
 mod epoch;
 mod fetch;
 mod forged;
+mod input;
 mod mergeable;
 mod opening;
 mod outbox;
+mod output;
 mod point;
 mod proposals;
 mod reading;
 mod room;
 mod schedule;
 mod seats;
+mod step;
 mod time;
 mod watch;
 
@@ -84,20 +87,20 @@ pub use charter::{Answer, Charter, Command, Decree, Report, WINDOW};
 pub use clients::{Clients, Listed, Listing, OFFERED, Offer};
 pub use degraded::Degraded;
 pub use fetch::{Fetch, Segment};
+pub use input::Input;
 pub use mergeable::Mergeable;
 pub use opening::{COMMANDS, Checkpoint, Critical, OPERATOR, Opening, client_of, lister_of};
+pub use output::Output;
 pub use point::{HashFunction, Point};
 pub use reading::CertifiedState;
 pub use seats::{Seat, Seats};
 
 use crate::bounded::List;
-use crate::event::{Event, Ignored};
 use crate::id::{ClientId, EntryId, Index, Members, Slot};
 use crate::limits::MOST;
-use crate::machine::{Machine, Outbox, Refused, check_outbox};
-use crate::replica::{self, Entry, Outcome, Replica};
+use crate::replica::{Outcome, Replica};
 use crate::state_machine::StateMachine;
-use crate::time::{Instant, Now, Span};
+use crate::time::Span;
 use certified::CertifiedLog;
 use checkpoint::Snapshots;
 use core::fmt;
@@ -106,16 +109,11 @@ use decided::Decided;
 use decree::Decrees;
 use epoch::Epoch;
 use fetch::Fetcher;
-use forged::{is_forged, is_reserved_request};
-use outbox::GroupOutbox;
 use point::digest_of;
 use proposals::Proposals;
 use schedule::Schedule;
 use time::Idleness;
 use watch::Progress;
-
-/// How many replica steps one step of the group takes at most.
-const SUBSTEPS: usize = 8;
 
 /// The interval of checkpoints that the council of a group must use (C5). A restarted member could otherwise execute
 /// the reports of an epoch without the entries that it had reported.
@@ -136,91 +134,6 @@ pub enum Mode {
     Behind,
     /// It is no member any more. It holds the opening from which the others went on, and serves those that lack it.
     Removed,
-}
-
-/// What a host gives a group.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-#[non_exhaustive]
-pub enum Input<'a, C, H> {
-    /// The deadline has passed. Early and late ticks do no harm.
-    Tick,
-    /// An input for the replica. [`replica::Input::Tick`] is the same as [`Input::Tick`].
-    Replica(replica::Input<'a, C>),
-    /// The charter, as the council has it now. Give it after every step of the council that executed something, and
-    /// once after a restart.
-    Charter(&'a Charter<C, H>),
-    /// Does nothing, because it does not say which request has arrived. Give [`Input::Request`].
-    #[doc(hidden)]
-    Critical,
-    /// Another member lacks entries.
-    Fetch {
-        /// The member.
-        from: Slot,
-        /// What it lacks.
-        request: Fetch,
-    },
-    /// The entries that this member lacked, or some of them.
-    Segment {
-        /// The member that sent them.
-        from: Slot,
-        /// Which they are.
-        segment: Segment,
-        /// The entries.
-        entries: &'a [Entry<C>],
-    },
-    /// The state that [`Output::State`] asked for. The group checks its digest.
-    State(&'a [u8]),
-    /// A client's critical request has arrived, its signature is valid, and the council has not executed it. With rules 2 the member
-    /// leaves the epoch without waiting until the council has ordered the request, which saves three message delays.
-    Request {
-        /// The client.
-        client: ClientId,
-        /// The number that the client gave the request.
-        sequence: u64,
-    },
-    /// A reader waits until everything that is committed is certified. The member wishes the present epoch to end.
-    Wish,
-    /// A backup waits for a certified state of this epoch or a later one. The member wishes epochs to end until there is one. Give this to
-    /// all members, because one alone ends no epoch. An epoch beyond the next one counts as the next one.
-    Certify {
-        /// The epoch.
-        epoch: u32,
-    },
-}
-
-/// What a host must do.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-#[non_exhaustive]
-pub enum Output {
-    /// An output of the replica. The host must keep the snapshot at the log start when it stores another one, until a
-    /// [`Write::Rebase`](crate::raft::Write::Rebase) names the new one.
-    Replica(replica::Output),
-    /// Sign [`Group::decree`] as the council's client [`client_of`]`(me)`, with this number, and send it to all members
-    /// of the council. It is repeated until the council has executed it.
-    Decree {
-        /// The number of the request.
-        sequence: u64,
-    },
-    /// Ask this member for entries.
-    Fetch {
-        /// The member.
-        to: Slot,
-        /// What this member lacks.
-        request: Fetch,
-    },
-    /// Send these entries, with [`Group::entries_of`].
-    Segment {
-        /// The member that asked for them.
-        to: Slot,
-        /// Which they are.
-        segment: Segment,
-    },
-    /// Fetch the state of this checkpoint from any member, which has it from [`Group::state_at`], and give
-    /// [`Input::State`].
-    State(Checkpoint),
-    /// Call [`Council::end_turn`](crate::council::Council::end_turn). The epoch does not end although this
-    /// member has reported. A correct member may be alone in a later view, and learn nothing until the others follow.
-    EndTurn,
 }
 
 /// Why a replica cannot belong to a group whose members may lie.
@@ -290,9 +203,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// As [`new`](Self::new), for a replica that may quiesce. A leader that lets the group quiesce gains nothing that it would not gain
     /// by heartbeats alone, and a critical command needs no leader.
     ///
-    /// The host must wake a quiesced follower with [`replica::Input::Suspect`] of its leader when a client or the council has a request,
-    /// and when the leader's node is silent. A leader quiesces without a follower that is silent. The host must wake that leader later, with a
-    /// suspicion of itself, because the follower may be quiesced too.
+    /// The host must wake a quiesced follower with [`Suspect`](crate::replica::Input::Suspect) of its leader when a client or the
+    /// council has a request, and when the leader's node is silent. A leader quiesces without a follower that is silent. The host must
+    /// wake that leader later, with a suspicion of itself, because the follower may be quiesced too.
     ///
     /// # Errors
     /// As [`new`](Self::new).
@@ -399,162 +312,5 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
 
     const fn election_timeout(&self) -> Span {
         self.replica.raft().config().election_timeout
-    }
-}
-
-impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H> {
-    type Input<'a> = Input<'a, S::Command, H>;
-    type Output = Output;
-
-    fn step<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        input: Input<'_, S::Command, H>,
-        out: &mut X,
-    ) -> Result<(), Refused> {
-        check_outbox(out, self.max_outputs())?;
-        if self.replica.raft().stopped().is_some() {
-            return Err(Refused::Stopped);
-        }
-        let is_steady = self.is_steady(now, &input);
-        if !is_steady {
-            self.schedule.unsettle();
-        }
-        let mode = if is_steady { Mode::Open } else { self.mode() };
-        let out = &mut GroupOutbox { out, is_silent: mode != Mode::Open };
-        match (&input, mode) {
-            (Input::Charter(charter), _) => self.learn(now, charter),
-            (&Input::Request { client, sequence }, _) => self.expect(client, sequence),
-            (Input::Wish, _) => self.epoch.ask_to_close(),
-            (&Input::Certify { epoch }, _) => self.want_state(epoch),
-            (&Input::Fetch { from, request }, _) => self.send_segment(from, request, out),
-            (&Input::Segment { from, segment, entries }, Mode::Behind) => {
-                self.receive_segment(now, from, (segment, entries), out)?;
-            }
-            (Input::State(bytes), Mode::Behind) => self.receive_state(now, bytes, out),
-            (Input::Tick | Input::Replica(replica::Input::Tick), Mode::Open) => {
-                // After too many leaders that failed, one more would leave entries that no report can show (C6).
-                if self.has_room() {
-                    self.replica.step(now, replica::Input::Tick, out)?;
-                }
-            }
-            // Not needed any more, or nothing to do: the rest of the step looks at the time.
-            (
-                Input::Critical
-                | Input::Segment { .. }
-                | Input::State(_)
-                | Input::Tick
-                | Input::Replica(replica::Input::Tick),
-                _,
-            ) => {}
-            (Input::Replica(input), _) => self.step_replica(now, mode, input, out)?,
-        }
-        if let Some(held) = self.replica.take_held() {
-            self.commit_proposals(now, held, out)?;
-        }
-        if is_steady {
-            return Ok(());
-        }
-        let now = self.schedule.advance(now);
-        self.settle(now, out)
-    }
-
-    fn deadline(&self) -> Option<Instant> {
-        if self.replica.raft().stopped().is_some() {
-            return None;
-        }
-        self.schedule.deadline(self.replica.deadline())
-    }
-
-    fn max_outputs(&self) -> usize {
-        self.replica.max_outputs().saturating_mul(SUBSTEPS).saturating_add(5)
-    }
-}
-
-impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
-    /// Takes over what the charter says.
-    #[inline(never)]
-    fn learn(&mut self, now: Now, charter: &Charter<S::Command, H>) {
-        let news = self.decided.learn(charter, self.me());
-        if news.has_opening {
-            self.follow_opening(now, charter.returned_in());
-            self.epoch.end();
-            self.decrees.forget_time();
-            self.progress.trust_council();
-        }
-        if news.has_checkpoint {
-            self.fetcher.stop_waiting_for_state();
-        }
-    }
-
-    /// Passes an input to the replica. Only the disk is heard in all modes (C2).
-    #[cfg_attr(feature = "alloc", inline(always))]
-    fn step_replica<X: Outbox<replica::Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        mode: Mode,
-        input: &replica::Input<'_, S::Command>,
-        out: &mut X,
-    ) -> Result<(), Refused> {
-        use replica::Input as In;
-        match *input {
-            In::Persisted(_) | In::PersistFailed => self.replica.take_step(now, input, out),
-            In::Stored(snapshot) => {
-                self.snapshots.confirm(snapshot);
-                Ok(())
-            }
-            In::Message { from, ref header, entries, .. } => {
-                let end = self.opening().end.entry.index;
-                if is_forged::<S>(header, entries, (end, self.decided.rules())) {
-                    out.event(Event::Ignored { from, why: Ignored::Impossible });
-                } else if !entries.is_empty() && !self.schedule.is_steady() && !self.has_room() {
-                    out.event(Event::Ignored { from, why: Ignored::NoRoom });
-                } else if mode == Mode::Open {
-                    self.replica.take_step(now, input, out)?;
-                }
-                Ok(())
-            }
-            In::Admit { .. } | In::Dismiss(_) | In::Reconfigure(_) => Err(Refused::Meaningless),
-            In::Submit { requests }
-                if requests.iter().any(|it| is_reserved_request::<S>(it, self.decided.rules())) =>
-            {
-                Err(Refused::Meaningless)
-            }
-            _ if mode != Mode::Open => Err(Refused::NotLeader { leader: None }),
-            In::Submit { requests } => self.propose(now, (input, requests.len()), out),
-            _ => self.replica.take_step(now, input, out),
-        }
-    }
-
-    /// Makes the replica follow the charter, and outputs every difference that the host must know.
-    #[inline(never)]
-    fn settle<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        out: &mut GroupOutbox<'_, X>,
-    ) -> Result<(), Refused> {
-        out.is_silent = self.mode() != Mode::Open;
-        if self.replica.raft().term().epoch() < self.opening().epoch {
-            // First, so that this member proposes nothing more in the epoch before.
-            self.replica.enter_epoch(now, self.opening().epoch, out)?;
-        }
-        self.compact(now, out)?;
-        if !self.certified.ends_at(&self.opening().end) {
-            match self.fetcher.retry_at() {
-                None => self.install(now, out)?,
-                Some(at) if at <= now.mono => self.fetch_again(now, out)?,
-                Some(_) => {}
-            }
-        }
-        self.take_checkpoint(out);
-        self.certified.hash::<S, H>(&self.replica);
-        self.close(now, out)?;
-        self.watch_time(now);
-        self.campaign(now, out)?;
-        self.watch_progress(now);
-        self.watch_council(now, out);
-        self.send_decree(now, out);
-        self.look_ahead(now);
-        Ok(())
     }
 }

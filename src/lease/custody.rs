@@ -97,14 +97,21 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod command;
+mod config;
 mod holders;
+mod migration;
 mod promise;
 #[cfg(test)]
 mod tests;
 #[cfg(feature = "serde")]
 mod wire;
 
-use super::{Change, Lease, Name, Table, Token};
+pub use command::{Command, Response};
+pub use config::{Config, TooManyClients};
+pub use migration::Migration;
+
+use super::{Lease, Name, Table};
 use crate::bounded::Map;
 use crate::codec::{Codec, Malformed, NoRoom, Sink, take};
 use crate::hlc::Stamp;
@@ -114,258 +121,9 @@ use crate::limits::{Limits, MOST};
 use crate::rules::RulesNumber;
 use crate::state_machine::{Position, StateMachine};
 use crate::time::Span;
-use core::fmt;
 use holders::Holders;
+use migration::Progress;
 use promise::Promise;
-
-/// The configuration of a [`Custody`]. All members of a group must use the same, or their replicas would give
-/// different answers.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
-pub struct Config {
-    /// The configuration of the lease table.
-    pub table: lease::Config,
-    /// For which holder each client speaks, until the log [lists](Command::List) the clients. Several clients may speak for one holder.
-    pub holders: Map<ClientId, Name, { MOST.sessions }>,
-}
-
-impl Config {
-    /// Creates a configuration in which no client speaks for a holder.
-    #[must_use]
-    pub const fn new(table: lease::Config) -> Self {
-        Self { table, holders: Map::new() }
-    }
-
-    /// The same configuration, in which this client speaks for this holder and for no other.
-    ///
-    /// # Errors
-    /// [`TooManyClients`] if the client is new and [`holders`](Config::holders) is full.
-    pub fn with_holder(mut self, client: ClientId, holder: Name) -> Result<Self, TooManyClients> {
-        self.holders.insert(client, holder).map_err(|_| TooManyClients)?;
-        Ok(self)
-    }
-}
-
-/// A [`Config`] has no room for another client. It lists at most as many as a group has
-/// [sessions](Limits::sessions).
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct TooManyClients;
-
-impl fmt::Display for TooManyClients {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "at most {} clients can speak for holders", MOST.sessions)
-    }
-}
-
-impl core::error::Error for TooManyClients {}
-
-/// A command for a [`Custody`].
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "serde", serde(from = "wire::FlatCommand", into = "wire::FlatCommand"))]
-#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
-#[non_exhaustive]
-pub enum Command {
-    /// A command for the lease table.
-    Lease(lease::Command),
-    /// Moves the lease of a scope to another holder, or grants a free scope. It takes effect only if PBFT has
-    /// ordered it. To repeat it changes nothing and returns the present state.
-    Migrate {
-        /// The scope.
-        scope: Name,
-        /// The new holder.
-        to: Name,
-        /// The duration of the new lease, from the migration, from the claim and from each renewal.
-        duration: Span,
-    },
-    /// Raises the [rules number](crate::rules). Only hosts submit it.
-    RaiseRules {
-        /// The new number.
-        to: RulesNumber,
-    },
-    /// Like [`Migrate`](Self::Migrate), but only for the lease with this token. If the scope has none or another, the response is
-    /// [`NotHeld`](lease::Response::NotHeld), or the present state if the new holder has the scope. It needs rules 2.
-    MigrateHeld {
-        /// The scope.
-        scope: Name,
-        /// The token of the lease that moves.
-        token: Token,
-        /// The new holder.
-        to: Name,
-        /// The duration of the new lease.
-        duration: Span,
-    },
-    /// Says for which holder a client speaks from now on. It takes effect only as a critical command of client zero, in whose name a
-    /// group's [charter](crate::group::Clients) submits it. Once client zero itself is listed, [`Config::holders`] counts no more. It
-    /// needs rules 3.
-    List {
-        /// The client.
-        client: ClientId,
-        /// Its holder, or none.
-        holder: Option<Name>,
-    },
-}
-
-impl Codec for Command {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        match *self {
-            Self::Lease(command) => {
-                0_u8.encode(sink)?;
-                command.encode(sink)
-            }
-            Self::Migrate { scope, to, duration } => {
-                1_u8.encode(sink)?;
-                scope.encode(sink)?;
-                to.encode(sink)?;
-                duration.as_micros().encode(sink)
-            }
-            Self::RaiseRules { to } => {
-                2_u8.encode(sink)?;
-                to.encode(sink)
-            }
-            Self::MigrateHeld { scope, token, to, duration } => {
-                3_u8.encode(sink)?;
-                scope.encode(sink)?;
-                token.encode(sink)?;
-                to.encode(sink)?;
-                duration.as_micros().encode(sink)
-            }
-            Self::List { client, holder } => (4_u8, client, holder).encode(sink),
-        }
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(match u8::decode(bytes)? {
-            0 => Self::Lease(Codec::decode(bytes)?),
-            1 => Self::Migrate {
-                scope: Name::decode(bytes)?,
-                to: Name::decode(bytes)?,
-                duration: u64::decode(bytes).map(Span::micros)?,
-            },
-            2 => Self::RaiseRules { to: Codec::decode(bytes)? },
-            3 => Self::MigrateHeld {
-                scope: Name::decode(bytes)?,
-                token: Token::decode(bytes)?,
-                to: Name::decode(bytes)?,
-                duration: u64::decode(bytes).map(Span::micros)?,
-            },
-            4 => Self::List { client: Codec::decode(bytes)?, holder: Codec::decode(bytes)? },
-            _ => return Err(Malformed),
-        })
-    }
-}
-
-/// The response to a command.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "serde", serde(from = "wire::FlatResponse", into = "wire::FlatResponse"))]
-#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
-#[non_exhaustive]
-pub enum Response {
-    /// The lease table's response to a [`Command::Lease`]. A migration gets it too, if the table refuses it
-    /// with [`Full`](lease::Response::Full) or [`BadDuration`](lease::Response::BadDuration).
-    Lease(lease::Response),
-    /// The lease belongs to the new holder. Before the new holder may use it, it must acquire the scope.
-    Migrated {
-        /// The token of the new lease.
-        token: Token,
-        /// The duration of the new lease.
-        duration: Span,
-        /// When it expires if the new holder does not claim or renew it.
-        expires_at: Stamp,
-    },
-    /// The present lease runs out first, and then passes to the new holder. No other request is needed. Watch
-    /// the table for the grant, or repeat the request to learn the present state.
-    Waiting {
-        /// When the lease passes, at the latest. Grace periods after changes of leaders can postpone it.
-        free_at: Stamp,
-    },
-    /// An earlier migration of the scope, to another holder, is not finished: the present lease has not run
-    /// out, or the new holder has not claimed its lease. Try again later.
-    Reserved {
-        /// The holder to which the scope migrates.
-        to: Name,
-        /// When the present lease has run out, unless it is claimed or a grace period extends it.
-        free_at: Stamp,
-    },
-    /// PBFT has not ordered the migration, so it had no effect. Send it again as a command that PBFT orders.
-    NotCertified,
-    /// The client speaks for no holder, so it cannot migrate leases. List it with one, or use another client.
-    NotListed,
-    /// The rules number is at least the one in the [`Command::RaiseRules`].
-    RulesRaised,
-    /// The [`Command::List`] has taken effect.
-    Listed,
-}
-
-impl Codec for Response {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        match *self {
-            Self::Lease(response) => {
-                0_u8.encode(sink)?;
-                response.encode(sink)
-            }
-            Self::Migrated { token, duration, expires_at } => {
-                1_u8.encode(sink)?;
-                token.encode(sink)?;
-                duration.as_micros().encode(sink)?;
-                expires_at.encode(sink)
-            }
-            Self::Waiting { free_at } => {
-                2_u8.encode(sink)?;
-                free_at.encode(sink)
-            }
-            Self::Reserved { to, free_at } => {
-                3_u8.encode(sink)?;
-                to.encode(sink)?;
-                free_at.encode(sink)
-            }
-            Self::NotCertified => 4_u8.encode(sink),
-            Self::NotListed => 5_u8.encode(sink),
-            Self::RulesRaised => 6_u8.encode(sink),
-            Self::Listed => 7_u8.encode(sink),
-        }
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(match u8::decode(bytes)? {
-            0 => Self::Lease(Codec::decode(bytes)?),
-            1 => Self::Migrated {
-                token: Token::decode(bytes)?,
-                duration: u64::decode(bytes).map(Span::micros)?,
-                expires_at: Stamp::decode(bytes)?,
-            },
-            2 => Self::Waiting { free_at: Stamp::decode(bytes)? },
-            3 => Self::Reserved { to: Name::decode(bytes)?, free_at: Stamp::decode(bytes)? },
-            4 => Self::NotCertified,
-            5 => Self::NotListed,
-            6 => Self::RulesRaised,
-            7 => Self::Listed,
-            _ => return Err(Malformed),
-        })
-    }
-}
-
-/// A migration that waits until the present lease of its scope has run out.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-#[non_exhaustive]
-pub struct Migration {
-    /// The scope.
-    pub scope: Name,
-    /// The new holder.
-    pub to: Name,
-    /// The duration of the new lease.
-    pub duration: Span,
-    /// When the lease passes, at the latest. Grace periods after changes of leaders can postpone it.
-    pub free_at: Stamp,
-}
-
-/// A migration that is not finished. The table has a lease of its scope.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-enum Progress {
-    /// The present lease has not run out.
-    Waiting { to: Name, duration: Span },
-    /// The lease belongs to the new holder, which has not claimed it.
-    Unclaimed,
-}
 
 /// A lease table whose leases can migrate, a [`StateMachine`]. See [the module](self).
 ///
@@ -422,22 +180,6 @@ impl Custody {
         &self.table
     }
 
-    /// The migrations that wait until the present lease has run out, in the order of their scopes.
-    pub fn waiting(&self) -> impl Iterator<Item = Migration> {
-        self.migrations.iter().filter_map(|(scope, progress)| {
-            let Progress::Waiting { to, duration } = *progress else { return None };
-            let free_at = self.table.free_at(self.table.lease(scope)?.expires_at);
-            Some(Migration { scope: *scope, to, duration, free_at })
-        })
-    }
-
-    /// The leases that a migration has granted and that their holders have not claimed, in the order of their
-    /// scopes. They may have expired without being removed yet.
-    pub fn unclaimed(&self) -> impl Iterator<Item = (&Name, &Lease)> {
-        let unclaimed = self.migrations.iter().filter(|(_, it)| **it == Progress::Unclaimed);
-        unclaimed.filter_map(|(scope, _)| Some((scope, self.table.lease(scope)?)))
-    }
-
     fn execute(&mut self, client: Option<ClientId>, at: Position, command: &Command) -> Response {
         self.table.advance(at.stamp);
         match *command {
@@ -462,39 +204,6 @@ impl Custody {
 
     fn speaks_for(&self, client: Option<ClientId>) -> Option<Name> {
         self.holders.of(client?)
-    }
-
-    /// Executes a migration, if it is critical, its client is listed, and the scope has the lease that it names.
-    fn try_migration(
-        &mut self,
-        client: Option<ClientId>,
-        at: Position,
-        (scope, token): (Name, Option<Token>),
-        to: Name,
-        duration: Span,
-    ) -> Response {
-        if !at.is_certified() {
-            return Response::NotCertified;
-        }
-        let Some(speaks_for) = self.speaks_for(client) else { return Response::NotListed };
-        let duration = match self.table.allowed(duration) {
-            Ok(duration) => duration,
-            Err(refusal) => return Response::Lease(refusal),
-        };
-        self.end_if_free(at.entry.index, scope);
-        let is_meant = |it: &Lease| {
-            Some(it.token) == token || (it.holder == to && it.is_live(self.table.now()))
-        };
-        if token.is_some() && !self.table.lease(&scope).is_some_and(is_meant) {
-            return Response::Lease(lease::Response::NotHeld);
-        }
-        // A lease that the request does not name stays as it is, also if it waits to migrate.
-        match self.table.lease(&scope).filter(|it| token.is_some_and(|token| token != it.token)) {
-            Some(&Lease { token, duration, expires_at, .. }) => {
-                Response::Migrated { token, duration, expires_at }
-            }
-            None => self.migrate(at.entry.index, speaks_for, scope, to, duration),
-        }
     }
 
     /// Executes a command of the lease table. Scopes that do not migrate behave as in a plain table.
@@ -544,75 +253,6 @@ impl Custody {
             }
         }
         lease::Response::Swept { count }
-    }
-
-    /// Ends the lease of a scope if the guard time after it has passed. If a migration waits for that, grants
-    /// the scope to its new holder, and returns true.
-    fn end_if_free(&mut self, index: Index, scope: Name) -> bool {
-        let now = self.table.now();
-        if self.table.lease(&scope).is_none_or(|it| now < self.table.free_at(it.expires_at)) {
-            return false;
-        }
-        self.table.end(index, scope, Change::Expired);
-        self.promises.remove(&scope);
-        let Some(Progress::Waiting { to, duration }) = self.migrations.remove(&scope) else {
-            return false;
-        };
-        self.grant(index, scope, to, duration);
-        true
-    }
-
-    /// Grants a scope that has no lease to the new holder of a migration.
-    fn grant(&mut self, index: Index, scope: Name, to: Name, duration: Span) -> Response {
-        match self.table.grant(index, scope, to, duration) {
-            lease::Response::Granted { token, duration, expires_at } => {
-                let _ = self.migrations.insert(scope, Progress::Unclaimed);
-                self.promise_migration(scope, token, expires_at);
-                Response::Migrated { token, duration, expires_at }
-            }
-            refusal => Response::Lease(refusal),
-        }
-    }
-
-    /// Executes a migration that a client of the holder `speaks_for` has requested.
-    fn migrate(
-        &mut self,
-        index: Index,
-        speaks_for: Name,
-        scope: Name,
-        to: Name,
-        duration: Span,
-    ) -> Response {
-        let Some(lease) = self.table.lease(&scope).copied() else {
-            return self.grant(index, scope, to, duration);
-        };
-        let Lease { holder, token, expires_at, .. } = lease;
-        let (is_live, free_at) = (lease.is_live(self.table.now()), self.table.free_at(expires_at));
-        // If this entry has just granted the lease, it cannot grant it again with a higher token.
-        let is_by_holder = speaks_for == holder && token.index() < index;
-        match self.migrations.get(&scope).copied() {
-            Some(Progress::Waiting { to: other, .. }) if other != to => {
-                return Response::Reserved { to: other, free_at };
-            }
-            Some(Progress::Waiting { .. }) => {}
-            _ if is_live && holder == to => {
-                return Response::Migrated { token, duration: lease.duration, expires_at };
-            }
-            _ if is_by_holder => {}
-            Some(Progress::Unclaimed) if is_live => {
-                return Response::Reserved { to: holder, free_at };
-            }
-            _ => {
-                let _ = self.migrations.insert(scope, Progress::Waiting { to, duration });
-            }
-        }
-        if is_by_holder {
-            self.table.end(index, scope, Change::Released);
-            self.promises.remove(&scope);
-            self.grant(index, scope, to, duration)
-        } else {
-            Response::Waiting { free_at }
-        }
     }
 }
 
@@ -728,40 +368,5 @@ impl StateMachine for Custody {
         self.set_rules_number(rules);
         self.holders.listed = listed;
         Ok(())
-    }
-}
-
-impl Progress {
-    /// Whether a migration can be in this state while its scope has this lease.
-    fn is_possible(&self, lease: &Lease) -> bool {
-        match self {
-            Self::Waiting { duration, .. } => {
-                *duration > Span::ZERO && *duration == Span::millis(duration.as_millis())
-            }
-            Self::Unclaimed => lease.renewed_at == lease.granted_at,
-        }
-    }
-}
-
-impl Codec for Progress {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        match *self {
-            Self::Waiting { to, duration } => {
-                0_u8.encode(sink)?;
-                to.encode(sink)?;
-                duration.as_micros().encode(sink)
-            }
-            Self::Unclaimed => 1_u8.encode(sink),
-        }
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(match u8::decode(bytes)? {
-            0 => Self::Waiting {
-                to: Name::decode(bytes)?,
-                duration: u64::decode(bytes).map(Span::micros)?,
-            },
-            1 => Self::Unclaimed,
-            _ => return Err(Malformed),
-        })
     }
 }

@@ -57,10 +57,12 @@ mod message;
 mod new_view;
 mod ordering;
 mod output;
+mod payloads;
 mod requests;
 mod stamps;
 pub mod statement;
 mod status;
+mod step;
 mod view_change;
 mod votes;
 mod window;
@@ -79,12 +81,12 @@ pub(crate) use stamps::{Known, MOST_STAMPS};
 pub use statement::{CLIENT, Scope, Statement};
 
 use crate::bounded::List;
-use crate::event::{Event, Ignored, Stopped, ViewLeft};
+use crate::event::{Event, Stopped};
 use crate::hlc::Stamp;
-use crate::id::{Digest, Index, Members, Slot, View};
-use crate::limits::{Limit, MOST, REQUESTS};
-use crate::machine::{Machine, Outbox, Refused, check_outbox};
-use crate::time::{Instant, Now, Span, Wall};
+use crate::id::{Index, Members, Slot, View};
+use crate::limits::MOST;
+use crate::machine::Outbox;
+use crate::time::{Instant, Span, Wall};
 use durability::Disk;
 use requests::Requests;
 use status::Heard;
@@ -328,42 +330,6 @@ impl Pbft {
         self.window.high()
     }
 
-    /// The position at which a payload is proposed, prepared or committed, if there is one.
-    #[must_use]
-    pub fn position_of(&self, digest: Digest) -> Option<Index> {
-        let has_digest = |value: Option<Value>| value.is_some_and(|it| it.digest == digest);
-        let all = self.window.iter_from(self.window.low());
-        let mut matching = all.filter(|(_, it)| {
-            let claimed = it.certificate.map(|claim| claim.1);
-            has_digest(it.proposal) || has_digest(it.committed) || has_digest(claimed)
-        });
-        matching.next().map(|it| it.0)
-    }
-
-    /// Whether at least one correct member has checked a payload: `f + 1` members have voted for
-    /// it, or the protocol state proves as much. Then the host can accept it even if a client
-    /// signature in it is not valid here, for example because the client's key has changed.
-    #[must_use]
-    pub fn is_vouched_for(&self, digest: Digest) -> bool {
-        let has_digest = |value: Option<Value>| value.is_some_and(|it| it.digest == digest);
-        let mut matching = self.window.iter_from(self.window.low());
-        !self.claimants(digest).is_empty()
-            || matching.any(|(index, it)| {
-                let voters = it.votes.of(Phase::Prepare).len();
-                let is_enough = index <= self.opened || voters >= self.config.weak_quorum();
-                let claimed = it.certificate.map(|claim| claim.1);
-                has_digest(it.committed)
-                    || has_digest(claimed)
-                    || (has_digest(it.proposal) && is_enough)
-            })
-    }
-
-    /// Whether this member may still need a payload.
-    #[must_use]
-    pub fn works_on(&self, digest: Digest) -> bool {
-        self.position_of(digest).is_some()
-    }
-
     /// The configuration.
     #[must_use]
     pub const fn config(&self) -> &Config {
@@ -389,25 +355,6 @@ impl Pbft {
     pub fn chosen(&self) -> impl Iterator<Item = &(Slot, ViewChange)> + Clone {
         let chosen = self.new_view_quorum();
         self.view_changes.iter().filter(move |it| chosen.contains(it.0) && it.1.view == self.view)
-    }
-
-    /// The members that want the view that this member must begin, but whose certificates name a
-    /// payload that is not available here. The host should fetch these payloads. A faulty member
-    /// may name a payload that all others have discarded, and waiting for it would block every new
-    /// view; so the primary leaves such view-change messages out.
-    #[must_use]
-    pub fn unsupplied(&self) -> Members {
-        let leavers: Members = self.current_view_changes().map(|it| it.0).collect();
-        if self.must_send_new_view() { leavers.minus(self.supplied) } else { Members::NONE }
-    }
-
-    /// The members whose certificates name a payload, among those that want the view that this
-    /// member must begin.
-    #[must_use]
-    pub fn claimants(&self, digest: Digest) -> Members {
-        let has_digest = |it: &Prepared| it.value.digest == digest;
-        let claimants = self.current_view_changes().filter(|it| it.1.claims.iter().any(has_digest));
-        if self.must_send_new_view() { claimants.map(|it| it.0).collect() } else { Members::NONE }
     }
 
     /// Lets the primary's turn be over now.
@@ -442,175 +389,5 @@ impl Pbft {
     fn stop<X: Outbox<Output> + ?Sized>(&mut self, why: Stopped, out: &mut X) {
         self.stopped = Some(why);
         out.event(Event::Stopped { why });
-    }
-}
-
-impl Machine for Pbft {
-    type Input<'a> = Input<'a>;
-    type Output = Output;
-
-    fn step<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        input: Input<'_>,
-        out: &mut X,
-    ) -> Result<(), Refused> {
-        self.step_knowing(now, input, None, out)
-    }
-
-    fn deadline(&self) -> Option<Instant> {
-        if self.stopped.is_some() {
-            return None;
-        }
-        let resend = self.resend_at.unwrap_or(Instant::ORIGIN);
-        let request = self.requests.deadline(self.timeout()).filter(|_| self.is_active());
-        let others = [self.new_view_due, self.turn_ends, request, self.stamp_due()];
-        Some(others.into_iter().flatten().fold(resend, Instant::min))
-    }
-
-    fn max_outputs(&self) -> usize {
-        // For each position: two writes, two votes, one commit. Then: leaving and entering a view,
-        // a checkpoint with its write and its effects, retransmitted votes, and a forwarded message
-        // for each request.
-        (self.config.slots as usize)
-            .saturating_mul(5)
-            .saturating_add(REQUESTS + status::BURST * 2 + 24)
-    }
-}
-
-impl Pbft {
-    /// A step in which this member also learns since when it knows the requests of a payload.
-    pub(crate) fn step_knowing<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        input: Input<'_>,
-        known: Option<Known>,
-        out: &mut X,
-    ) -> Result<(), Refused> {
-        check_outbox(out, self.max_outputs())?;
-        self.check(&input)?;
-        self.note_time(now, out);
-        let before = self.progress();
-        match input {
-            Input::Tick => self.tick(out),
-            Input::Message { message, is_here } => self.receive(&message, is_here, out),
-            Input::ViewChange { change, is_here } => {
-                self.on_view_change(change.from(), change.message(), is_here, out);
-            }
-            Input::NewView(new_view) => self.on_new_view(new_view.from(), new_view.message(), out),
-            Input::Stable(stable) => self.on_stable(stable),
-            Input::Propose(value) => self.propose(value),
-            Input::Request(request) => self.requests.watch(request, self.now),
-            Input::Executed(requests) => self.requests.forget(requests),
-            Input::Available(digest) => self.on_available(digest),
-            Input::Checkpointed(checkpoint) => self.on_own_checkpoint(checkpoint),
-            Input::Persisted(receipt) => self.disk.confirm(receipt),
-            Input::PersistFailed => self.stop(Stopped::WriteFailed, out),
-            Input::Suspect(slot) => self.suspect(slot, out),
-        }
-        if let Some(known) = known {
-            self.note_known(known);
-        }
-        self.settle(out);
-        if self.progress() != before {
-            self.send_status_soon();
-        }
-        Ok(())
-    }
-
-    /// Refuses an invalid input before anything changes.
-    fn check(&self, input: &Input<'_>) -> Result<(), Refused> {
-        let reason = match input {
-            _ if self.stopped.is_some() => Refused::Stopped,
-            Input::Propose(_) if !self.leads() => {
-                let leader = Some(self.primary()).filter(|it| *it != self.config.me);
-                Refused::NotLeader { leader }
-            }
-            Input::Propose(value) if value.is_null() || value.stamp <= self.stamped => {
-                Refused::Meaningless
-            }
-            Input::Propose(_) if self.proposed >= self.window.high() => Refused::Full(Limit::Slots),
-            Input::Request(request) if !self.requests.has_room_for(*request) => {
-                Refused::Full(Limit::Watched)
-            }
-            Input::Checkpointed(it) if it.index > self.window.high() => Refused::Meaningless,
-            _ => return Ok(()),
-        };
-        Err(reason)
-    }
-
-    /// Records the time. If this member was paused for longer than the timeout, it restarts its
-    /// timers instead of blaming the primary. A late tick alone is no pause: if the host gave other
-    /// inputs with the time since then, this member was running and did wait.
-    fn note_time<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
-        let seen = self.now;
-        self.now = seen.max(now.mono);
-        self.wall = now.wall;
-        let Some(due) = self.deadline().filter(|_| self.resend_at.is_some()) else {
-            // In the first step: send the status at once, so that messages from before a restart
-            // are retransmitted.
-            self.resend_at = Some(self.now);
-            return;
-        };
-        let late = self.now.since(due.max(seen));
-        if late > self.config.timeout {
-            out.event(Event::Overslept { late });
-            (self.resend_at, self.repeats) = (Some(self.now), 0);
-            self.requests.restart_timers(self.now);
-            self.new_view_due = self.new_view_due.map(|_| self.now.after(self.timeout()));
-        }
-    }
-
-    fn tick<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        if self.new_view_due.is_some_and(|by| self.now >= by) {
-            self.view_timed_out(out);
-        } else if self.turn_ends.is_some_and(|at| self.now >= at) {
-            self.leave_view(self.view.next(), ViewLeft::TurnOver, out);
-        } else if self.is_active() {
-            self.check_requests(out);
-        }
-        if self.resend_at.is_some_and(|at| self.now >= at) {
-            self.retransmit(out);
-        }
-    }
-
-    /// Handles a message that is not a view-change or new-view message.
-    fn receive<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        message: &Verified<Message>,
-        is_here: bool,
-        out: &mut X,
-    ) {
-        let from = message.from();
-        let taken = match *message.message() {
-            _ if !self.others().contains(from) => Err(Ignored::Stranger),
-            Message::Vote(vote) => self.on_vote(from, vote, is_here, out),
-            Message::Checkpoint(checkpoint) => self.on_checkpoint(from, checkpoint, out),
-            Message::Status(status) => self.on_status(from, status, out),
-        };
-        if let Err(why) = taken {
-            out.event(Event::Ignored { from, why });
-        }
-    }
-
-    /// Advances the protocol as far as the state allows, and outputs what has not been sent or
-    /// reported.
-    fn settle<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        if self.stopped.is_some() {
-            return;
-        }
-        // Send the own checkpoint before counting it, since its signature may become part of a
-        // certificate.
-        self.send_checkpoint(out);
-        self.count_checkpoints(out);
-        self.join_later_view(out);
-        self.advance_view_change(out);
-        // Before the votes, since a member that has not entered the view ignores votes in it.
-        self.send_view(out);
-        if self.is_active() {
-            self.vote(out);
-            self.prepare(out);
-        }
-        self.commit(out);
     }
 }

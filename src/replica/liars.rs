@@ -1,13 +1,14 @@
 //! What [`group`](crate::group) tells a replica in a group whose members may lie: which epoch counts, which entries
 //! are certified, and to which of them it must go back.
 
-use super::{Entry, Evicted, FromRaft, Output, Replica, Sessions, Snapshot, SnapshotBytes, Source};
+use super::raft_outbox::Source;
+use super::{Entry, Evicted, FromRaft, Output, Replica, Sessions, SnapshotBytes};
 use crate::codec::Malformed;
 use crate::hlc::Stamp;
 use crate::id::{EntryId, Index, Members, Slot, Term};
 use crate::machine::{Outbox, Refused};
 use crate::membership::Roster;
-use crate::raft;
+use crate::raft::{self, Snapshot};
 use crate::state_machine::{Position, StateMachine};
 use crate::time::{Instant, Now, Span};
 

@@ -1,6 +1,7 @@
 //! Membership: how the roster changes, and how the configuration follows it.
 
-use super::{Body, Output, Replica, Source};
+use super::raft_outbox::Source;
+use super::{Body, Output, Replica};
 use crate::id::{EntryId, Incarnation, Members, Slot};
 use crate::machine::{Outbox, Refused};
 use crate::membership::Address;

@@ -24,7 +24,14 @@
 //! Where members may lie, a restarted member cannot learn from a leader that the time is held back, so its host remembers
 //! that. While the time is held back, a member follows no leader at all, only the openings of epochs.
 
+use super::raft_outbox::Source;
+use super::{Output, Replica};
 use crate::hlc::Stamp;
+use crate::id::{Index, Members};
+use crate::machine::Outbox;
+use crate::quorum::Vote;
+use crate::raft;
+use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span, Wall};
 
 /// Timestamps that are behind civil time gain at most one part in so many on monotonic time. Holders of leases
@@ -115,6 +122,65 @@ impl Pace {
         let (wall, at) = self.known?;
         let passed = now.mono.since(at);
         Some(later(wall, passed.plus(passed.divided(CATCH_UP))))
+    }
+}
+
+impl<S: StateMachine> Replica<S> {
+    /// How far this member's timestamps would be behind its civil clock, because that was set forward while
+    /// the state measures time ([`StateMachine::MEASURES_TIME`]). Zero if they follow the civil clock.
+    #[must_use]
+    pub fn held_back(&self, now: Now) -> Span {
+        let micros = |now: Now| now.wall.map_or(0, Wall::as_micros);
+        let now = self.monotonic(now);
+        Span::micros(micros(now).saturating_sub(micros(self.pace.steady(now))))
+    }
+
+    /// The time as the replica uses it: it never goes back. If the host's clock does, Raft is told, because
+    /// of the rounds that it has timed.
+    pub(super) fn monotonic(&self, now: Now) -> Now {
+        Now { mono: now.mono.max(self.now), wall: now.wall }
+    }
+
+    /// The time that the next timestamp is made from.
+    pub(super) fn stamping_time(&self, now: Now) -> Now {
+        self.pace.steady(self.monotonic(now))
+    }
+
+    /// Lets timestamps follow the civil clock. If nothing is measured, the leader may go to civil time at once. Where members may
+    /// lie, only an opening does that.
+    pub(super) fn follow_civil_time(&mut self, now: Now) {
+        if self.raft.leads() && !self.raft.has_liars() && self.measures_nothing() {
+            self.pace.release();
+        }
+        self.pace.follow(now);
+    }
+
+    /// Whether the state measures no time, and no entry that waits could change that.
+    pub(crate) fn measures_nothing(&self) -> bool {
+        self.applied.entry.index == self.raft.log().last().index && self.state.due().is_none()
+    }
+
+    /// Steps down if so many followers refuse this leader's timestamps that the others are no quorum. Then
+    /// this member's clock is wrong.
+    #[cfg_attr(feature = "alloc", inline(always))]
+    pub(super) fn step_down_if_clock_is_wrong<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        out: &mut X,
+    ) {
+        if !self.raft.leads() {
+            (self.refused_by, self.last_own_entry) = (Members::NONE, Index::ZERO);
+            return;
+        }
+        if self.refused_by.is_empty() {
+            return;
+        }
+        let takes_them = |slot| Some(!self.refused_by.contains(slot));
+        if self.raft.vote_of(takes_them) == Vote::Lost {
+            self.refused_by = Members::NONE;
+            // This member is the leader, so the request is not refused.
+            let _ = self.step_raft(now, raft::Input::StepDown, Source::Nothing, out);
+        }
     }
 }
 

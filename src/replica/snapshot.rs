@@ -4,7 +4,8 @@
 //! the roster, and the bytes that the state machine writes. Equal replicas write equal bytes, so another
 //! leader can finish a transfer that one leader began.
 
-use super::{Header, Output, RecoverError, Replica, Sessions, Source, Window};
+use super::raft_outbox::Source;
+use super::{Header, Output, RecoverError, Replica, Sessions, Window};
 use crate::bounded::List;
 use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, digest};
 use crate::hlc::Stamp;

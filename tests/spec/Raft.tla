@@ -220,7 +220,7 @@ Extend(n, entries) ==
     /\ WriteLog(n, Log(n) \o entries)
     /\ UNCHANGED <<founders, node, sent, history>>
 
-\* mod::step_in_full
+\* step::step_in_full
 Propose(n, count) == count > 0 /\ Extend(n, Entries(Term(n), count))
 
 \* configuration::leads_to. The quorums of the two configurations overlap.
@@ -315,7 +315,7 @@ AnswerRound(n, round) ==
 -----------------------------------------------------------------------------
 (* Snapshots.                                                               *)
 
-\* mod::report_commit. The host applies the entries, on the leader too.
+\* step::report_commit. The host applies the entries, on the leader too.
 Apply(n, i) ==
     /\ i <= node[n].commit /\ IsDurable(n, i)
     /\ Rule("ApplyWaitsForBallot", HasBallot(n))

@@ -6,7 +6,7 @@ use crate::codec::decode_all;
 use crate::id::{EntryId, Term};
 use crate::lease::Response as Answer;
 use crate::lease::holder::{self, Input, Output};
-use crate::lease::{Command as Order, Holder};
+use crate::lease::{Change, Command as Order, Holder, Token};
 use crate::limits::BOARD;
 use crate::machine::Machine;
 use crate::rng::Rng;

@@ -1,0 +1,130 @@
+//! Executes committed positions in order.
+
+use super::session::term_of;
+use super::{Answer, Council, Output, Request, STAMPS, Work};
+use crate::bounded::List;
+use crate::hlc::Stamp;
+use crate::id::{Digest, EntryId, Index};
+use crate::machine::Outbox;
+use crate::pbft::{self, Value};
+use crate::state_machine::{Position, StateMachine};
+use crate::time::Now;
+
+impl<S: StateMachine> Council<S> {
+    /// The next position to execute and its value, if it is committed.
+    pub(super) fn next(&self) -> Option<(Index, Value)> {
+        let index = self.executed.next();
+        self.committed.get(&index).map(|value| (index, *value))
+    }
+
+    /// Executes committed positions in order, one in each step. So the host can take a snapshot,
+    /// and answer reads, from the state after exactly that position.
+    pub(super) fn execute<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
+        self.has_more = false;
+        let stable = self.pbft.stable();
+        let low = stable.checkpoint.index;
+        if self.diverged_at.is_some_and(|at| at <= low) || !self.can_continue_from(self.executed) {
+            // Keep waiting for a state that is already being fetched, as long as this member can
+            // continue from it. A newer one may take just as long.
+            if !self.fetching.is_some_and(|it| self.can_continue_from(it.checkpoint.index)) {
+                self.fetching = Some(stable);
+                out.push(Output::Fetch(stable));
+            }
+            return;
+        }
+        if !self.is_sound() {
+            return;
+        }
+        self.fetching = None;
+        if self.has_ended() {
+            return;
+        }
+        let Some((index, value)) = self.next() else { return };
+        if self.execute_one(now, index, value, out) {
+            let interval = u64::from(self.pbft.config().interval);
+            // Members never fetch the state of a checkpoint before the stable one.
+            if index >= low && index.number().checked_rem(interval) == Some(0) {
+                out.push(Output::Snapshot { index, stamp: self.at.stamp });
+            }
+            self.has_more = self.next().is_some();
+        }
+    }
+
+    /// Whether this member can continue from the state at a position. Below the stable checkpoint
+    /// this requires the next payload to be available here, since the other members may have
+    /// deleted it.
+    fn can_continue_from(&self, from: Index) -> bool {
+        let is_here = |it: &Value| it.is_null() || self.payloads.get(it.digest).is_some();
+        from >= self.pbft.stable().checkpoint.index
+            || self.committed.get(&from.next()).is_some_and(is_here)
+    }
+
+    /// Executes a position if its payload is available, and returns whether it did.
+    fn execute_one<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        index: Index,
+        value: Value,
+        out: &mut X,
+    ) -> bool {
+        // The stamps of a primary may overlap earlier ones. The stamps of commands rise all the
+        // same.
+        let term = term_of(self.epoch);
+        let next_position = |at: Position, stamp: Stamp| Position {
+            entry: EntryId::new(term, at.entry.index.next()),
+            stamp: stamp.max(at.stamp.plus(1)),
+        };
+        if !value.is_null() {
+            let Some(batch) = self.payloads.get(value.digest) else {
+                if self.payload_requested < index {
+                    self.payload_requested = index;
+                    out.push(Output::Payload { index, digest: value.digest });
+                }
+                return false;
+            };
+            for (request, nth) in batch.iter().zip(0_u64..) {
+                let Request { client, sequence, ref work } = *request;
+                if !self.answers.is_new(client, sequence) {
+                    continue;
+                }
+                let stamp = value.stamp.plus(STAMPS.saturating_mul(nth));
+                if let Some((_, command)) = self.machine.due().filter(|(due, _)| *due <= stamp) {
+                    self.at = next_position(self.at, stamp);
+                    self.machine.apply(self.at, &command);
+                }
+                self.at = next_position(self.at, stamp);
+                let response = match work {
+                    Work::Command(command) => {
+                        Some(self.machine.apply_request((client, sequence), self.at, command))
+                    }
+                    Work::Read => None,
+                };
+                self.answers.remember(client, Answer { sequence, at: self.at, response });
+                out.push(Output::Reply { client });
+            }
+        }
+        self.executed = index;
+        if self.clock.observe(now, self.at.stamp).is_err() {
+            self.clock.raise(self.at.stamp); // The stamp is committed, so it counts.
+        }
+        self.finish_requests(now, value, out);
+        true
+    }
+
+    /// Removes executed requests from the pool and stops their timers.
+    fn finish_requests<X: Outbox<Output> + ?Sized>(&mut self, now: Now, value: Value, out: &mut X) {
+        let mut done: List<Digest, { crate::limits::MOST.batch }> = List::new();
+        if let Some(batch) = self.payloads.get(value.digest) {
+            for request in batch.iter() {
+                if let Some(digest) = self.pool.forget(request.client, request.sequence) {
+                    // The list has room for a whole batch.
+                    let _ = done.push(digest);
+                }
+            }
+        }
+        if !done.is_empty() {
+            // The protocol refuses this only after it has stopped, and then has no timers.
+            let _ = self.step_pbft(now, pbft::Input::Executed(&done), out);
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Requests that wait, and how the primary proposes them as a batch.
+
+#[cfg(doc)]
+use super::Config;
+use super::request::Admitted;
+use super::{Council, Output, Request, STAMPS};
+use crate::hlc::{self, Clock};
+use crate::id::{ClientId, Digest};
+use crate::limits::Limit;
+use crate::machine::{Machine, Outbox, Refused, check_outbox};
+use crate::pbft::{self, MOST_STAMPS, Value};
+use crate::state_machine::StateMachine;
+use crate::time::{Now, Wall};
+
+impl<S: StateMachine> Council<S> {
+    /// Drops the request of a client that waits, because its key is no longer valid. No other member would vote for it, and this
+    /// member would leave one view after the other.
+    ///
+    /// # Errors
+    /// As [`step`](Machine::step).
+    pub fn drop_request<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        client: ClientId,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        check_outbox(out, self.max_outputs())?;
+        let Some(digest) = self.pool.forget(client, u64::MAX) else { return Ok(()) };
+        let now = self.time(now);
+        self.step_pbft(now, pbft::Input::Executed(&[digest]), out)
+    }
+
+    /// Whether a request waits to be executed.
+    #[must_use]
+    pub fn is_waiting(&self, digest: Digest) -> bool {
+        self.pool.iter().any(|it| it.digest == digest)
+    }
+
+    /// How many requests wait to be executed.
+    #[must_use]
+    pub fn waiting(&self) -> usize {
+        self.pool.iter().count()
+    }
+
+    /// The requests that this member, as primary, should propose next as one batch, each with the
+    /// digest of its bytes. Empty while as many positions are in progress as [`Config::depth`]
+    /// allows.
+    pub fn to_propose(&self) -> impl Iterator<Item = (Digest, &Request<S::Command>)> + Clone {
+        let view = self.pbft.view();
+        let under_way = self.pbft.proposed().above(self.pbft.committed());
+        let may = self.pbft.may_propose() && under_way < u64::from(self.depth);
+        let all = self.pool.iter().filter(move |it| may && it.proposed != Some(view));
+        all.take(crate::limits::MOST.batch).map(|it| (it.digest, &it.request))
+    }
+
+    /// Stores a client's request until it is executed. If it was executed before, repeats the
+    /// answer.
+    pub(super) fn request<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        digest: Digest,
+        request: &Request<S::Command>,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        let Request { client, sequence, .. } = *request;
+        if let Some(last) = self.answers.last(client).filter(|last| last.sequence >= sequence) {
+            // The host must repeat the answer to a read, since the state has changed since then.
+            if last.sequence == sequence && last.response.is_some() && self.is_sound() {
+                out.push(Output::Reply { client });
+            }
+            return Ok(());
+        }
+        match self.pool.admit(digest, request, now.mono) {
+            Admitted::New(replaced) => {
+                let forgotten = replaced.as_slice();
+                self.step_pbft(now, pbft::Input::Executed(forgotten), out)?;
+                self.step_pbft(now, pbft::Input::Request(digest), out)
+            }
+            Admitted::Known => Ok(()),
+            Admitted::Full => Err(Refused::Full(Limit::Watched)),
+        }
+    }
+
+    pub(super) fn propose<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        digest: Digest,
+        requests: &[Request<S::Command>],
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        if requests.is_empty() || digest == Digest::NULL {
+            return Err(Refused::Meaningless);
+        }
+        if !self.pbft.may_propose() {
+            // The protocol refuses it with the reason.
+            let stamp = self.pbft.stamped().plus(1);
+            return self.step_pbft(now, pbft::Input::Propose(Value { digest, stamp }), out);
+        }
+        if S::MEASURES_TIME && now.wall.is_none() {
+            // Backups rely on the primary's vote for a stamp, and this member could only estimate the time.
+            return Err(Refused::Clock(hlc::Error::NoTime));
+        }
+        let (mut clock, count) = (self.clock.clone(), STAMPS.saturating_mul(requests.len() as u64));
+        // The positions that the new-view message determines may not be executed here yet. Members
+        // that have executed them reject a stamp that one of their commands already has, so leave
+        // room for all of these stamps.
+        let mut last = self.pbft.opened();
+        if S::IGNORES_TIME && now.wall.is_some() {
+            // The clock remembers stamps that were never committed, and the others' time may never reach them.
+            let max_offset = self.pbft.config().max_offset;
+            clock = Clock::new(hlc::Config { max_offset, reserve: None });
+            last = self.pbft.proposed();
+        }
+        let not_executed = MOST_STAMPS.saturating_mul(last.above(self.executed));
+        clock.raise(self.pbft.stamped().max(self.at.stamp).plus(not_executed));
+        let lead = self.pbft.lead().as_micros();
+        let wall = now.wall.map(|it| Wall::from_micros(it.as_micros().saturating_add(lead)));
+        let stamp = clock.clone().stamps(Now { wall, ..now }, count).map_err(Refused::Clock)?;
+        let value = Value { digest, stamp };
+        if !self.payloads.keep(digest, requests) {
+            return Err(Refused::Full(Limit::Slots));
+        }
+        clock.raise(stamp.plus(count.saturating_sub(1)));
+        self.clock = clock;
+        self.pool.proposed(requests, self.pbft.view());
+        self.step_pbft(now, pbft::Input::Propose(value), out)
+    }
+}

@@ -1,0 +1,120 @@
+//! How an epoch ends: the wishes and reports of the members, and the opening that follows from them.
+
+use super::{Answer, Charter, Command, Report};
+use crate::bounded::{List, Map};
+use crate::codec::Count;
+use crate::group::opening::{Checkpoint, Opening};
+use crate::group::point::{HashFunction, Point};
+use crate::hlc::Stamp;
+use crate::id::{ClientId, Digest, Members, Slot};
+use crate::quorum;
+use crate::state_machine::Position;
+
+impl<C: Command, H: HashFunction> Charter<C, H> {
+    pub(super) fn take_wish(&mut self, member: Slot, epoch: u32) -> Answer {
+        if epoch == self.opening.epoch {
+            self.wishes = self.wishes.with(member);
+        }
+        Answer::Noted
+    }
+
+    pub(super) fn take_report(&mut self, member: Slot, report: &Report) -> Answer {
+        let is_first = self.reports.get(&member).is_none();
+        if report.epoch == self.opening.epoch && is_first && report.is_well_formed(self.rules) {
+            let _ = self.reports.insert(member, report.clone());
+        }
+        Answer::Noted
+    }
+
+    pub(super) fn take_idle_report(&mut self, member: Slot, report: &Report) -> Answer {
+        let before = self.reported();
+        let answer = self.take_report(member, report);
+        self.idle = self.idle.and(self.reported().minus(before));
+        answer
+    }
+
+    /// The entry from which the next epoch continues: the highest that at least one correct member has. If there is
+    /// none, nothing after the last opening was committed, and that opening itself must stay (C1).
+    #[must_use]
+    pub fn select_base(&self) -> Point {
+        let end = self.opening.end;
+        let support = |point: &Point| {
+            self.reports.iter().filter(|(_, it)| it.same_index(point) == Some(point)).count()
+        };
+        let order = |point: &Point| (point.entry.term, point.entry.index);
+        let all = self.reports.iter().flat_map(|(_, it)| it.points.iter());
+        let mut best = (order(&end), 0, end);
+        for point in all.filter(|it| order(it) >= order(&end)) {
+            // Most points are below the best one, and their support need not be counted.
+            if order(point) < best.0 {
+                continue;
+            }
+            let support = support(point);
+            let candidate = (order(point), support, *point);
+            if support >= self.weak()
+                && (candidate.0, support, point.digest) > (best.0, best.1, best.2.digest)
+            {
+                best = candidate;
+            }
+        }
+        best.2
+    }
+
+    /// The time of the group: a report's, with at most as many earlier ones as there may be liars. So it is neither
+    /// before nor after that of all correct members, and leases do not run out early because PBFT orders by civil
+    /// time.
+    fn time(&self) -> Stamp {
+        let times = || self.reports.iter().map(|(_, it)| it.time);
+        let liars = quorum::liars(self.members.len());
+        let is_meant = |time: &Stamp| {
+            times().filter(|it| it < time).count() <= liars
+                && times().filter(|it| it <= time).count() > liars
+        };
+        times().find(is_meant).unwrap_or(Stamp::ZERO)
+    }
+
+    /// Begins the next epoch.
+    pub(super) fn open(&mut self, at: Position) {
+        let states = || self.reports.iter().filter_map(|(_, it)| it.state);
+        let is_supported =
+            |state: &Digest| states().filter(|it| it == state).count() >= self.weak();
+        if let Some(state) = states().find(is_supported).filter(|_| self.opening.is_checkpoint) {
+            self.checkpoints = [Checkpoint { at: self.opening.end, state }, self.checkpoints[0]];
+        }
+        let is_checkpoint =
+            self.reports.iter().filter(|(_, it)| it.is_log_long).count() >= self.weak();
+        let (base, time) = (self.select_base(), self.time());
+        let (mut commands, mut bytes) = (List::new(), 0_usize);
+        while let Some(first) = self.queue.first().filter(|_| commands.len() < self.due) {
+            bytes = bytes.saturating_add(Count::of(&first.command));
+            let fits = commands.is_empty() || bytes <= self.most_bytes as usize;
+            if !fits || commands.len() >= self.most {
+                break;
+            }
+            let Some(first) = self.queue.remove(0) else { break };
+            let _ = commands.push(first);
+        }
+        let epoch = self.opening.epoch.saturating_add(1);
+        if core::mem::take(&mut self.idle) == self.reported() && commands.is_empty() {
+            self.returned_in = epoch;
+        }
+        // A member whose file differed finds out at this checkpoint, and new members need no earlier command.
+        let completes_list = self.clients.is_complete()
+            && self.clients.complete_since.is_none()
+            && self.queue.iter().all(|it| it.client != ClientId::ZERO);
+        if completes_list {
+            self.clients.complete_since = Some(epoch);
+        }
+        let is_checkpoint = is_checkpoint || completes_list;
+        self.opening = Opening::new::<H>(epoch, base, time, commands, is_checkpoint);
+        (self.wishes, self.reports, self.cause) = (Members::NONE, Map::new(), None);
+        self.queue_raise(at);
+        self.due = self.queue.len();
+        self.former = self.members;
+        if let Some(members) = self.change.take().filter(|it| *it != self.members) {
+            self.members = members;
+            self.clients.forget_offers();
+            self.generation = self.generation.saturating_add(1);
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! What enters the queue of critical commands: the commands of clients, listings of clients, and a raise of the rules number.
+
+use super::{Answer, Charter, Command};
+use crate::codec::Count;
+use crate::group::clients::{Listing, Offer};
+use crate::group::opening::{Critical, is_listable};
+use crate::group::point::HashFunction;
+use crate::id::{ClientId, Slot};
+use crate::limits::REQUESTS;
+use crate::rules::RulesNumber;
+use crate::state_machine::Position;
+
+impl<C: Command, H: HashFunction> Charter<C, H> {
+    pub(super) fn queue_critical(&mut self, client: ClientId, at: Position, command: &C) -> Answer {
+        if Count::of(command) > self.most_bytes as usize {
+            return Answer::TooLarge;
+        }
+        let mut sequence = at.entry.index.number();
+        if client == ClientId::ZERO && self.rules >= RulesNumber::THIRD {
+            // One position may queue several of them.
+            sequence = sequence.max(self.own_sequence.saturating_add(1));
+            self.own_sequence = sequence;
+        }
+        let critical = Critical { client, sequence, command: command.clone() };
+        if self.queue.push(critical).is_ok() { Answer::Accepted } else { Answer::Full }
+    }
+
+    /// Whether the queue takes the commands of these listings. Otherwise the answer.
+    pub(super) fn check_listings(&self, all: &[Listing<C>]) -> Result<(), Answer> {
+        let commands = || all.iter().filter_map(|it| it.command.as_ref());
+        if self.rules < RulesNumber::THIRD || !all.iter().all(|it| is_listable(it.client)) {
+            Err(Answer::NotAllowed)
+        } else if commands().any(|it| Count::of(it) > self.most_bytes as usize) {
+            Err(Answer::TooLarge)
+        } else if self.raise.is_some() || self.queue.len().saturating_add(all.len()) > REQUESTS {
+            Err(Answer::Full)
+        } else {
+            Ok(())
+        }
+    }
+
+    pub(super) fn list(&mut self, at: Position, it: &Listing<C>, is_from_operator: bool) -> Answer {
+        if !self.clients.list(it, is_from_operator) {
+            return Answer::Full;
+        }
+        if let Some(command) = &it.command {
+            self.queue_critical(ClientId::ZERO, at, command);
+        }
+        Answer::Noted
+    }
+
+    /// Lists the new clients of an offer that a correct member has offered too (C20).
+    pub(super) fn take_offer(&mut self, member: Slot, at: Position, offer: &Offer<C>) -> Answer {
+        if let Err(answer) = self.check_listings(offer) {
+            return answer;
+        }
+        let agreed = self.clients.offer::<H, C>(member, offer, self.weak());
+        for (it, is_agreed) in offer.iter().zip(agreed.iter()) {
+            if *is_agreed && self.clients.get(it.client).is_none() {
+                self.list(at, it, false);
+            }
+        }
+        Answer::Noted
+    }
+
+    /// Queues the command that raises the rules number of the replicas. The members decree a number only once, so the command
+    /// waits if the queue is full. It uses the session of client zero, which identifies no client.
+    pub(super) fn queue_raise(&mut self, at: Position) {
+        if let Some(command) = self.raise.take()
+            && self.queue_critical(ClientId::ZERO, at, &command) == Answer::Full
+        {
+            self.raise = Some(command);
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! A step of a member: it passes the input on, and then makes the replica follow the charter.
+
+use super::forged::{is_forged, is_reserved_request};
+use super::outbox::GroupOutbox;
+use super::{Charter, Command, Group, HashFunction, Input, Mode, Output};
+use crate::event::{Event, Ignored};
+use crate::machine::{Machine, Outbox, Refused, check_outbox};
+use crate::replica;
+use crate::state_machine::StateMachine;
+use crate::time::{Instant, Now};
+
+/// How many replica steps one step of the group takes at most.
+const SUBSTEPS: usize = 8;
+
+impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H> {
+    type Input<'a> = Input<'a, S::Command, H>;
+    type Output = Output;
+
+    fn step<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        input: Input<'_, S::Command, H>,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        check_outbox(out, self.max_outputs())?;
+        if self.replica.raft().stopped().is_some() {
+            return Err(Refused::Stopped);
+        }
+        let is_steady = self.is_steady(now, &input);
+        if !is_steady {
+            self.schedule.unsettle();
+        }
+        let mode = if is_steady { Mode::Open } else { self.mode() };
+        let out = &mut GroupOutbox { out, is_silent: mode != Mode::Open };
+        match (&input, mode) {
+            (Input::Charter(charter), _) => self.learn(now, charter),
+            (&Input::Request { client, sequence }, _) => self.expect(client, sequence),
+            (Input::Wish, _) => self.epoch.ask_to_close(),
+            (&Input::Certify { epoch }, _) => self.want_state(epoch),
+            (&Input::Fetch { from, request }, _) => self.send_segment(from, request, out),
+            (&Input::Segment { from, segment, entries }, Mode::Behind) => {
+                self.receive_segment(now, from, (segment, entries), out)?;
+            }
+            (Input::State(bytes), Mode::Behind) => self.receive_state(now, bytes, out),
+            (Input::Tick | Input::Replica(replica::Input::Tick), Mode::Open) => {
+                // After too many leaders that failed, one more would leave entries that no report can show (C6).
+                if self.has_room() {
+                    self.replica.step(now, replica::Input::Tick, out)?;
+                }
+            }
+            // Not needed any more, or nothing to do: the rest of the step looks at the time.
+            (
+                Input::Critical
+                | Input::Segment { .. }
+                | Input::State(_)
+                | Input::Tick
+                | Input::Replica(replica::Input::Tick),
+                _,
+            ) => {}
+            (Input::Replica(input), _) => self.step_replica(now, mode, input, out)?,
+        }
+        if let Some(held) = self.replica.take_held() {
+            self.commit_proposals(now, held, out)?;
+        }
+        if is_steady {
+            return Ok(());
+        }
+        let now = self.schedule.advance(now);
+        self.settle(now, out)
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        if self.replica.raft().stopped().is_some() {
+            return None;
+        }
+        self.schedule.deadline(self.replica.deadline())
+    }
+
+    fn max_outputs(&self) -> usize {
+        self.replica.max_outputs().saturating_mul(SUBSTEPS).saturating_add(5)
+    }
+}
+
+impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
+    /// Takes over what the charter says.
+    #[inline(never)]
+    fn learn(&mut self, now: Now, charter: &Charter<S::Command, H>) {
+        let news = self.decided.learn(charter, self.me());
+        if news.has_opening {
+            self.follow_opening(now, charter.returned_in());
+            self.epoch.end();
+            self.decrees.forget_time();
+            self.progress.trust_council();
+        }
+        if news.has_checkpoint {
+            self.fetcher.stop_waiting_for_state();
+        }
+    }
+
+    /// Passes an input to the replica. Only the disk is heard in all modes (C2).
+    #[cfg_attr(feature = "alloc", inline(always))]
+    fn step_replica<X: Outbox<replica::Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        mode: Mode,
+        input: &replica::Input<'_, S::Command>,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        use replica::Input as In;
+        match *input {
+            In::Persisted(_) | In::PersistFailed => self.replica.take_step(now, input, out),
+            In::Stored(snapshot) => {
+                self.snapshots.confirm(snapshot);
+                Ok(())
+            }
+            In::Message { from, ref header, entries, .. } => {
+                let end = self.opening().end.entry.index;
+                if is_forged::<S>(header, entries, (end, self.decided.rules())) {
+                    out.event(Event::Ignored { from, why: Ignored::Impossible });
+                } else if !entries.is_empty() && !self.schedule.is_steady() && !self.has_room() {
+                    out.event(Event::Ignored { from, why: Ignored::NoRoom });
+                } else if mode == Mode::Open {
+                    self.replica.take_step(now, input, out)?;
+                }
+                Ok(())
+            }
+            In::Admit { .. } | In::Dismiss(_) | In::Reconfigure(_) => Err(Refused::Meaningless),
+            In::Submit { requests }
+                if requests.iter().any(|it| is_reserved_request::<S>(it, self.decided.rules())) =>
+            {
+                Err(Refused::Meaningless)
+            }
+            _ if mode != Mode::Open => Err(Refused::NotLeader { leader: None }),
+            In::Submit { requests } => self.propose(now, (input, requests.len()), out),
+            _ => self.replica.take_step(now, input, out),
+        }
+    }
+
+    /// Makes the replica follow the charter, and outputs every difference that the host must know.
+    #[inline(never)]
+    fn settle<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        out: &mut GroupOutbox<'_, X>,
+    ) -> Result<(), Refused> {
+        out.is_silent = self.mode() != Mode::Open;
+        if self.replica.raft().term().epoch() < self.opening().epoch {
+            // First, so that this member proposes nothing more in the epoch before.
+            self.replica.enter_epoch(now, self.opening().epoch, out)?;
+        }
+        self.compact(now, out)?;
+        if !self.certified.ends_at(&self.opening().end) {
+            match self.fetcher.retry_at() {
+                None => self.install(now, out)?,
+                Some(at) if at <= now.mono => self.fetch_again(now, out)?,
+                Some(_) => {}
+            }
+        }
+        self.take_checkpoint(out);
+        self.certified.hash::<S, H>(&self.replica);
+        self.close(now, out)?;
+        self.watch_time(now);
+        self.campaign(now, out)?;
+        self.watch_progress(now);
+        self.watch_council(now, out);
+        self.send_decree(now, out);
+        self.look_ahead(now);
+        Ok(())
+    }
+}
