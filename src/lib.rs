@@ -88,6 +88,7 @@ pub mod lease;
 pub mod limits;
 pub mod machine;
 pub mod membership;
+mod mergeable;
 pub mod node;
 pub mod pbft;
 pub mod quorum;
@@ -98,6 +99,7 @@ pub mod rng;
 pub mod rules;
 pub mod state_machine;
 pub mod time;
+mod unfit;
 
 pub use event::Event;
 pub use machine::{Machine, Outbox, Refused};

@@ -4,8 +4,8 @@ use crate::event::Event;
 use crate::hlc;
 use crate::id::Slot;
 use crate::limits::Limit;
-use crate::membership::roster::Unfit;
 use crate::time::{Instant, Now};
+use crate::unfit::Unfit;
 use core::fmt;
 
 /// A protocol as a pure state machine: no clock, socket, disk or thread.

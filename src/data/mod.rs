@@ -13,9 +13,9 @@ pub use text::{Text, TooLong};
 
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::crdt::{Delta, Document, Error};
-use crate::group::Mergeable;
 use crate::id::Index;
 use crate::lease::Name;
+use crate::mergeable::Mergeable;
 use crate::rules::RulesNumber;
 use crate::state_machine::{Position, StateMachine};
 

@@ -35,7 +35,7 @@
 //! - **C8** Critical commands have sessions of their own: [`session_of`].
 //! - **C9** No leader can send entries of an epoch's first term, which PBFT orders, or raise the rules number: `forged`.
 //! - **C10** The log is compacted only at certified states: `Group::compact`.
-//! - **C11** A quorum has `n - f` members, and there are at least four: `raft::liars`, [`Group::new`].
+//! - **C11** A quorum has `n - f` members, and there are at least four: `raft::byzantine`, [`Group::new`].
 //! - **C12** A member that was misled goes back, and keeps its certified log: `Group::go_back`.
 //! - **C13** A quorum of an epoch's members were members before: `Charter::plan_change`.
 //! - **C14** A member reports a state only once it is on its disk: `Group::must_leave`.
@@ -68,11 +68,11 @@ mod epoch;
 mod fetch;
 mod forged;
 mod input;
-mod mergeable;
 mod opening;
 mod outbox;
 mod output;
 mod point;
+mod progress;
 mod proposals;
 mod reading;
 mod room;
@@ -80,15 +80,14 @@ mod schedule;
 mod seats;
 mod step;
 mod time;
-mod watch;
 
+pub use crate::mergeable::Mergeable;
 pub use crate::replica::session_of;
 pub use charter::{Answer, Charter, Command, Decree, Report, WINDOW};
 pub use clients::{Clients, Listed, Listing, OFFERED, Offer};
 pub use degraded::Degraded;
 pub use fetch::{Fetch, Segment};
 pub use input::Input;
-pub use mergeable::Mergeable;
 pub use opening::{COMMANDS, Checkpoint, Critical, OPERATOR, Opening, client_of, lister_of};
 pub use output::Output;
 pub use point::{HashFunction, Point};
@@ -110,10 +109,10 @@ use decree::Decrees;
 use epoch::Epoch;
 use fetch::Fetcher;
 use point::digest_of;
+use progress::Progress;
 use proposals::Proposals;
 use schedule::Schedule;
 use time::Idleness;
-use watch::Progress;
 
 /// The interval of checkpoints that the council of a group must use (C5). A restarted member could otherwise execute
 /// the reports of an epoch without the entries that it had reported.

@@ -16,17 +16,15 @@
 //! without counting itself, and then steps down. It sends the commit to its followers first, because they
 //! could not learn it otherwise.
 
-use super::{Change, Configuration, Output, Raft, Role};
+use super::{Configuration, Output, Raft, Role};
 use crate::event::SteppedDown;
-use crate::id::{EntryId, Index, Members, Slot};
+use crate::id::{EntryId, Slot};
 use crate::limits::Limit;
 use crate::machine::{Outbox, Refused};
-use crate::membership::roster::Sight;
-use crate::time::Span;
 
 impl Raft {
     /// Whether this leader may append a configuration now.
-    fn may_change(&self) -> bool {
+    pub(super) fn may_change(&self) -> bool {
         let Role::Leader(leading) = &self.role else { return false };
         leading.noop_index() <= self.commit && self.log.configured().at <= self.commit
     }
@@ -61,7 +59,7 @@ impl Raft {
 
     /// Finds a slot that would become a voter but could not keep up, so that commits would have to wait for
     /// it. A witness receives no payloads, and so catches up at once.
-    fn lagging_slot(&self, next: &Configuration) -> Option<Slot> {
+    pub(super) fn lagging_slot(&self, next: &Configuration) -> Option<Slot> {
         let (lag, last) = (u64::from(self.config.promotion_lag?), self.log.last().index);
         let Role::Leader(leading) = &self.role else { return None };
         let now = self.configuration();
@@ -71,47 +69,6 @@ impl Raft {
         let keeps_up = |slot| leading.quiesced || leading.keeps_up(slot, last, lag);
         let keeps_up = |slot| now.members().contains(slot) && keeps_up(slot);
         new.find(|&slot| !is_short && !keeps_up(slot))
-    }
-
-    /// What the leader observes about the members, for the roster's plan. `silence` is how long a member must
-    /// be silent before the roster may evict it. None unless this member is the leader.
-    pub(crate) fn sight(&self, silence: Option<Span>) -> Option<Sight> {
-        let Role::Leader(leading) = &self.role else { return None };
-        let (me, configuration, at) =
-            (self.config.me, *self.configuration(), self.log.configured().at);
-        let members = |is: &dyn Fn(Slot) -> bool| -> Members {
-            configuration.members().iter().filter(|slot| is(*slot)).collect()
-        };
-        let unheard = |slot: Slot| match leading.peers.get(slot.position()) {
-            Some(peer) if slot != me => self.now.since(peer.heard),
-            _ => Span::ZERO,
-        };
-        // A quiesced leader counts no silence. So after it wakes up, a member is alive only once it has replied.
-        let has_replied = |slot: Slot| match leading.peers.get(slot.position()) {
-            Some(peer) if slot != me => peer.round_heard > 0 || peer.matched > Index::ZERO,
-            _ => true,
-        };
-        let holds = |slot| match slot {
-            _ if slot == me => self.disk.durable(),
-            _ if leading.quiesced => self.log.last().index,
-            _ => leading.matched(slot),
-        };
-        let is_fit = |slot: &Slot| {
-            let votes = configuration.simple(&[Change::AddVoter(*slot)]);
-            votes.is_ok_and(|votes| self.lagging_slot(&votes).is_none())
-        };
-        Some(Sight {
-            me,
-            configuration,
-            changing: self.is_transferring() || !self.may_change(),
-            fit: configuration.learners().iter().filter(is_fit).collect(),
-            alive: members(&|slot| {
-                has_replied(slot) && unheard(slot) < self.config.election_timeout
-            }),
-            informed: members(&|slot| holds(slot) >= at),
-            current: members(&|slot| holds(slot) >= self.commit),
-            silent: members(&|slot| silence.is_some_and(|silence| unheard(slot) >= silence)),
-        })
     }
 
     /// Appends a configuration. `check_change` has already allowed it.

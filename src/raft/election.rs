@@ -5,9 +5,9 @@
 //! current term of the member that refuses, and the pre-candidate adopts it. Otherwise a member with the
 //! longest log and an old term would ask in vain forever.
 
+use super::byzantine::Quorums;
 use super::follower::Following;
 use super::leadership::Leadership;
-use super::liars::Quorums;
 use super::{Message, Output, Raft, Role};
 use crate::event::{Event, Ignored, SteppedDown};
 use crate::id::{EntryId, Members, Slot, Term};

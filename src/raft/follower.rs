@@ -4,7 +4,7 @@
 //! commit index. It acknowledges entries that match the leader's log *and* are on disk, and only once its
 //! ballot is on disk too.
 
-use super::liars::Liars;
+use super::byzantine::Liars;
 use super::read::FollowerReads;
 use super::{Configuration, Message, Output, Raft, Role};
 use crate::event::{Event, Ignored, Stopped};

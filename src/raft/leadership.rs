@@ -5,8 +5,8 @@
 //! round that a quorum has answered proves that the leader was still the leader when the round began, which
 //! confirms every read requested before that (6.4).
 
+use super::byzantine::Quorums;
 use super::lease::Lease;
-use super::liars::Quorums;
 use super::read::ReadRequest;
 use super::transfer::Transfer;
 use super::{Config, Raft, Role};

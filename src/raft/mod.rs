@@ -25,19 +25,20 @@
 //! - Only a follower installs a snapshot, and only if its log does not contain the snapshot's last entry:
 //!   `snapshot`.
 //!
-//! The usual steps take a short way, which contains no rule: `short_way`.
+//! The usual steps take a fast path, which contains no rule: `fast_path`.
 
+mod byzantine;
 mod change;
 mod config;
 pub mod configuration;
 pub mod durability;
 mod election;
 mod encoding;
+mod fast_path;
 mod follower;
 mod input;
 mod leadership;
 mod lease;
-mod liars;
 mod log;
 mod message;
 mod output;
@@ -45,32 +46,33 @@ mod quiesce;
 mod read;
 mod replication;
 mod room;
-mod short_way;
+mod sight;
 mod snapshot;
 mod step;
 mod timer;
 mod transfer;
 
+pub(crate) use byzantine::RESERVED;
 pub use config::{Config, ConfigError};
 pub use configuration::{Change, Configuration, Unchangeable};
 pub use durability::{Receipt, Write};
 pub use input::Input;
 pub use leadership::{Pace, Peer};
-pub(crate) use liars::RESERVED;
 pub use log::{Configured, Log, Run};
 pub use message::{Base, Message, Snapshot};
 pub use output::Output;
 pub use read::Read;
+pub(crate) use sight::Sight;
 pub use snapshot::Incoming;
 
 use crate::event::{Event, Stopped};
 use crate::id::{EntryId, Index, Members, Slot, Term};
 use crate::rng::Rng;
 use crate::time::{Instant, Span};
+use byzantine::{Liars, Quorums};
 use durability::Disk;
 use follower::Following;
 use leadership::Leadership;
-use liars::{Liars, Quorums};
 
 /// A member's role, with the data that only this role has.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]

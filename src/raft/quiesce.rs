@@ -17,7 +17,7 @@
 //!
 //! A quiesced group does not detect a dead leader: the host must send [`Input::Suspect`].
 
-use super::liars::Quorums;
+use super::byzantine::Quorums;
 use super::{Input, Message, Output, Raft, Role};
 use crate::id::{EntryId, Members, Slot, Term};
 use crate::machine::Outbox;

@@ -18,7 +18,7 @@
 //! A leader does not know what is committed before an entry of its own term is. Until then it confirms no
 //! read; the reads wait.
 
-use super::liars::Quorums;
+use super::byzantine::Quorums;
 use super::{Message, Output, Raft, Role};
 use crate::event::{Event, Ignored};
 use crate::id::{Index, Members, Slot, Term};

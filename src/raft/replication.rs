@@ -4,8 +4,8 @@
 //! Entries are not retransmitted on a timer. After a lost message, the follower rejects the next one, at the
 //! latest the next heartbeat, and the leader sends the missing entries again.
 
+use super::byzantine::{Liars, Quorums};
 use super::leadership::Progress;
-use super::liars::{Liars, Quorums};
 use super::{Message, Output, Raft, Role, Snapshot};
 use crate::event::{Event, Ignored};
 use crate::id::{EntryId, Index, Members, Slot, Term};

@@ -42,8 +42,8 @@ impl Machine for Raft {
 }
 
 impl Raft {
-    /// Takes any step. [`step`](Machine::step) does the same, but takes the usual steps by a [short
-    /// way](super::short_way). Outside of this crate only tests call this, to compare the two.
+    /// Takes any step. [`step`](Machine::step) does the same, but takes the usual steps on a
+    /// fast path. Outside of this crate only tests call this, to compare the two.
     ///
     /// # Errors
     /// As [`step`](Machine::step), except that the outbox is not checked.

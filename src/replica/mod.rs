@@ -13,7 +13,7 @@
 //!
 //! - A follower accepts no entry whose timestamp is too far ahead of its clock, unless the entry is
 //!   committed: `receive`.
-//! - Timestamps do not outrun monotonic time while the state measures time: `pace`.
+//! - Timestamps do not outrun monotonic time while the state measures time: `timestamps`.
 //! - Entries are applied in order, once, when Raft reports them as committed: `apply`.
 //! - A command takes effect once for its session and number: `session`.
 //! - A read is served once everything is applied that was committed when its round ended:
@@ -29,20 +29,19 @@
 
 mod apply;
 mod backup;
+mod byzantine;
 pub mod detached;
 mod duplicate;
 mod entry;
 mod evicted;
+mod eviction;
 mod header;
 mod input;
 #[cfg(feature = "alloc")]
 mod large;
-mod liars;
 mod log_bytes;
 mod members;
-mod oldest;
 mod output;
-mod pace;
 #[cfg(feature = "alloc")]
 mod packet;
 mod propose;
@@ -52,6 +51,7 @@ mod recovery;
 mod session;
 mod snapshot;
 mod step;
+mod timestamps;
 pub mod witness;
 
 pub use backup::base_of;
@@ -77,9 +77,9 @@ use crate::state_machine::{Position, StateMachine};
 use crate::time::{Instant, Now, Span};
 use entry::Window;
 use evicted::Evicted;
-use pace::Pace;
 use session::Sessions;
 use snapshot::SnapshotBytes;
+use timestamps::Timestamps;
 
 /// The configuration of a replica.
 ///
@@ -157,7 +157,7 @@ pub struct Replica<S: StateMachine> {
     window: Window<S::Command>,
     clock: Clock,
     /// The group's time, if the state measures time. Otherwise it stays unknown, and civil time counts.
-    pace: Pace,
+    timestamps: Timestamps,
     sessions: Sessions<S::Response>,
     /// `None` unless members may lie.
     evicted: Option<Evicted<S::Response>>,
@@ -229,7 +229,7 @@ impl<S: StateMachine> Replica<S> {
             exists: Exists::Yes,
             window: Window::new(raft.log().start().index),
             clock: Clock::new(clock),
-            pace: Pace::new(clock.max_offset),
+            timestamps: Timestamps::new(clock.max_offset),
             sessions: Sessions::new(),
             evicted: None,
             state,

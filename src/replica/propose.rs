@@ -27,8 +27,8 @@ impl<S: StateMachine> Replica<S> {
         let index = self.raft.log().last().index.next();
         let source = Source::Requests(stamp, index, requests);
         let (raft, mut raft_out) = self.raft_with_outbox(now, source, out);
-        if !raft.usual_step(raft_out.now, &propose, &mut raft_out) {
-            raft.unusual_step(raft_out.now, propose, &mut raft_out)?;
+        if !raft.try_fast_path(raft_out.now, &propose, &mut raft_out) {
+            raft.take_slow_path(raft_out.now, propose, &mut raft_out)?;
         }
         self.match_log();
         let first = EntryId::new(self.raft.term(), index);
@@ -86,7 +86,8 @@ impl<S: StateMachine> Replica<S> {
         out: &mut X,
     ) -> Result<(), Refused> {
         let propose = raft::Input::Propose { count: 1 };
-        if self.raft.check(&propose).is_ok() && self.clock.stamps(self.pace.steady(now), 1).is_ok()
+        if self.raft.check(&propose).is_ok()
+            && self.clock.stamps(self.timestamps.steady(now), 1).is_ok()
         {
             let stamp = self.clock.last();
             self.step_raft(now, propose, Source::Own(stamp, body), out)?;
@@ -108,7 +109,7 @@ impl<S: StateMachine> Replica<S> {
             return None;
         }
         // Without a timestamp the command cannot be proposed. The next heartbeat tries again.
-        let here = self.clock.clone().stamp(self.pace.steady(now)).ok()?;
+        let here = self.clock.clone().stamp(self.timestamps.steady(now)).ok()?;
         let wait = if stamp < here { Span::ZERO } else { stamp.since(here).plus(Span::millis(1)) };
         Some(now.mono.after(wait).max(self.due_retry_at))
     }

@@ -1,6 +1,6 @@
 //! Receives Raft's outputs for the replica, and attaches payloads to new entries.
 
-use super::{Body, Entry, FromRaft, Header, Output, Pace, Request, entry::Window};
+use super::{Body, Entry, FromRaft, Header, Output, Request, Timestamps, entry::Window};
 use crate::event::Event;
 use crate::hlc::{Clock, Stamp};
 use crate::id::{Index, Members};
@@ -35,7 +35,7 @@ pub(super) struct RaftOutbox<'a, S: StateMachine, X: ?Sized> {
     pub(super) window: &'a mut Window<S::Command>,
     pub(super) clock: &'a mut Clock,
     /// The group's time, if the state measures time.
-    pub(super) pace: &'a mut Pace,
+    pub(super) timestamps: &'a mut Timestamps,
     /// Whether that time follows the entries.
     pub(super) follows_entries: bool,
     pub(super) from_raft: &'a mut FromRaft,
@@ -153,7 +153,7 @@ impl<S: StateMachine, X: ?Sized> RaftOutbox<'_, S, X> {
         }
         if let Some(stamp) = newest.filter(|_| S::MEASURES_TIME && self.follows_entries) {
             let is_new = !matches!(self.source, Source::Entries(_, _, commit) if last <= commit);
-            self.pace.appended(self.now, stamp, is_new);
+            self.timestamps.appended(self.now, stamp, is_new);
         }
     }
 
@@ -179,7 +179,7 @@ impl<S: StateMachine, X: ?Sized> RaftOutbox<'_, S, X> {
         };
         // The timestamp must be above that of the entry before, even if this clock is wrong.
         let last = self.clock.last();
-        let now = if S::MEASURES_TIME { self.pace.steady(self.now) } else { self.now };
+        let now = if S::MEASURES_TIME { self.timestamps.steady(self.now) } else { self.now };
         let stamp = self.clock.stamp(now).ok().or(last.next()).unwrap_or(last);
         Entry { stamp, body }
     }

@@ -89,7 +89,7 @@ impl<S: StateMachine> Replica<S> {
         }
         if now.mono >= self.now {
             let (raft, mut raft_out) = self.raft_with_outbox(now, source, out);
-            if raft.usual_message(now.mono, from, &header.message, &mut raft_out) {
+            if raft.fast_path_message(now.mono, from, &header.message, &mut raft_out) {
                 return Ok(());
             }
         }
@@ -108,7 +108,7 @@ impl<S: StateMachine> Replica<S> {
     ) -> Result<(), Refused> {
         let (raft, mut raft_out) = self.raft_with_outbox(now, source, out);
         let (before, input) = (raft.incoming(), raft::Input::Message { from, message: *message });
-        raft.unusual_step(raft_out.now, input, &mut raft_out)?;
+        raft.take_slow_path(raft_out.now, input, &mut raft_out)?;
         self.match_log();
         self.receive_chunk(now, before, chunk, out)
     }

@@ -8,7 +8,7 @@
 //! applied. [`client`](crate::client) uses a new identifier for each session.
 
 use super::evicted::Evicted;
-use super::oldest::Oldest;
+use super::eviction::EvictionOrder;
 use super::{Body, Request};
 use crate::bounded::Map;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
@@ -82,12 +82,12 @@ pub enum Outcome<'a, R> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Sessions<R> {
     sessions: Map<ClientId, Session<R>, { limits::MOST.sessions }>,
-    oldest: Oldest,
+    eviction: EvictionOrder,
 }
 
 impl<R: Codec> Sessions<R> {
     pub(super) const fn new() -> Self {
-        Self { sessions: Map::new(), oldest: Oldest::new() }
+        Self { sessions: Map::new(), eviction: EvictionOrder::new() }
     }
 
     /// The `most` sessions that were used last, with responses of another type. A session whose response has no such form is left out.
@@ -171,11 +171,11 @@ impl<R: Codec> Sessions<R> {
     /// Evicts the session whose last entry is the oldest.
     fn evict(&mut self) -> Option<(ClientId, Session<R>)> {
         loop {
-            if self.oldest.is_empty() {
+            if self.eviction.is_empty() {
                 let all = self.sessions.iter().map(|(client, session)| (session.used, *client));
-                self.oldest.search(all);
+                self.eviction.search(all);
             }
-            let (used, client) = self.oldest.pop()?;
+            let (used, client) = self.eviction.pop()?;
             if self.sessions.get(&client).is_some_and(|session| session.used == used) {
                 return Some((client, self.sessions.remove(&client)?));
             }

@@ -75,8 +75,8 @@ impl<S: StateMachine> Replica<S> {
         out: &mut X,
     ) -> Result<(), Refused> {
         let (raft, mut raft_out) = self.raft_with_outbox(now, Source::Nothing, out);
-        if !raft.usual_step(raft_out.now, &raft::Input::Persisted(*receipt), &mut raft_out) {
-            raft.unusual_step(raft_out.now, raft::Input::Persisted(*receipt), &mut raft_out)?;
+        if !raft.try_fast_path(raft_out.now, &raft::Input::Persisted(*receipt), &mut raft_out) {
+            raft.take_slow_path(raft_out.now, raft::Input::Persisted(*receipt), &mut raft_out)?;
         }
         self.match_log();
         self.finish(now, out);
@@ -147,7 +147,7 @@ impl<S: StateMachine> Replica<S> {
         if let raft::Input::Reconfigure(next) = &input {
             out.witnesses = out.witnesses.and(next.witnesses());
         }
-        raft.unusual_step(out.now, input, &mut out)?;
+        raft.take_slow_path(out.now, input, &mut out)?;
         self.match_log();
         Ok(())
     }
@@ -168,7 +168,7 @@ impl<S: StateMachine> Replica<S> {
             follows_entries: !self.distrusts_timestamps(forward),
             window: &mut self.window,
             clock: &mut self.clock,
-            pace: &mut self.pace,
+            timestamps: &mut self.timestamps,
             from_raft: &mut self.from_raft,
             source,
             witnesses: self.raft.configuration().witnesses(),

@@ -2,7 +2,7 @@
 //! lost, repeated and reordered.
 
 use crate::driver::Choices;
-use crate::short_way::Outputs;
+use crate::fast_path::Outputs;
 use quorate::Machine;
 use quorate::id::{EntryId, Index, Members, Slot};
 use quorate::raft::{Config, Input, Message, Output, Raft};

@@ -13,6 +13,7 @@ mod crdt_on_boards;
 mod crdt_states;
 mod detector;
 mod driver;
+mod fast_path;
 mod gossip;
 mod group;
 mod in_memory;
@@ -22,7 +23,6 @@ mod placement;
 mod raft;
 mod replica;
 mod replicas;
-mod short_way;
 #[path = "../scenarios/sum.rs"]
 #[allow(dead_code, reason = "the scenarios use more of it")]
 mod sum;
@@ -63,8 +63,8 @@ fn raft_keeps_its_invariants() {
 }
 
 #[test]
-fn the_short_way_through_a_step_gives_what_the_full_way_gives() {
-    check(|choices| short_way::compare(&choices));
+fn the_fast_path_gives_what_the_slow_path_gives() {
+    check(|choices| fast_path::compare(&choices));
 }
 
 #[test]

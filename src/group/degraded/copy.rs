@@ -2,9 +2,9 @@
 
 use super::{Degraded, Output, Present};
 use crate::crdt::{Delta, Document, Part, VersionVector};
-use crate::group::Mergeable;
 use crate::id::Index;
 use crate::machine::Outbox;
+use crate::mergeable::Mergeable;
 use crate::time::Instant;
 
 /// A copy of the state, with changes that the log lacks.

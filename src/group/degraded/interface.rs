@@ -1,8 +1,8 @@
 //! What a host gives [`Degraded`](super::Degraded), and what it gets back.
 
 use crate::crdt::{Delta, Document};
-use crate::group::Mergeable;
 use crate::id::{ClientId, EntryId, Index, Members, Slot};
+use crate::mergeable::Mergeable;
 use crate::reconcile::{self, Message};
 use crate::replica::Replica;
 use crate::state_machine::StateMachine;

@@ -12,7 +12,7 @@
 use super::{Command, Roster};
 use crate::id::{Members, Slot};
 use crate::quorum::Vote;
-use crate::raft::{Change, Configuration};
+use crate::raft::{Change, Configuration, Sight};
 use crate::time::Span;
 
 /// The wanted size of the group, and when silent voters are evicted. All members should have the
@@ -31,37 +31,6 @@ impl Default for Config {
     /// All members are voters, and none is evicted.
     fn default() -> Self {
         Self { replication_factor: u32::MAX, evict_after: None, min_voters: 3 }
-    }
-}
-
-/// What a leader observes of the group.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Sight {
-    /// The leader.
-    pub(crate) me: Slot,
-    /// The present configuration.
-    pub(crate) configuration: Configuration,
-    /// Whether the configuration cannot be changed now.
-    pub(crate) changing: bool,
-    /// Learners that keep up well enough to become voters.
-    pub(crate) fit: Members,
-    /// Members heard within an election timeout.
-    pub(crate) alive: Members,
-    /// Members that have the present configuration on disk.
-    pub(crate) informed: Members,
-    /// Members that have all committed entries.
-    pub(crate) current: Members,
-    /// Members that have been silent for long enough to be evicted.
-    pub(crate) silent: Members,
-}
-
-impl Sight {
-    /// The configuration without the leader, if the remaining voters can elect another one: a quorum of them
-    /// was heard within an election timeout, and no quorum consists of witnesses alone.
-    pub(crate) fn without_leader(&self) -> Option<Configuration> {
-        let after = self.configuration.simple(&[Change::Remove(self.me)]).ok()?;
-        let have_quorum = |of: Members| after.vote(|slot| Some(of.contains(slot))) == Vote::Won;
-        (have_quorum(self.alive) && !have_quorum(after.witnesses())).then_some(after)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Tests of the leader's next step, and of changes to the roster.
 
 use super::*;
-use crate::raft::{Change, Configuration};
+use crate::raft::{Change, Configuration, Sight};
 use std::vec::Vec;
 
 fn members(slots: &[u8]) -> Members {

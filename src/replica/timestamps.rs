@@ -44,13 +44,13 @@ const APART: Span = Span::secs(10);
 
 /// The group's time, as this member knows it from the entries that it has appended since it started.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(super) struct Pace {
+pub(super) struct Timestamps {
     max_offset: Span,
     /// The group's time at an instant.
     known: Option<(Wall, Instant)>,
 }
 
-impl Pace {
+impl Timestamps {
     pub(super) const fn new(max_offset: Span) -> Self {
         Self { max_offset, known: None }
     }
@@ -132,7 +132,7 @@ impl<S: StateMachine> Replica<S> {
     pub fn held_back(&self, now: Now) -> Span {
         let micros = |now: Now| now.wall.map_or(0, Wall::as_micros);
         let now = self.monotonic(now);
-        Span::micros(micros(now).saturating_sub(micros(self.pace.steady(now))))
+        Span::micros(micros(now).saturating_sub(micros(self.timestamps.steady(now))))
     }
 
     /// The time as the replica uses it: it never goes back. If the host's clock does, Raft is told, because
@@ -143,16 +143,16 @@ impl<S: StateMachine> Replica<S> {
 
     /// The time that the next timestamp is made from.
     pub(super) fn stamping_time(&self, now: Now) -> Now {
-        self.pace.steady(self.monotonic(now))
+        self.timestamps.steady(self.monotonic(now))
     }
 
     /// Lets timestamps follow the civil clock. If nothing is measured, the leader may go to civil time at once. Where members may
     /// lie, only an opening does that.
     pub(super) fn follow_civil_time(&mut self, now: Now) {
         if self.raft.leads() && !self.raft.has_liars() && self.measures_nothing() {
-            self.pace.release();
+            self.timestamps.release();
         }
-        self.pace.follow(now);
+        self.timestamps.follow(now);
     }
 
     /// Whether the state measures no time, and no entry that waits could change that.

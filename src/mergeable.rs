@@ -6,7 +6,7 @@ use crate::state_machine::StateMachine;
 
 /// A state machine that has a [`Document`], which members can change while the group has no quorum.
 ///
-/// A [`Degraded`](super::Degraded) member applies such a command to a copy of the state, with the same
+/// A [`Degraded`](crate::group::Degraded) member applies such a command to a copy of the state, with the same
 /// [`apply`](StateMachine::apply) as always. Only what that changes in the document is kept. Later the group merges it with one
 /// ordinary command, so all replicas change at the same place of the log.
 ///

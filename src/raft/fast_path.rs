@@ -1,13 +1,13 @@
-//! The short way through the usual steps.
+//! The fast path through the usual steps.
 //!
 //! While a leader is undisputed, nearly every step is one of four: the leader appends entries, a follower appends
 //! what follows its last entry, a write becomes durable, or the leader receives an acknowledgement. If nothing
 //! else is in progress, most parts of [`Raft::step_in_full`] find nothing to do in such a step.
-//! The functions `usual_*` recognise these steps and call only the other parts, in the same order. For any other step they
+//! The functions of this file recognise these steps and call only the other parts, in the same order. For any other step they
 //! return false, and have changed nothing.
 //!
-//! So no rule of the protocol is here: each stays in the function that both ways call. A law (`tests/laws`) takes
-//! both ways for every generated input, and compares the states, the outputs and the events.
+//! So no rule of the protocol is here: each stays in the function that both paths call. A law (`tests/laws`) takes
+//! both paths for every generated input, and compares the states, the outputs and the events.
 
 use super::{Input, Message, Output, Raft, Receipt, Role, Write};
 use crate::id::{EntryId, Index, Slot, Term};
@@ -23,30 +23,36 @@ impl Raft {
         input: &Input,
         out: &mut X,
     ) -> Result<(), Refused> {
-        if self.usual_step(now, input, out) { Ok(()) } else { self.step_in_full(now, *input, out) }
+        if self.try_fast_path(now, input, out) {
+            Ok(())
+        } else {
+            self.step_in_full(now, *input, out)
+        }
     }
 
-    /// Takes a step by the short way, if that is possible.
+    /// Takes a step on the fast path, if that is possible.
     #[cfg_attr(feature = "alloc", inline(always))]
-    pub(crate) fn usual_step<X: Outbox<Output> + ?Sized>(
+    pub(crate) fn try_fast_path<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
         input: &Input,
         out: &mut X,
     ) -> bool {
         match input {
-            Input::Message { from, message } => self.usual_message(now.mono, *from, message, out),
-            Input::Propose { count } => self.usual_proposal(now.mono, *count, out),
-            Input::Persisted(receipt) => self.usual_receipt(now.mono, receipt, out),
+            Input::Message { from, message } => {
+                self.fast_path_message(now.mono, *from, message, out)
+            }
+            Input::Propose { count } => self.fast_path_proposal(now.mono, *count, out),
+            Input::Persisted(receipt) => self.fast_path_receipt(now.mono, receipt, out),
             _ => false,
         }
     }
 
-    /// [`step_in_full`](Self::step_in_full) for replicas. Their outbox has another type for each state machine and each host, so
-    /// it is a trait object here, and the protocol is compiled once.
+    /// The slow path, [`step_in_full`](Self::step_in_full), for replicas. Their outbox has another type for each state machine
+    /// and each host, so it is a trait object here, and the protocol is compiled once.
     #[cfg(feature = "alloc")]
     #[inline(never)]
-    pub(crate) fn unusual_step(
+    pub(crate) fn take_slow_path(
         &mut self,
         now: Now,
         input: Input,
@@ -57,7 +63,7 @@ impl Raft {
 
     /// A board has one type of outbox. The proof that it cannot panic needs every call to be known.
     #[cfg(not(feature = "alloc"))]
-    pub(crate) fn unusual_step(
+    pub(crate) fn take_slow_path(
         &mut self,
         now: Now,
         input: Input,
@@ -66,9 +72,9 @@ impl Raft {
         self.step_in_full(now, input, out)
     }
 
-    /// Takes a message by the short way, if that is possible. Such a step removes no entries and changes no snapshot.
+    /// Takes a message on the fast path, if that is possible. Such a step removes no entries and changes no snapshot.
     #[cfg_attr(feature = "alloc", inline(always))]
-    pub(crate) fn usual_message<X: Outbox<Output> + ?Sized>(
+    pub(crate) fn fast_path_message<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Instant,
         from: Slot,
@@ -107,7 +113,7 @@ impl Raft {
     }
 
     #[cfg_attr(feature = "alloc", inline(always))]
-    fn usual_proposal<X: Outbox<Output> + ?Sized>(
+    fn fast_path_proposal<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Instant,
         count: u32,
@@ -125,7 +131,7 @@ impl Raft {
     }
 
     #[cfg_attr(feature = "alloc", inline(always))]
-    fn usual_receipt<X: Outbox<Output> + ?Sized>(
+    fn fast_path_receipt<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Instant,
         receipt: &Receipt,

@@ -117,7 +117,7 @@ impl<S: StateMachine> Replica<S> {
         let wall = now.wall.map_or(self.clock.last(), |it| Stamp::at_millis(it.as_millis()));
         let civil = || self.clock.clone().stamp(now).unwrap_or(wall.max(self.applied.stamp));
         let time = held.map_or_else(civil, |it| Stamp::at_millis(it.as_millis()));
-        self.pace.used(self.monotonic(now), time);
+        self.timestamps.used(self.monotonic(now), time);
         time
     }
 
@@ -125,13 +125,13 @@ impl<S: StateMachine> Replica<S> {
     /// could end every lease with a timestamp of civil time.
     #[inline]
     pub(super) fn distrusts_timestamps(&self, now: Now) -> bool {
-        S::MEASURES_TIME && self.raft.has_liars() && self.pace.is_held_back(now)
+        S::MEASURES_TIME && self.raft.has_liars() && self.timestamps.is_held_back(now)
     }
 
     /// Whether a timestamp that no opening has certified is not too far ahead.
     #[inline]
     pub(crate) fn accepts_stamp(&self, now: Now, stamp: Stamp) -> bool {
-        let now = if self.distrusts_timestamps(now) { self.pace.steady(now) } else { now };
+        let now = if self.distrusts_timestamps(now) { self.timestamps.steady(now) } else { now };
         self.clock.check(now, stamp).is_ok()
     }
 
@@ -142,18 +142,18 @@ impl<S: StateMachine> Replica<S> {
 
     /// Takes the time that the reports have decided.
     pub(crate) fn follow_reports(&mut self, now: Now, time: Stamp) {
-        self.pace.reached(self.monotonic(now), time);
+        self.timestamps.reached(self.monotonic(now), time);
     }
 
     /// Lets the group's time be civil time.
     pub(crate) const fn return_to_civil_time(&mut self) {
-        self.pace.release();
+        self.timestamps.release();
     }
 
     /// Keeps the group's time so far behind the civil clock, as it was before a restart.
     pub(crate) fn hold_back(&mut self, now: Now, by: Span) {
         if S::MEASURES_TIME {
-            self.pace.hold_back(self.monotonic(now), by, self.clock.last());
+            self.timestamps.hold_back(self.monotonic(now), by, self.clock.last());
         }
     }
 

@@ -13,12 +13,12 @@ const COUNT: usize = if limits::MOST.sessions < 1_024 { 1 } else { 64 };
 /// A session that is used later only becomes younger, and so do the sessions that were not found. So the oldest session of the table
 /// is the oldest of these that was not used since. They follow from the table, so comparisons and hashes ignore them.
 #[derive(Clone, Debug)]
-pub(super) struct Oldest {
+pub(super) struct EvictionOrder {
     /// The oldest is the last.
     found: List<(Index, ClientId), COUNT>,
 }
 
-impl Oldest {
+impl EvictionOrder {
     pub(super) const fn new() -> Self {
         Self { found: List::new() }
     }
@@ -48,14 +48,14 @@ impl Oldest {
     }
 }
 
-impl PartialEq for Oldest {
+impl PartialEq for EvictionOrder {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-impl Eq for Oldest {}
+impl Eq for EvictionOrder {}
 
-impl Hash for Oldest {
+impl Hash for EvictionOrder {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }

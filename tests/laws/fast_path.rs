@@ -1,4 +1,4 @@
-//! Raft takes the usual steps by a short way. This law takes each step by both ways, and compares everything.
+//! Raft takes the usual steps on a fast path. This law takes each step on both paths, and compares everything.
 
 use crate::driver::{Choices, Lawful, moment};
 use quorate::event::Event;
@@ -42,7 +42,7 @@ impl Outbox<Output> for Outputs {
     }
 }
 
-/// An input of the kinds that have a short way, or nearly so.
+/// An input of the kinds that have a fast path, or nearly so.
 fn usual(raft: &Raft, told: &[Output], choices: &mut Choices<'_>) -> Input {
     let (term, last) = (raft.term().max(Term::new(1)), raft.log().last());
     let others = raft.config().voters.len().max(2) as u64 - 1;
