@@ -202,7 +202,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     ) {
         self.certified.forget_hash();
         if self.replica.roll_back(last, &self.founded).is_err() {
-            self.replica.stop_corrupt(out);
+            self.replica.stop(out);
         }
     }
 }

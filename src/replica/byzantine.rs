@@ -161,7 +161,7 @@ impl<S: StateMachine> Replica<S> {
     /// `founded`, the state before the first entry. What is committed is applied again once it is certified.
     pub(crate) fn roll_back(&mut self, last: Index, founded: &[u8]) -> Result<(), Malformed> {
         self.raft.roll_back(last);
-        self.window.match_log(self.raft.log().start().index, self.raft.log().last().index);
+        self.match_log();
         self.from_raft = FromRaft::default();
         (self.refused_by, self.evicted_in_step) = (Members::NONE, false);
         (self.last_own_entry, self.due_at) = (Index::ZERO, None);
@@ -217,11 +217,6 @@ impl<S: StateMachine> Replica<S> {
             last = first.plus(last.above(first) / 2);
         }
         last
-    }
-
-    /// Stops for good, because the state cannot be restored.
-    pub(crate) fn stop_corrupt<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        self.stop(out);
     }
 
     /// Outputs what follows from a change of Raft's state.

@@ -218,7 +218,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// Stops for good, and reports it to clients whose requests or reads wait. (If Raft itself stops, it does
     /// the same.)
-    pub(super) fn stop<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
+    pub(crate) fn stop<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         self.raft.stop(Stopped::Corrupt, |event| out.event(event));
         out.push(Output::Following { leader: None });
     }
