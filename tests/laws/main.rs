@@ -23,7 +23,7 @@ mod placement;
 mod raft;
 mod replica;
 mod replicas;
-#[path = "../scenarios/sum.rs"]
+#[path = "../scenarios/replica/support.rs"]
 #[allow(dead_code, reason = "the scenarios use more of it")]
 mod sum;
 

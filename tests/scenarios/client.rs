@@ -1,6 +1,6 @@
 //! The client's half of a session: each request has any number of attempts and exactly one outcome.
 
-use crate::sum::{Group, led_group};
+use crate::replica::support::{Group, led_group};
 use quorate::client::{Client, Config, Input, Kind, Outcome, Output, Reply, What};
 use quorate::id::{ClientId, Index, Slot};
 use quorate::replica::{self, Body, Request};

@@ -1,6 +1,6 @@
 //! Nodes with many groups on a simulated network: message routing, the shared failure detector, and fairness.
 
-use crate::sum::{Sum, open};
+use crate::replica::support::{Sum, open};
 use quorate::event::Ignored;
 use quorate::id::{EntryId, GroupId, Incarnation, Members, NodeId, Slot, Term};
 use quorate::limits::{GROUPS, Limit, MOST, PEERS};

@@ -1,8 +1,8 @@
 //! Which configuration a member uses: in elections, with two leaders in turn, after its removal, and after a
 //! snapshot.
 
-use crate::cast::*;
-use crate::raft_changes::{add, joint, remove, set, simple, three_of, voters};
+use super::changes::{add, joint, remove, set, simple, three_of, voters};
+use super::support::*;
 use quorate::id::Members;
 use quorate::limits::{BOARD, Limit};
 use quorate::machine::Refused;

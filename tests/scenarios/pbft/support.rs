@@ -1,6 +1,6 @@
 //! Imports and helpers that the PBFT scenarios share.
 
-pub(crate) use crate::alone::{Alone, TODAY};
+pub(crate) use super::alone::{Alone, TODAY};
 pub(crate) use quorate::event::{Event, Ignored, ViewLeft};
 pub(crate) use quorate::hlc::Stamp;
 pub(crate) use quorate::id::{Digest, Index, Members, Slot, View};

@@ -3,7 +3,7 @@
 //! The number of replies that a client needs is tested with the client. The machine has no fast path, and the
 //! members of a group are fixed.
 
-use crate::council::*;
+use super::support::*;
 use quorate::rng::Rng;
 
 // fabric PR#1485 and others: a request was ordered at two positions and executed twice.

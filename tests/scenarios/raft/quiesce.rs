@@ -1,6 +1,6 @@
 //! Quiescing: an idle group sends no messages, and every relevant input wakes it up.
 
-use crate::cast::*;
+use super::support::*;
 use quorate::raft::Change;
 
 fn setup(count: u8) -> Setup {

@@ -1,6 +1,6 @@
 //! Counting votes in PBFT: which members count, for which statement, and how often. Members have no weights.
 
-use crate::council::*;
+use super::support::*;
 use quorate::codec::{NoRoom, Sink};
 use quorate::id::GroupId;
 use quorate::limits::MOST;

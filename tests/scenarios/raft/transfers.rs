@@ -1,6 +1,6 @@
 //! Leadership transfer: to which members, when, and what happens if it fails.
 
-use crate::cast::*;
+use super::support::*;
 use quorate::machine::Refused;
 use quorate::raft::Change;
 

@@ -1,7 +1,7 @@
 //! Clients ask for more than the group can replicate: the log of the leader is full all the time, and what
 //! the leader has to do by itself must be done all the same.
 
-use crate::sum::{Group, add, leader, open, setup};
+use super::support::{Group, add, leader, open, setup};
 use quorate::Machine;
 use quorate::hlc::Stamp;
 use quorate::id::{Incarnation, Members, NodeId, Slot};

@@ -1,6 +1,6 @@
 //! What a PBFT member must write before it sends, and what it does after a restart.
 
-use crate::council::*;
+use super::support::*;
 use quorate::event::Stopped;
 use std::collections::BTreeMap;
 

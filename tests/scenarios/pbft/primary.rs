@@ -1,6 +1,6 @@
 //! What a faulty primary can and cannot do to the others.
 
-use crate::council::*;
+use super::support::*;
 use quorate::limits::Limit;
 
 /// A member of a group of four that has left for this view, either as its primary or to follow it.

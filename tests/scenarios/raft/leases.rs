@@ -1,6 +1,6 @@
 //! Read leases: a leader answers reads without a round of heartbeats, and everything that must end this.
 
-use crate::cast::*;
+use super::support::*;
 use quorate::raft::{Change, Read};
 
 /// Clocks whose speeds differ by up to a hundredth.

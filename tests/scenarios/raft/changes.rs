@@ -1,6 +1,6 @@
 //! Configuration changes: from when on a member counts, and why a removed member does no harm.
 
-use crate::cast::*;
+use super::support::*;
 use quorate::id::Members;
 use quorate::limits::{BOARD, Limit};
 use quorate::machine::Refused;

@@ -1,6 +1,6 @@
 //! Limits in bytes: of a message, of the entries in flight to a follower, and of uncommitted entries.
 
-use crate::sum::{Group, add, group, heavy, leader, open, submit};
+use super::support::{Group, add, group, heavy, leader, open, submit};
 use quorate::Refused;
 use quorate::id::Slot;
 use quorate::limits::{BOARD, Limit, Limits};

@@ -1,7 +1,7 @@
 //! Snapshots: what they replace, how they are transferred, and what is on disk after a crash between two
 //! writes.
 
-use crate::cast::*;
+use super::support::*;
 use quorate::event::Stopped;
 use quorate::limits::BOARD;
 use quorate::raft::Write;

@@ -1,6 +1,6 @@
 //! View changes in PBFT. There are no reads without ordering at this level.
 
-use crate::council::*;
+use super::support::*;
 
 /// Delivers the view-change messages of these members for a view.
 fn leave(c: &mut Alone, from: impl IntoIterator<Item = u8>, view: u64) {

@@ -1,6 +1,6 @@
 //! Votes and pre-votes: when they are granted, and how the replies are handled.
 
-use crate::cast::*;
+use super::support::*;
 
 #[test]
 fn a_pre_vote_is_granted_only_where_the_vote_would_be() {

@@ -1,6 +1,6 @@
 //! The roster of a group: joins, leaves, replacements and evictions.
 
-use crate::sum::{Group, leader, open, setup, submit};
+use crate::replica::support::{Group, leader, open, setup, submit};
 use quorate::Refused;
 use quorate::id::{Incarnation, Index, Members, NodeId, Slot};
 use quorate::limits::BOARD;
@@ -378,7 +378,7 @@ fn a_snapshot_contains_the_roster() {
     let (mut c, leads) = group(3, 4);
     submit(&mut c, leads, &[open(7)]);
     for number in 1..=100 {
-        submit(&mut c, leads, &[crate::sum::add(7, number, 1)]);
+        submit(&mut c, leads, &[crate::replica::support::add(7, number, 1)]);
         c.pass(Span::millis(2));
     }
     assert!(c.machine(leads).raft().log().start().index > Index::new(10), "{}", c.story());

@@ -1,6 +1,6 @@
 //! Two replicas and a witness. A witness is a voter that keeps the log without its payloads.
 
-use crate::sum::{Sum, add, open};
+use super::support::{Sum, add, open};
 use quorate::id::{ClientId, Members, Slot, Term};
 use quorate::limits::BOARD;
 use quorate::raft::{Change, Write};

@@ -1,7 +1,7 @@
 //! Snapshots of a single replica, driven by hand: transfers that begin again and transfers that are never
 //! finished.
 
-use crate::sum::{Group, Sum, add, group, led_group, open, submit};
+use super::support::{Group, Sum, add, group, led_group, open, submit};
 use quorate::hlc::Stamp;
 use quorate::id::{EntryId, Index, Members, Slot, Term};
 use quorate::limits::BOARD;

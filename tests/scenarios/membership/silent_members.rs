@@ -1,7 +1,7 @@
 //! Changes of the roster while members are dead or silent. A step of the leader must not cost the group its
 //! quorum, and must not wait for something that may never happen.
 
-use crate::sum::{Group, leader, setup};
+use crate::replica::support::{Group, leader, setup};
 use quorate::id::{Incarnation, Members, NodeId, Slot};
 use quorate::membership::Address;
 use quorate::membership::roster::{Config, MemberId};

@@ -1,6 +1,6 @@
 //! PBFT groups as a whole: requests, checkpoints, a silent primary, and restarts.
 
-use crate::council::*;
+use super::support::*;
 
 #[test]
 fn all_members_execute_the_requests_in_the_same_order() {

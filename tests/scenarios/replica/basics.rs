@@ -1,6 +1,6 @@
 //! Replicas: payloads, sessions, clocks, reads, due commands and snapshots.
 
-use crate::sum::{DUE, Group, add, group, leader, led_group, open, submit};
+use super::support::{DUE, Group, add, group, leader, led_group, open, submit};
 use quorate::event::Ignored;
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, EntryId, Index, Slot};
@@ -295,7 +295,8 @@ fn a_log_without_the_snapshot_before_it_is_refused_at_the_start() {
         clock: quorate::hlc::Config::default(),
         roster: quorate::membership::roster::Config::default(),
     };
-    let mut replica = quorate::replica::Replica::new(config, crate::sum::Sum::default()).unwrap();
+    let mut replica =
+        quorate::replica::Replica::new(config, super::support::Sum::default()).unwrap();
     let writes = node.disk.records.iter().flat_map(|record| &record.0);
     let replayed =
         writes.into_iter().try_for_each(|(write, entries)| replica.replay(write, entries));
@@ -313,7 +314,7 @@ fn a_snapshot_that_does_not_match_its_digest_is_refused() {
     };
     let boundary = EntryId::new(quorate::id::Term::new(1), Index::new(5));
     let name = raft::Snapshot { boundary, size: 3, digest: 1 };
-    let state = crate::sum::Sum::default();
+    let state = super::support::Sum::default();
     let refused = quorate::replica::Replica::recover(config, state, Some((name, &[1, 2, 3])));
     assert_eq!(refused.err(), Some(quorate::replica::RecoverError::Snapshot));
     assert!(Stamp::ZERO < Stamp::MAX);
@@ -587,7 +588,7 @@ fn recover(
     group: &Group,
     slot: u8,
     limits: Limits,
-) -> Result<Replica<crate::sum::Sum>, RecoverError> {
+) -> Result<Replica<super::support::Sum>, RecoverError> {
     let node = &group.nodes[usize::from(slot)];
     let raft = raft::Config { limits, ..group.machine(slot).raft().config().clone() };
     let config = Config {
@@ -596,7 +597,7 @@ fn recover(
         roster: quorate::membership::roster::Config::default(),
     };
     let snapshot = node.disk.snapshot.as_ref().map(|(name, bytes)| (*name, &bytes[..]));
-    let mut replica = Replica::recover(config, crate::sum::Sum::default(), snapshot)?;
+    let mut replica = Replica::recover(config, super::support::Sum::default(), snapshot)?;
     let mut writes = node.disk.records.iter().flat_map(|record| &record.0);
     writes.try_for_each(|(write, entries)| replica.replay(write, entries))?;
     Ok(replica)

@@ -1,6 +1,6 @@
 //! Elections: pre-votes, votes, what must be durable before they are sent, and when a leader steps down.
 
-use crate::cast::*;
+use super::support::*;
 use quorate::raft::{Config, ConfigError};
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! Linearizable reads: what must have happened before they are answered.
 
-use crate::cast::*;
+use super::support::*;
 use quorate::raft::{Change, Read};
 
 const FIRST: Read = Read { term: Term::new(1), round: 1, number: 0 };

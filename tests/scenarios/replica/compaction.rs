@@ -1,6 +1,6 @@
 //! Automatic snapshots: when a replica compacts its log, and when it does not.
 
-use crate::sum::{Group, add, group, led_group, open, submit};
+use super::support::{Group, add, group, led_group, open, submit};
 use quorate::Machine;
 use quorate::hlc::Stamp;
 use quorate::id::{EntryId, Index, Slot, Term};

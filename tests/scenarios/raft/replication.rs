@@ -1,6 +1,6 @@
 //! Replication and commit: which acknowledgements count, and what late messages must not change.
 
-use crate::cast::*;
+use super::support::*;
 use quorate::limits::{BOARD, Limits, MOST};
 use quorate::raft::{Change, Pace};
 use quorate_sim::cluster::Effect;

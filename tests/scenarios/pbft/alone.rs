@@ -1,6 +1,6 @@
 //! A single PBFT member under test. The test plays the other members and the disk.
 
-use crate::council::*;
+use super::support::*;
 use quorate_sim::raft::Outputs;
 
 /// One PBFT member. The test sends it the messages of the other members and decides which writes are durable.

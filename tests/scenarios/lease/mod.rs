@@ -1,0 +1,5 @@
+//! Leases, their holders and their time.
+
+mod basics;
+mod custody;
+mod time;

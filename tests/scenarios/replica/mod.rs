@@ -1,0 +1,9 @@
+//! Replicated state machines on Raft.
+
+mod basics;
+mod compaction;
+mod overload;
+mod snapshots;
+pub(crate) mod support;
+mod weights;
+mod witness;
