@@ -16,7 +16,7 @@
 //! - An acknowledgement covers entries that match *and* are on disk, and waits for the ballot:
 //!   `follower::send_ack`.
 //! - A leader commits by counting only entries of its own term (3.6.2): `replication::commit_held`.
-//! - A commit is reported up to what is on this member's disk, and waits for the ballot: `settle`.
+//! - A commit is reported up to what is on this member's disk, and waits for the ballot: `step::report_commit`.
 //! - A read waits for a round that began after it, and until an entry of this term is committed (6.4):
 //!   `read`. Or it is served at once while no other leader can be elected (6.4.1): `lease`.
 //! - An idle group quiesces, and a member that receives a message wakes up: `quiesce`.
@@ -25,51 +25,54 @@
 //! - Only a follower installs a snapshot, and only if its log does not contain the snapshot's last entry:
 //!   `snapshot`.
 //!
-//! The usual steps take a short way, which contains no rule: `short_way`.
+//! The usual steps take a fast path, which contains no rule: `fast_path`.
 
+mod byzantine;
 mod change;
 mod config;
 pub mod configuration;
 pub mod durability;
 mod election;
 mod encoding;
+mod fast_path;
 mod follower;
 mod input;
 mod leadership;
 mod lease;
-mod liars;
 mod log;
 mod message;
 mod output;
 mod quiesce;
 mod read;
 mod replication;
-mod short_way;
+mod room;
+mod sight;
 mod snapshot;
+mod step;
+mod timer;
 mod transfer;
 
+pub(crate) use byzantine::RESERVED;
 pub use config::{Config, ConfigError};
 pub use configuration::{Change, Configuration, Unchangeable};
 pub use durability::{Receipt, Write};
 pub use input::Input;
 pub use leadership::{Pace, Peer};
-pub(crate) use liars::RESERVED;
 pub use log::{Configured, Log, Run};
 pub use message::{Base, Message, Snapshot};
 pub use output::Output;
 pub use read::Read;
+pub(crate) use sight::Sight;
 pub use snapshot::Incoming;
 
-use crate::event::{Event, Ignored, SteppedDown, Stopped};
+use crate::event::{Event, Stopped};
 use crate::id::{EntryId, Index, Members, Slot, Term};
-use crate::limits::{Limit, Limits};
-use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::rng::Rng;
-use crate::time::{Instant, Now, Span};
+use crate::time::{Instant, Span};
+use byzantine::{Liars, Quorums};
 use durability::Disk;
 use follower::Following;
 use leadership::Leadership;
-use liars::{Liars, Quorums};
 
 /// A member's role, with the data that only this role has.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -367,336 +370,5 @@ impl Raft {
             self.commit = index;
             self.terms_without_commit = 0;
         }
-    }
-}
-
-impl Machine for Raft {
-    type Input<'a> = Input;
-    type Output = Output;
-
-    #[inline]
-    fn step<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        input: Input,
-        out: &mut X,
-    ) -> Result<(), Refused> {
-        check_outbox(out, self.max_outputs())?;
-        self.take_step(now, &input, out)
-    }
-
-    #[inline]
-    fn deadline(&self) -> Option<Instant> {
-        match (&self.role, self.election_timer) {
-            _ if self.stopped.is_some() => None,
-            (_, None) => Some(Instant::ORIGIN),
-            _ if self.is_quiesced() => None,
-            (Role::Leader(leading), Some(timer)) => Some(timer.min(leading.next_deadline())),
-            (_, timer) => timer,
-        }
-    }
-
-    #[inline]
-    fn max_outputs(&self) -> usize {
-        // A leader sends each follower two messages and the reply to its read. Besides, a step makes at most three writes (a
-        // ballot and two runs), a reply, a message that asks the successor to campaign, and outputs about the role, the
-        // commit index, a transfer, a snapshot and reads. With fewer than two followers, a follower's outputs are more.
-        self.config.limits.members.saturating_mul(3).saturating_add(10)
-    }
-}
-
-impl Raft {
-    /// Takes any step. [`step`](Machine::step) does the same, but takes the usual steps by a [short
-    /// way](short_way). Outside of this crate only tests call this, to compare the two.
-    ///
-    /// # Errors
-    /// As [`step`](Machine::step), except that the outbox is not checked.
-    #[doc(hidden)]
-    #[inline(never)]
-    pub fn step_in_full<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        now: Now,
-        input: Input,
-        out: &mut X,
-    ) -> Result<(), Refused> {
-        self.check(&input)?;
-        self.update_time(now, out);
-        if self.is_quiesced() {
-            self.unquiesce(&input);
-        }
-        match input {
-            Input::Tick => self.tick(out),
-            Input::Message { from, message } => {
-                if let Some(reply) = self.receive(from, &message, out) {
-                    out.push(Output::Send { to: Members::only(from), message: reply });
-                }
-            }
-            Input::Propose { count } => self.log.append(self.term, u64::from(count)),
-            Input::Read => self.read(out),
-            Input::Persisted(receipt) => self.disk.confirm(receipt, self.now),
-            Input::PersistFailed => self.stop(Stopped::WriteFailed, |event| out.event(event)),
-            Input::Stored(snapshot) => self.stored(snapshot, out),
-            Input::Discard => self.incoming = None,
-            Input::Suspect(_) => {}
-            Input::StepDown => self.step_down(SteppedDown::Asked, out),
-            Input::Reconfigure(configuration) => self.reconfigure(configuration),
-            Input::Transfer(to) => self.transfer(to),
-        }
-        self.settle(out);
-        Ok(())
-    }
-
-    /// Refuses a request of the host that is not allowed now, before anything changes.
-    #[cfg_attr(feature = "alloc", inline(always))]
-    pub(crate) fn check(&self, input: &Input) -> Result<(), Refused> {
-        let not_leader = || Err(Refused::NotLeader { leader: self.leader() });
-        if self.stopped.is_some() {
-            return Err(Refused::Stopped);
-        }
-        match input {
-            Input::Propose { .. }
-            | Input::StepDown
-            | Input::Reconfigure(_)
-            | Input::Transfer(_)
-                if !self.leads() =>
-            {
-                not_leader()
-            }
-            Input::Read if self.leader().is_none() => not_leader(),
-            Input::Stored(base) if !base.is_coherent(self.term) => Err(Refused::Meaningless),
-            Input::Transfer(to) => self.check_transfer(*to),
-            Input::Reconfigure(configuration) => self.check_change(configuration),
-            Input::Propose { count } => self.check_proposal(*count),
-            _ => Ok(()),
-        }
-    }
-
-    #[cfg_attr(feature = "alloc", inline(always))]
-    fn check_proposal(&self, count: u32) -> Result<(), Refused> {
-        let last = self.log.last().index;
-        if self.is_transferring() {
-            Err(Refused::Transferring)
-        } else if count == 0 {
-            Err(Refused::Meaningless)
-        } else if count as usize > self.config.limits.batch {
-            Err(Refused::Full(Limit::Batch))
-        } else if self.last_index_with_room(self.term, last, None).above(last) < u64::from(count) {
-            Err(Refused::Full(Limit::Entries))
-        } else {
-            Ok(())
-        }
-    }
-
-    /// The highest index up to which the log has room for entries of `term` after the entry at `before`.
-    ///
-    /// One entry is kept free for each run that can still begin, on every member alike. So a member that has
-    /// room for another run also has room for its first entry. Otherwise a member with a full log could
-    /// neither campaign nor compact after a restart, because it does not know then which entries are
-    /// committed.
-    ///
-    /// Where members may lie, the entries of leaders also leave room for openings (C17).
-    #[cfg_attr(feature = "alloc", inline(always))]
-    fn last_index_with_room(
-        &self,
-        term: Term,
-        before: Index,
-        configuration: Option<&Configuration>,
-    ) -> Index {
-        let Limits { runs, entries, .. } = self.config.limits;
-        if !self.has_room_for(before, term, configuration) {
-            return before;
-        }
-        let future_runs = runs.saturating_sub(self.log.runs_with(before, term));
-        let mut entries = entries.saturating_sub(future_runs);
-        if self.has_liars() {
-            let openings = self.openings_reserved(term);
-            if future_runs < openings {
-                return before;
-            }
-            entries = entries.saturating_sub(self.config.limits.batch.saturating_mul(openings));
-        }
-        let end = self.log.start().index.plus(entries as u64);
-        end.min(message::LAST_POSITION).max(before)
-    }
-
-    /// Updates the time. If the timer is long overdue, this member was suspended, so it restarts the timer
-    /// instead of suspecting the leader.
-    fn update_time<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
-        if now.mono < self.now {
-            self.clock_went_back(self.now);
-        }
-        self.now = self.now.max(now.mono);
-        let timeout = self.config.election_timeout;
-        match self.election_timer {
-            None => {
-                // This member may have restarted just after it received a message from a leader. Then its
-                // promise to that leader still holds.
-                self.promised_until = self.now.after(timeout);
-                self.reset_election_timer();
-            }
-            Some(_) if self.is_quiesced() => {}
-            Some(timer) if self.now.since(timer) > timeout => {
-                out.event(Event::Overslept { late: self.now.since(timer) });
-                self.reset_election_timer();
-            }
-            Some(_) => {}
-        }
-    }
-
-    /// Restarts the election timer. A random jitter makes it unlikely that two members campaign at the same
-    /// time.
-    #[cfg_attr(feature = "alloc", inline(always))]
-    fn reset_election_timer(&mut self) {
-        let timeout = self.config.election_timeout;
-        let wait = if self.leads() {
-            timeout
-        } else {
-            let base = timeout.times(1 << self.terms_without_commit.min(5));
-            let jitter = Span::micros(self.rng.below(base.as_micros()));
-            base.plus(jitter)
-        };
-        self.election_timer = Some(self.now.after(wait));
-    }
-
-    fn tick<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        if self.is_quiesced() {
-            return;
-        }
-        let has_expired = self.election_timer.is_some_and(|timer| self.now >= timer);
-        if self.may_quiesce() {
-            return self.quiesce(out);
-        }
-        match &mut self.role {
-            Role::Leader(leading) => {
-                leading.heartbeat_if_due(self.now, self.config.heartbeat);
-                if has_expired {
-                    self.check_quorum(out);
-                }
-                self.end_transfer(out);
-            }
-            _ if has_expired => self.start_pre_vote(out),
-            _ => {}
-        }
-    }
-
-    /// Handles a message from another member. The returned reply makes no promise, so it can be sent at once.
-    /// Everything else is sent by `settle`.
-    fn receive<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        from: Slot,
-        message: &Message,
-        out: &mut X,
-    ) -> Option<Message> {
-        if let Err(why) = self.validate(from, message) {
-            out.event(Event::Ignored { from, why });
-            return None;
-        }
-        match *message {
-            Message::PreVote { term, last } => Some(self.on_pre_vote(from, term, last)),
-            Message::PreVoteReply { term, proposed, granted } => {
-                self.on_pre_vote_reply(from, term, proposed, granted, out)
-            }
-            Message::Vote { term, last, asked_to } => self.on_vote(from, term, last, asked_to, out),
-            Message::Campaign { term, last } => self.on_campaign(from, term, last, out),
-            Message::VoteReply { term, granted } => self.on_vote_reply(from, term, granted, out),
-            Message::Append { .. } | Message::Configure { .. } => {
-                self.on_append(from, message, out)
-            }
-            Message::Matched { term, matched, round } => {
-                self.on_matched(from, term, matched, round, out)
-            }
-            Message::Conflict { term, rejected, hint, round } => {
-                self.on_conflict(from, (term, round), rejected, hint, out)
-            }
-            Message::Chunk { .. } => self.on_chunk(from, message, out),
-            Message::Received { term, digest, received, round } => {
-                self.on_received(from, (term, round), digest, received, out)
-            }
-            Message::ReadIndex { term, life, number } => {
-                self.on_read_index(from, term, (life, number), out)
-            }
-            Message::ReadIndexReply { term, life, number, index } => {
-                self.on_read_index_reply(from, term, (life, number), index, out)
-            }
-            Message::Rest { term, last } => self.on_quiesce(from, term, last, out),
-            Message::Stale { term } => self.adopt(term, out),
-        }
-    }
-
-    /// Whether a slot can belong to another member.
-    #[inline]
-    fn is_other_member(&self, slot: Slot) -> bool {
-        slot != self.config.me && slot.position() < self.config.limits.members
-    }
-
-    #[inline]
-    fn validate(&self, from: Slot, message: &Message) -> Result<(), Ignored> {
-        if !self.is_other_member(from) {
-            Err(Ignored::Stranger)
-        } else if message.term().epoch() != self.term.epoch() {
-            Err(Ignored::WrongEpoch)
-        } else if !message.is_coherent() {
-            Err(Ignored::Malformed)
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Outputs every difference between the state and what the host was last told.
-    fn settle<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        if self.stopped.is_some() {
-            return self.report_role(out);
-        }
-        loop {
-            self.promote(out);
-            if self.leads() {
-                self.advance_commit();
-                self.leave_joint();
-            }
-            // A write that is durable at once can elect this member, or commit entries.
-            if !self.persist(out) {
-                break;
-            }
-        }
-        if self.leads() {
-            self.send_entries(out);
-            self.send_campaign(out);
-            self.step_down_if_removed(out);
-        } else {
-            self.send_election_messages(out);
-            self.send_ack(out);
-        }
-        self.report_role(out);
-        if self.leads() {
-            self.settle_leader_reads(out);
-        } else {
-            self.settle_follower_reads(out);
-        }
-        self.report_commit(out);
-    }
-
-    /// Reports the commit index, as far as the entries are on disk. The host may store what it applies. So this
-    /// waits for the ballot, because the member must not keep what it learned in a term and forget the term.
-    #[cfg_attr(feature = "alloc", inline(always))]
-    fn report_commit<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        let committed = self.commit.min(self.disk.durable());
-        if committed > self.reported.commit && self.disk.has_ballot() {
-            self.reported.commit = committed;
-            out.push(Output::Committed { index: committed });
-        }
-    }
-
-    fn report_role<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        let (term, leader) = (self.term, self.leader());
-        if self.reported.leader == Some((term, leader)) {
-            return;
-        }
-        self.reported.leader = Some((term, leader));
-        out.push(match &self.role {
-            Role::Leader(leading) => {
-                Output::Leading { barrier: EntryId::new(term, leading.noop_index()) }
-            }
-            _ => Output::Following { term, leader },
-        });
     }
 }
