@@ -1,6 +1,7 @@
 //! A file with the known figures, so that a change that makes one worse is noticed.
 
 use crate::row::{Better, Row};
+use crate::targets;
 use std::collections::BTreeMap;
 use std::fs;
 
@@ -21,7 +22,9 @@ impl Known {
         let text = fs::read_to_string(path).map_err(|error| format!("{path}: {error}"))?;
         let figure = |line: &str| {
             let (name, figure) = line.rsplit_once(" | ")?;
-            Some((name.to_owned(), figure.parse().ok()?))
+            let (target, rest) = name.split_once(" | ")?;
+            let target = targets::find(target).map_or(target, |it| it.id);
+            Some((format!("{target} | {rest}"), figure.parse().ok()?))
         };
         let read = |line: &str| figure(line).ok_or(format!("{path}: not a figure: {line}"));
         text.lines().map(read).collect::<Result<_, _>>().map(Self)

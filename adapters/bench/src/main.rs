@@ -68,11 +68,12 @@ fn main() -> ExitCode {
                      \x20 --json         print one JSON object a line for each figure\n\
                      \x20 --ours         measure only Quorate, and compare with recorded figures of the peers\n\
                      \x20 --hold FILE    fail only if a figure is worse than in this file\n\
-                     \x20 --record FILE  write the figures into this file\n\
-                     \x20 growth         draw how costs grow with size into docs/growth.svg\n\n\
+                     \x20 --record FILE  write the figures into this file\n\n\
+                     `growth` draws how costs grow with size into docs/growth.svg.\n\n\
                      The targets, all of which are measured by default:"
                 );
-                ALL.iter().for_each(|target| eprintln!("  {:4} {}", target.id, target.name));
+                // `.ci/run` takes each indented line that begins with a letter for a target.
+                ALL.iter().for_each(|target| eprintln!("  {:14} {}", target.id, target.title));
                 ExitCode::from(2)
             }
         },
@@ -99,7 +100,7 @@ impl Options {
                 "--ours" => options.ours = true,
                 "--hold" => options.hold = Some((*words.next()?).to_owned()),
                 "--record" => options.record = Some((*words.next()?).to_owned()),
-                id => options.targets.push(ALL.iter().find(|target| target.id == id)?),
+                name => options.targets.push(targets::find(name)?),
             }
         }
         if options.targets.is_empty() {
@@ -119,7 +120,7 @@ impl Options {
         }
         for target in self.targets {
             if !self.json {
-                println!("{}: {}", target.id, target.name);
+                println!("{}: {}", target.id, target.title);
             }
             let rows = (target.measure)(&mut bench);
             for row in rows.map_err(|error| format!("{}: {error}", target.id))? {

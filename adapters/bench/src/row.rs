@@ -14,7 +14,7 @@ pub(crate) enum Better {
 /// One figure, and what it is compared with.
 #[derive(Clone, Debug)]
 pub(crate) struct Row {
-    /// The ID of the target, such as `T1`.
+    /// The name of the target, such as `commit`.
     pub(crate) id: &'static str,
     /// The workload, in the abbreviations of [`LEGEND`].
     pub(crate) shape: String,
@@ -144,14 +144,16 @@ wire: messages are encoded and decoded; memory: writes are durable at once, with
 
 /// The column heads of the table.
 pub(crate) fn heading() -> String {
-    columns(["id", "workload", "metric", "ours", "peer", "theirs", "ratio", "required", "goal", ""])
+    columns([
+        "target", "workload", "metric", "ours", "peer", "theirs", "ratio", "required", "goal", "",
+    ])
 }
 
 fn columns(
     [id, shape, metric, ours, peer, theirs, ratio, required, goal, met]: [&str; 10],
 ) -> String {
     let line = format!(
-        "{id:3} {shape:34} {metric:27} {ours:>12}  {peer:28} {theirs:>12} {ratio:>8} {required:>12} {goal:>12}  {met}"
+        "{id:11} {shape:34} {metric:27} {ours:>12}  {peer:28} {theirs:>12} {ratio:>8} {required:>12} {goal:>12}  {met}"
     );
     line.trim_end().to_owned()
 }

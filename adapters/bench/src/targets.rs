@@ -17,35 +17,68 @@ pub(crate) struct Bench {
 
 type Rows = Result<Vec<Row>, Error>;
 
-/// A target: its ID, its name for readers, and the function that measures it.
+/// A target: its name on the command line and in rows, its title for readers, and the function that measures it.
 pub(crate) struct Target {
     pub(crate) id: &'static str,
-    pub(crate) name: &'static str,
+    pub(crate) title: &'static str,
     pub(crate) measure: fn(&mut Bench) -> Rows,
 }
 
 /// All targets, in the order in which they are measured.
 pub(crate) const ALL: [Target; 15] = [
-    Target { id: "T1", name: "commits one at a time", measure: one_at_a_time },
-    Target { id: "T2", name: "commits in batches", measure: in_batches },
-    Target { id: "T20", name: "normal commands where members may lie", measure: among_liars },
-    Target { id: "T3", name: "commits per second on one processor core", measure: per_second },
-    Target { id: "T4", name: "commits with long logs and large batches", measure: flatness },
-    Target { id: "T5", name: "heap allocations of a commit", measure: allocations },
-    Target { id: "T6", name: "memory of an idle follower", measure: idle_bytes },
-    Target { id: "T7", name: "work of an idle group", measure: idle_work },
-    Target { id: "T10", name: "hybrid logical clock", measure: clock },
+    Target { id: "commit", title: "commits one at a time", measure: one_at_a_time },
+    Target { id: "batch", title: "commits in batches", measure: in_batches },
+    Target { id: "hybrid", title: "normal commands where members may lie", measure: among_liars },
     Target {
-        id: "T12",
-        name: "gossip among 64 nodes: a probe, a crash, and the traffic",
+        id: "throughput",
+        title: "commits per second on one processor core",
+        measure: per_second,
+    },
+    Target { id: "scaling", title: "commits with long logs and large batches", measure: flatness },
+    Target { id: "allocations", title: "heap allocations of a commit", measure: allocations },
+    Target { id: "memory", title: "memory of an idle follower", measure: idle_bytes },
+    Target { id: "idle", title: "work of an idle group", measure: idle_work },
+    Target { id: "clock", title: "hybrid logical clock", measure: clock },
+    Target {
+        id: "gossip",
+        title: "gossip among 64 nodes: a probe, a crash, and the traffic",
         measure: discovery,
     },
-    Target { id: "T21", name: "sets that merge", measure: merges },
-    Target { id: "T18", name: "many groups on one node", measure: many_groups },
-    Target { id: "T8", name: "work of a Byzantine commit", measure: byzantine_work },
-    Target { id: "T9", name: "signatures of a Byzantine commit", measure: byzantine_signatures },
-    Target { id: "T19", name: "leader election", measure: election },
+    Target { id: "merge", title: "sets that merge", measure: merges },
+    Target { id: "groups", title: "many groups on one node", measure: many_groups },
+    Target { id: "pbft", title: "work of a Byzantine commit", measure: byzantine_work },
+    Target {
+        id: "signatures",
+        title: "signatures of a Byzantine commit",
+        measure: byzantine_signatures,
+    },
+    Target { id: "election", title: "leader election", measure: election },
 ];
+
+/// The names that targets had in earlier releases. Scripts and recorded files may still have them.
+const FORMER: [(&str, &str); 15] = [
+    ("T1", "commit"),
+    ("T2", "batch"),
+    ("T3", "throughput"),
+    ("T4", "scaling"),
+    ("T5", "allocations"),
+    ("T6", "memory"),
+    ("T7", "idle"),
+    ("T8", "pbft"),
+    ("T9", "signatures"),
+    ("T10", "clock"),
+    ("T12", "gossip"),
+    ("T18", "groups"),
+    ("T19", "election"),
+    ("T20", "hybrid"),
+    ("T21", "merge"),
+];
+
+/// The target with this name, or with this former name.
+pub(crate) fn find(name: &str) -> Option<&'static Target> {
+    let id = FORMER.iter().find(|(former, _)| *former == name).map_or(name, |(_, id)| id);
+    ALL.iter().find(|target| target.id == id)
+}
 
 /// OmniPaxos with commands that need no allocation, and messages that need no queue.
 const TUNED: &str = "omnipaxos, tuned, no wire";
@@ -96,7 +129,7 @@ fn recorded(name: &str, figure: f64) -> (String, f64) {
 const PERIOD: u64 = 32_768;
 
 fn one_at_a_time(bench: &mut Bench) -> Rows {
-    let (shape, ours) = (("T1", "n3 b1 d1 wire"), ("ours wire 3 1 1", PERIOD));
+    let (shape, ours) = (("commit", "n3 b1 d1 wire"), ("ours wire 3 1 1", PERIOD));
     let raft = theirs("raft-rs 0.7.0", "raft-rs plain-wire 3 1 1", 16_384, 43_707.0);
     let best = theirs("raft-rs, its best", "raft-rs multi-wire 3 1 1", 16_384, 43_704.0);
     let omni = theirs("omnipaxos 0.2.4, no wire", "omnipaxos 3 1 1", 32_768, 8_825.0);
@@ -104,11 +137,11 @@ fn one_at_a_time(bench: &mut Bench) -> Rows {
     let core = ("ours core 3 1 1", PERIOD);
     let raft_core = theirs("raft-rs 0.7.0", "raft-rs plain 3 1 1", 16_384, 24_820.0);
     let core_row =
-        |bench: &mut Bench| bench.beside(("T1", "n3 b1 d1 core, no wire"), core, &raft_core);
+        |bench: &mut Bench| bench.beside(("commit", "n3 b1 d1 core, no wire"), core, &raft_core);
     let sailing = Some(recorded("sailing 95e417f", 15_954.0));
     // The storage of OmniPaxos is memory. In these rows ours says so too, and so needs no step for each write.
     let mut in_memory = |shape, load, share: f64| -> Result<Row, Error> {
-        let row = bench.beside(("T1", shape), (load, PERIOD), &omni)?;
+        let row = bench.beside(("commit", shape), (load, PERIOD), &omni)?;
         let theirs = row.peer.as_ref().map_or(omni.recorded, |it| it.1);
         Ok(row.required(share * theirs))
     };
@@ -128,8 +161,8 @@ fn one_at_a_time(bench: &mut Bench) -> Rows {
         bench.beside(shape, ours, &open)?,
         core_row(bench)?.required(2_500.0).goal(1_500.0),
         core_row(bench)?.beside(sailing).required(15_954.0 / 5.0),
-        traffic(("T1", "n3 b1 d1 wire"), "ours wire 3 1 1", false)?,
-        traffic(("T1", "n3 b1 d1 wire"), "ours wire 3 1 1", true)?,
+        traffic(("commit", "n3 b1 d1 wire"), "ours wire 3 1 1", false)?,
+        traffic(("commit", "n3 b1 d1 wire"), "ours wire 3 1 1", true)?,
     ];
     rows.extend(in_memory);
     let tuned = theirs(TUNED, "omnipaxos-tuned 3 1 1", 32_768, 6_639.0);
@@ -137,13 +170,13 @@ fn one_at_a_time(bench: &mut Bench) -> Rows {
         ("n3 b1 d1 wire, memory", "ours wire+durable 3 1 1"),
         ("n3 b1 d1 no sessions, memory", "ours log+durable 3 1 1"),
     ] {
-        rows.push(bench.beside(("T1", shape), (load, PERIOD), &tuned)?);
+        rows.push(bench.beside(("commit", shape), (load, PERIOD), &tuned)?);
     }
     Ok(rows)
 }
 
 fn in_batches(bench: &mut Bench) -> Rows {
-    let (shape, ours) = (("T2", "n3 b64 d16 wire"), ("ours wire 3 64 16", 2 * PERIOD));
+    let (shape, ours) = (("batch", "n3 b64 d16 wire"), ("ours wire 3 64 16", 2 * PERIOD));
     let best = theirs("raft-rs, its best", "raft-rs multi-wire 3 64 16", 32_768, 6_877.0);
     let raft = theirs("raft-rs 0.7.0", "raft-rs plain-wire 3 64 16", 32_768, 27_000.0);
     let omni = theirs("omnipaxos 0.2.4, no wire", "omnipaxos 3 64 16", 65_536, 3_112.0);
@@ -163,18 +196,18 @@ fn in_batches(bench: &mut Bench) -> Rows {
         bench.beside(shape, ours, &raft)?,
         beside_omni.required(third.min(1_100.0)),
         bench.beside(shape, ours, &tuned)?,
-        bench.beside(("T2", "n3 b64 d16 no sessions, memory"), same_work, &tuned)?,
+        bench.beside(("batch", "n3 b64 d16 no sessions, memory"), same_work, &tuned)?,
         bench.beside(shape, ours, &open)?,
         bench
-            .beside(("T2", "n3 b64 d16 core, no wire"), core, &raft_core)?
+            .beside(("batch", "n3 b64 d16 core, no wire"), core, &raft_core)?
             .required(45.0)
             .goal(30.0),
-        Row::new("T2", "n3 b64 d16 wire, one session", INSTRUCTIONS, single),
-        Row::new("T2", "n3 b64 d1 core, no wire", INSTRUCTIONS, waiting)
+        Row::new("batch", "n3 b64 d16 wire, one session", INSTRUCTIONS, single),
+        Row::new("batch", "n3 b64 d1 core, no wire", INSTRUCTIONS, waiting)
             .beside(sailing)
             .required(3_522.0 / 10.0),
-        traffic(("T2", "n3 b64 d16 wire"), "ours wire 3 64 16", false)?,
-        traffic(("T2", "n3 b64 d16 wire"), "ours wire 3 64 16", true)?,
+        traffic(("batch", "n3 b64 d16 wire"), "ours wire 3 64 16", false)?,
+        traffic(("batch", "n3 b64 d16 wire"), "ours wire 3 64 16", true)?,
     ])
 }
 
@@ -188,7 +221,7 @@ fn among_liars(bench: &mut Bench) -> Rows {
         let strict = bench.counter.cost(Cost::Instructions, &strict, 8_192)?;
         let plain = Some(("members that only crash".to_owned(), plain));
         let most = plain.as_ref().map_or(0.0, |it| 1.1 * it.1);
-        let row = Row::new("T20", shape, INSTRUCTIONS, strict).beside(plain);
+        let row = Row::new("hybrid", shape, INSTRUCTIONS, strict).beside(plain);
         Ok(row.required(most))
     });
     rows.into_iter().collect()
@@ -228,7 +261,7 @@ fn per_second(bench: &mut Bench) -> Rows {
             let (ours, theirs) = medians(&format!("ours {ours} {words}"), &theirs, units)?;
             let shape = format!("n{nodes} b{batch} d{depth}, the same work");
             let peer = Some((name.to_owned(), theirs));
-            let mut row = Row::new("T3", shape, "commits per second", ours).beside(peer);
+            let mut row = Row::new("throughput", shape, "commits per second", ours).beside(peer);
             (row.better, row.is_gate) = (Better::More, false);
             rows.push(row.required(theirs));
         }
@@ -256,7 +289,7 @@ fn medians(ours: &str, theirs: &str, units: u64) -> Result<(f64, f64), Error> {
 
 fn flatness(bench: &mut Bench) -> Rows {
     let mut rows = Vec::new();
-    // Measured between two snapshots. Their cost depends on the state machine, and is part of T1 and T2.
+    // Measured between two snapshots. Their cost depends on the state machine, and is part of `commit` and `batch`.
     for (what, load, lengths) in [
         ("core, no wire", "core", &[1_000, 10_000, 100_000, 1_000_000, 10_000_000][..]),
         ("wire", "wire", &[1_000, 10_000, 100_000, 1_000_000][..]),
@@ -267,7 +300,7 @@ fn flatness(bench: &mut Bench) -> Rows {
             let ours = bench.counter.cost(Cost::Instructions, &words, 1_000)?;
             let shortest = *shortest.get_or_insert(ours);
             let shape = format!("n3 b1 d1 {what}, at {length}");
-            rows.push(Row::new("T4", shape, INSTRUCTIONS, ours).required(1.02 * shortest));
+            rows.push(Row::new("scaling", shape, INSTRUCTIONS, ours).required(1.02 * shortest));
         }
     }
     let mut single = None;
@@ -277,7 +310,9 @@ fn flatness(bench: &mut Bench) -> Rows {
         let ours = each * batch as f64;
         let single = *single.get_or_insert(ours);
         let shape = format!("n3 b{batch} d1 core, no wire");
-        rows.push(Row::new("T4", shape, "instructions per batch", ours).required(1.02 * single));
+        rows.push(
+            Row::new("scaling", shape, "instructions per batch", ours).required(1.02 * single),
+        );
     }
     Ok(rows)
 }
@@ -291,18 +326,18 @@ fn allocations(bench: &mut Bench) -> Rows {
         for (what, kind) in [("core", "core"), ("replica, no wire", "replica"), ("wire", "wire")] {
             // After the first snapshot all buffers have their final size.
             let ours = count(&format!("ours {kind} {load} after 36000"))?;
-            let row = Row::new("T5", format!("n3 {shape} {what}"), METRIC, ours);
+            let row = Row::new("allocations", format!("n3 {shape} {what}"), METRIC, ours);
             rows.push(if kind == "wire" { row } else { row.required(0.0) });
         }
     }
     let snapshots = bench.counter.cost(Cost::Allocations, "ours wire 3 1 1 after 36000", PERIOD)?;
-    rows.push(Row::new("T5", "n3 b1 d1 wire, with snapshots", METRIC, snapshots));
+    rows.push(Row::new("allocations", "n3 b1 d1 wire, with snapshots", METRIC, snapshots));
     let raft = theirs("raft-rs 0.7.0", "raft-rs plain-wire 3 1 1", 8_192, 31.0);
     let omni = theirs("omnipaxos 0.2.4, no wire", "omnipaxos 3 1 1", 8_192, 27.0);
     for peer in [raft, omni] {
         let ours = bench.counter.cost(Cost::Allocations, "ours wire 3 1 1 after 36000", 4_096)?;
         let peer = bench.peer(Cost::Allocations, &peer)?;
-        rows.push(Row::new("T5", "n3 b1 d1 wire", METRIC, ours).beside(peer));
+        rows.push(Row::new("allocations", "n3 b1 d1 wire", METRIC, ours).beside(peer));
     }
     Ok(rows)
 }
@@ -313,8 +348,8 @@ fn idle_bytes(bench: &mut Bench) -> Rows {
     let peer = bench.peer(Cost::BytesHeld, &raft)?;
     let mut held = |words: &str| bench.counter.cost(Cost::BytesHeld, words, 1_000);
     let (core, replica) = (held("ours hold-core")?, held("ours hold-replica")?);
-    let core = Row::new("T6", "idle follower of 3, core", METRIC, core);
-    let replica = Row::new("T6", "idle follower of 3, empty log", METRIC, replica);
+    let core = Row::new("memory", "idle follower of 3, core", METRIC, core);
+    let replica = Row::new("memory", "idle follower of 3, empty log", METRIC, replica);
     Ok(vec![
         core.beside(peer.clone()).required(768.0).goal(512.0),
         replica.beside(peer).required(1_280.0).goal(1_024.0),
@@ -327,9 +362,9 @@ fn idle_work(bench: &mut Bench) -> Rows {
     let peer = bench.peer(Cost::Instructions, &raft)?;
     let theirs = peer.as_ref().map_or(raft.recorded, |(_, theirs)| *theirs);
     let ours = bench.counter.cost(Cost::Instructions, "ours idle", 16_000)?;
-    let row = Row::new("T7", "n3, heartbeat every 2 ticks, core", METRIC, ours).beside(peer);
+    let row = Row::new("idle", "n3, heartbeat every 2 ticks, core", METRIC, ours).beside(peer);
     let steps = child::once("ours quiesced", 16_000)?.0.messages as f64;
-    let quiesced = Row::new("T7", "n3, quiesced, core", "steps in 16,000 ticks", steps);
+    let quiesced = Row::new("idle", "n3, quiesced, core", "steps in 16,000 ticks", steps);
     Ok(vec![row.required(theirs / 40.0), quiesced.required(0.0)])
 }
 
@@ -342,7 +377,7 @@ fn clock(bench: &mut Bench) -> Rows {
         let peer = bench.peer(Cost::Instructions, &peer)?;
         let ours = bench.counter.cost(Cost::Instructions, ours, 50_000)?;
         let shape = format!("{what}, theirs reads the time");
-        let row = Row::new("T10", shape, "instructions", ours).beside(peer);
+        let row = Row::new("clock", shape, "instructions", ours).beside(peer);
         rows.push(row.required(required));
     }
     Ok(rows)
@@ -357,11 +392,11 @@ fn discovery(bench: &mut Bench) -> Rows {
     let Simulated { all_know, quiet, messages, wrong } = gossip::simulate(RUNS);
     let row = |what: &str, metric, ours| {
         let shape = format!("n64, 5 % loss, {what}");
-        Row::new("T12", shape, metric, ours)
+        Row::new("gossip", shape, metric, ours)
     };
     let runs = format!("{RUNS} runs");
     Ok(vec![
-        Row::new("T12", "n64, no news, no wire", "instructions per probe", answer)
+        Row::new("gossip", "n64, no news, no wire", "instructions per probe", answer)
             .beside(foca(1_383.0))
             .required(1_383.0 / 4.0),
         row("a crash", "seconds until all know", all_know).beside(foca(10.8)).required(3.6),
@@ -403,7 +438,8 @@ fn merges(bench: &mut Bench) -> Rows {
         let figures = [("bytes sent", our_bytes), ("instructions", our_work)];
         for ((metric, ours), theirs) in figures.into_iter().zip(theirs) {
             let required = theirs.1 / 100.0;
-            let row = Row::new("T21", format!("10,000 elements, {changes} changes"), metric, ours);
+            let row =
+                Row::new("merge", format!("10,000 elements, {changes} changes"), metric, ours);
             let row = row.beside(Some(theirs));
             rows.push(if changes == 10 { row.required(required) } else { row });
         }
@@ -421,11 +457,11 @@ fn many_groups(bench: &mut Bench) -> Rows {
     let work = bench.counter.cost(Cost::Instructions, "ours quiesced-nodes", SECONDS)? / 3.0;
     let index = child::once("ours fairness", 200_000)?.0.messages as f64 / 1e6;
     let idle = "10,000 idle groups, a node of three";
-    let mut fair = Row::new("T18", "500 busy groups, unequal work", "Jain's index", index);
+    let mut fair = Row::new("groups", "500 busy groups, unequal work", "Jain's index", index);
     fair.better = Better::More;
     Ok(vec![
-        Row::new("T18", idle, "bytes, heap and inline", held).required(15e6),
-        Row::new("T18", idle, "percent of a core", 100.0 * work / CORE).required(0.5),
+        Row::new("groups", idle, "bytes, heap and inline", held).required(15e6),
+        Row::new("groups", idle, "percent of a core", 100.0 * work / CORE).required(0.5),
         fair.required(0.95),
     ])
 }
@@ -446,10 +482,11 @@ fn election(bench: &mut Bench) -> Rows {
         false => recorded(raft.name, 16.0),
     };
     let applied = "messages until all applied";
-    let count = Row::new("T19", shape, applied, messages(load)?).beside(Some(their_messages));
-    let ours = Row::new("T19", shape, "instructions per election", ours).beside(peer.clone());
+    let count = Row::new("election", shape, applied, messages(load)?).beside(Some(their_messages));
+    let ours = Row::new("election", shape, "instructions per election", ours).beside(peer.clone());
     let in_memory = bench.counter.cost(Cost::Instructions, "ours elect+durable", units)?;
-    let in_memory = Row::new("T19", "the same, memory", "instructions per election", in_memory);
+    let in_memory =
+        Row::new("election", "the same, memory", "instructions per election", in_memory);
     Ok(vec![
         ours.required(theirs / 10.0),
         in_memory.beside(peer).required((theirs / 4.0).min(13_500.0)),
@@ -466,7 +503,7 @@ const SLOTS: u64 = 1_280;
 
 fn byzantine_work(bench: &mut Bench) -> Rows {
     let peer = theirs("malachite 0.5.0", "malachite null", SLOTS, 505_630.0);
-    let shape = ("T8", "n4 d1, null signatures, core");
+    let shape = ("pbft", "n4 d1, null signatures, core");
     let mut row = bench.beside(shape, ("ours pbft 1", SLOTS), &peer)?;
     row.metric = "instructions per commit";
     Ok(vec![row.required(32_000.0).goal(22_000.0)])
@@ -484,18 +521,19 @@ fn byzantine_signatures(bench: &mut Bench) -> Rows {
     for depth in [1, 16] {
         let [null, signed] = ["pbft", "pbft-signed"].map(|load| format!("ours {load} {depth}"));
         let shape = format!("n4 d{depth}, all members");
-        let row = Row::new("T9", shape, "signatures checked per commit", checks(&null)?);
+        let row = Row::new("signatures", shape, "signatures checked per commit", checks(&null)?);
         rows.push(row.beside(Some(theirs.clone())).required(16.0));
         if !bench.with_peers {
             continue; // Recorded times of another machine cannot be compared.
         }
         let shape = format!("n4 d{depth}, ed25519, one thread");
         let (ours, theirs) = medians(&signed, "malachite signed", SLOTS)?;
-        let rate = Row::new("T9", shape.clone(), "commits per second", ours);
+        let rate = Row::new("signatures", shape.clone(), "commits per second", ours);
         let rate = rate.beside(Some((format!("{peer}, d1"), theirs)));
         let (without, with) = (child::once(&null, SLOTS)?.1, child::once(&signed, SLOTS)?.1);
         let share = 100.0 * (1.0 - without.as_secs_f64() / with.as_secs_f64());
-        let share = Row::new("T9", shape, "percent in signature code", share).required(90.0);
+        let share =
+            Row::new("signatures", shape, "percent in signature code", share).required(90.0);
         // With one position in progress no signatures can be checked together, so that rate is for
         // information.
         let rate = if depth == 1 { rate } else { rate.required(5.0 * theirs) };
