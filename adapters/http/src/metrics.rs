@@ -117,7 +117,7 @@ fn is_gauge(name: &str) -> bool {
         || ["log_", "council_", "state_", "database_"].iter().any(|it| name.starts_with(it))
 }
 
-const GAUGES: [&str; 33] = [
+const GAUGES: [&str; 37] = [
     "connections",
     "connections_limit",
     "data_bytes",
@@ -126,8 +126,11 @@ const GAUGES: [&str; 33] = [
     "degraded_overdue",
     "groups",
     "groups_changing",
+    "groups_idle",
     "groups_led",
     "groups_moving",
+    "groups_unmerged",
+    "groups_with_liar",
     "leads_directory",
     "nodes_leaving",
     "replicas",
@@ -140,6 +143,7 @@ const GAUGES: [&str; 33] = [
     "leases",
     "leases_limit",
     "nodes",
+    "nodes_accused",
     "nodes_silent",
     "primary",
     "requests_waiting",
@@ -158,7 +162,7 @@ fn help(name: &str) -> &'static str {
     HELP.iter().find(|it| it.0 == name).map_or("A figure of a later version", |it| it.1)
 }
 
-const HELP: [(&str, &str); 76] = [
+const HELP: [(&str, &str); 80] = [
     ("clock_ahead", "How far the clock of the node is ahead of the group's time"),
     ("clock_behind", "How far the clock of the node is behind the group's time"),
     ("connections", "The open connections of members and clients"),
@@ -185,6 +189,9 @@ const HELP: [(&str, &str); 76] = [
     ("equivocations", "How often a member has signed two statements that contradict each other"),
     ("groups", "The groups of the cluster, without the directory"),
     ("groups_changing", "The groups whose members this node changes as their leader"),
+    ("groups_idle", "The groups of the node that are quiesced"),
+    ("groups_unmerged", "The groups that lack changes which the node has taken without a quorum"),
+    ("groups_with_liar", "The groups of the node in which a member is proved to lie"),
     ("groups_led", "The groups that the node leads, the directory included"),
     ("groups_moving", "The groups of the cluster whose replicas are moving"),
     ("groups_without_leader", "The groups of the node for which it knows no leader"),
@@ -205,6 +212,7 @@ const HELP: [(&str, &str); 76] = [
     ("logs_lost", "How often a follower has lost entries that it had acknowledged"),
     ("misled", "How often a lying leader has told the node that entries were committed"),
     ("nodes", "The nodes of the cluster"),
+    ("nodes_accused", "The nodes of the cluster that are proved to lie"),
     ("nodes_silent", "The other nodes of the cluster that do not answer"),
     ("other_events", "Events without a counter of their own"),
     ("overslept", "How often the node was suspended"),

@@ -21,7 +21,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     ) -> ReplyBody<S::Response, S::Answer> {
         let replica = self.core.replica();
         let silence = replica.raft().config().election_timeout.times(SILENCE);
-        let is_silent = self.observer.silent_for(now, transfer.to) >= silence;
+        // The members of a quiesced group send nothing.
+        let is_silent =
+            !replica.raft().is_quiesced() && self.observer.silent_for(now, transfer.to) >= silence;
         match transfer.step(replica, self.node(transfer.to), is_silent) {
             Step::Reply(body) => body,
             Step::Redirect => self.refusal(Refused::NotLeader { leader: replica.raft().leader() }),
