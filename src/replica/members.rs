@@ -30,10 +30,10 @@ impl<S: StateMachine> Replica<S> {
         let present = self.roster.find(life).map(|(slot, _)| slot);
         let admit = |slot| Command::Admit { life, address, slot, replaces };
         let command = match present.or(founder) {
-            Some(slot) => Some(admit(slot)),
-            None => self.make_room(life, replaces, admit),
+            Some(slot) => admit(slot),
+            None => self.make_room(life, replaces, admit)?,
         };
-        self.propose_roster_change(now, command.ok_or(Refused::Unfit(Unfit::NoSeat))?, out)
+        self.propose_roster_change(now, command, out)
     }
 
     /// The command that gives a new member a free slot, or that vacates one for its next request.
@@ -45,24 +45,32 @@ impl<S: StateMachine> Replica<S> {
         new: MemberId,
         replaces: Option<Incarnation>,
         admit: impl Fn(Slot) -> Command,
-    ) -> Option<Command> {
+    ) -> Result<Command, Refused> {
+        const NO_SLOT: Refused = Refused::Unfit(Unfit::NoSeat);
         let free = self.free_slots();
-        let admission = free.iter().next().map(admit);
-        let Some(sight) = self.raft.sight(None).filter(|_| free.len() <= 1) else {
-            return admission;
-        };
-        let Some((slot, last)) = self.roster.uninformed_last_member(&sight) else {
-            return admission;
-        };
+        let admission = free.iter().next().map(admit).ok_or(NO_SLOT);
+        let Some(sight) = self.raft.sight(None) else { return admission };
+        if self.may_not_know_a_kept_slot() {
+            return Err(Refused::Changing);
+        }
+        let last = self.roster.uninformed_last_member(&sight).filter(|_| free.len() <= 1);
+        let Some((slot, last)) = last else { return admission };
         if new.node != last.node || new <= last || replaces != Some(last.incarnation) {
-            return None;
+            self.roster.check(&admission?).map_err(Refused::Unfit)?;
+            return Err(NO_SLOT);
         }
         // With an older roster, this leader could vacate a second slot.
         let is_current = self.applied.entry.index >= self.raft.log().configured().at;
-        let founders = self.raft.config().voters;
-        admission.or_else(|| {
-            self.roster.vacate_to_replace(slot, founders, &sight).filter(|_| is_current)
-        })
+        let vacate = self.roster.vacate_to_replace(slot, self.raft.config().voters, &sight);
+        admission.or(vacate.filter(|_| is_current).ok_or(NO_SLOT))
+    }
+
+    /// Whether an earlier leader has vacated a slot by an entry that this leader has not applied.
+    fn may_not_know_a_kept_slot(&self) -> bool {
+        let mut waiting =
+            self.entries(self.applied.entry.index.next(), self.raft.log().last().index);
+        self.applied.entry.term != self.raft.term()
+            && waiting.any(|it| matches!(it.body, Body::Roster(Command::Vacate { .. })))
     }
 
     /// The free slots. A founder's slot is never reused: a member that has received nothing since the

@@ -39,6 +39,12 @@
 //! member. The old incarnation leaves. The group must not take the two for the same member, because
 //! the new one has forgotten what the old one promised (consul#405 shows what happens when nodes
 //! are identified only by address).
+//!
+//! The only member that stays cannot be dismissed. If it has lost its disk, it never learns of a
+//! removal, and no slot is vacated. So while it may not know the configuration, the last free slot
+//! is kept for its replacement. If none is free, the replacement's first request vacates one, and
+//! its second request gets it. The old incarnation may still take that slot for its former owner's,
+//! so a host must drop all messages between two incarnations of one node.
 
 mod plan;
 #[cfg(test)]

@@ -134,7 +134,9 @@ impl Roster {
     pub(crate) fn uninformed_last_member(&self, sight: &Sight) -> Option<(Slot, MemberId)> {
         let staying = self.slots(|member| !member.leaves);
         let slot = staying.minus(sight.informed).without(sight.me).iter().next()?;
-        Some((slot, self.member(slot)?.life)).filter(|_| staying.len() == 1)
+        // A founder that is not in the roster yet stays too.
+        let unlisted = sight.configuration.members().minus(self.slots(|_| true));
+        Some((slot, self.member(slot)?.life)).filter(|_| staying.and(unlisted).len() == 1)
     }
 
     /// Vacates a slot for the node that replaces the member at `replaced`, when all other members know of the removal. The

@@ -10,6 +10,8 @@ use quorate::time::Span;
 use quorate_sim::raft::Setup as RaftSetup;
 use quorate_sim::replica::Ask;
 
+mod last_member;
+
 type Request = Ask<u64>;
 
 fn member_id(node: u64, incarnation: u64) -> MemberId {
@@ -478,49 +480,6 @@ fn a_full_group_refuses_a_join_without_any_change() {
     assert_eq!(c.ask(leads, admit(first_of(20))), Err(Refused::Unfit(Unfit::NoSeat)));
     assert_eq!(c.machine(leads).raft().log().last(), before);
     assert_eq!(voters(&c).len(), 7);
-}
-
-/// A full group whose leader leaves. Its only staying member is a learner that has stopped, so the slots of removed members
-/// are not vacated. Returns that learner's identity.
-fn full_with_a_lost_last_member() -> (Group, MemberId) {
-    let limits = quorate::limits::Limits { members: 4, ..BOARD };
-    let (mut c, _) = founded(1, 4, wanting(3), RaftSetup { limits, ..RaftSetup::of(1) });
-    for node in 2..=4 {
-        c.ask(leader(&c), admit(first_of(node))).unwrap();
-        c.pass(Span::millis(500));
-    }
-    assert_eq!((voters(&c), learners(&c)), (members(&[0, 1, 2]), members(&[3])));
-    c.crash(Slot::new(3), 0);
-    c.pass(Span::secs(1));
-    for node in 1..=3 {
-        c.ask(leader(&c), Ask::Dismiss(first_of(node))).unwrap();
-        c.pass(Span::secs(2));
-    }
-    assert_eq!((voters(&c).len(), learners(&c)), (1, members(&[3])), "{}", c.story());
-    assert_eq!(c.machine(leader(&c)).roster().members().count(), 4);
-    (c, first_of(4))
-}
-
-#[test]
-fn a_full_group_vacates_a_slot_for_the_replacement_of_its_last_member() {
-    let (mut c, lost) = full_with_a_lost_last_member();
-    let (leads, new) = (leader(&c), member_id(4, 2));
-    let no_slot = Err(Refused::Unfit(Unfit::NoSeat));
-    assert_eq!(c.ask(leads, Ask::Dismiss(lost)), Err(Refused::Unfit(Unfit::LastMember)));
-    assert_eq!(c.ask(leads, admit(first_of(5))), no_slot);
-    assert_eq!(c.ask(leads, admit(new)), no_slot, "it must name what it replaces");
-
-    c.ask(leads, replace(new, 1)).unwrap();
-    c.settle();
-    assert_eq!((slot_of(&c, new), c.machine(leads).roster().members().count()), (None, 3));
-    assert_eq!(c.ask(leads, admit(first_of(5))), no_slot, "the old member may still know the slot");
-
-    c.ask(leads, replace(new, 1)).unwrap();
-    c.settle();
-    let slot = slot_of(&c, new).expect("the second request gets the slot");
-    c.pass(Span::secs(5));
-    assert_eq!((voters(&c), learners(&c)), (members(&[slot]), Members::NONE), "{}", c.story());
-    assert_eq!(c.machine(slot).roster().members().count(), 1);
 }
 
 /// Replaces a member's disk by an empty one.

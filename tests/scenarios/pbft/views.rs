@@ -83,19 +83,40 @@ fn one_view_change_for_a_distant_view_moves_no_member() {
     assert_eq!(view(&c), 7, "two of seven members may be faulty");
 }
 
+/// Ticks the member at each deadline. A later tick would count as a pause, which restarts the timers.
+fn assert_time_passes(c: &mut Alone) {
+    for _ in 0..300 {
+        c.busy_for(c.machine.deadline().unwrap().since(c.now()));
+        c.step(Input::Tick).unwrap();
+        assert!(c.machine.deadline().is_none_or(|at| at > c.now()), "a timer stays expired");
+    }
+    assert!(!c.events.iter().any(|it| matches!(it, Event::Overslept { .. })));
+}
+
 #[test]
-fn a_member_that_too_many_liars_lead_to_the_last_view_does_not_spin() {
-    for is_entered in [false, true] {
-        let mut c = Alone::new(4, 0);
-        leave(&mut c, [1, 2, 3], u64::MAX);
-        if is_entered {
-            new_view(&mut c, u64::MAX);
-        }
-        assert_eq!((view(&c), c.machine.is_active()), (u64::MAX, is_entered));
-        for _ in 0..20 {
-            c.busy_for(Span::secs(5));
-            c.step(Input::Tick).unwrap();
-            assert!(c.machine.deadline().is_none_or(|at| at > c.now()), "a timer stays expired");
+fn no_timer_stays_expired_in_the_last_view() {
+    for (me, is_entered) in [(0, false), (0, true), (3, true)] {
+        for (requests, turn) in [(0, None), (3, None), (3, Some(Span::secs(10)))] {
+            let mut c = Alone::of(Config { me: Slot::new(me), turn, ..Setup::of(4).config });
+            leave(&mut c, (0..4).filter(|it| *it != me), u64::MAX);
+            if is_entered && me != 3 {
+                new_view(&mut c, u64::MAX);
+                let value = c.value(7);
+                c.votes([3, 1, 2], Phase::Prepare, u64::MAX, 1, value);
+                c.votes([3, 1, 2], Phase::Commit, u64::MAX, 1, value);
+                assert_eq!(c.decided().len(), 1);
+            }
+            assert_eq!((view(&c), c.machine.is_active()), (u64::MAX, is_entered));
+            for number in 0..requests {
+                c.step(Input::Request(payload(number))).unwrap();
+                c.busy_for(Span::millis(1));
+            }
+            assert_time_passes(&mut c);
+            c.step(Input::Suspect(Slot::new(3))).unwrap();
+            assert_time_passes(&mut c);
+            let mut c = c.restarted(c.written.len());
+            c.step(Input::Request(payload(9))).unwrap();
+            assert_time_passes(&mut c);
         }
     }
 }
