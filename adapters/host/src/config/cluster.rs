@@ -26,9 +26,10 @@
 //!
 //! Which nodes and groups there are later is not configured: see [`directory`](crate::group::cluster::directory).
 
+use super::validation::read_election_timeout;
 use super::{
-    Error, File, GroupsTable, NodeConfig, Wrong, identity_in, parse_file, read_election_timeout,
-    read_file, read_timeout, unused, wrong,
+    Error, File, GroupsTable, NodeConfig, Wrong, identity_in, parse_file, read_file, read_timeout,
+    unused, wrong,
 };
 use crate::clock::Pulse;
 use crate::config;

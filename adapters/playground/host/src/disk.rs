@@ -1,6 +1,6 @@
 //! The log, the snapshots and the data folder, on any disk.
 
-#[path = "../../../host/src/disk/folder.rs"]
+#[path = "../../../host/src/disk/folder/mod.rs"]
 pub mod folder;
 #[path = "../../../host/src/disk/interface.rs"]
 mod interface;

@@ -5,28 +5,32 @@
 //! says. The client stays with [the group that it began with](KnownGroup).
 
 mod anyway;
+mod failure;
+mod interface;
 mod keyed;
 mod known_group;
 mod nodes;
+mod single;
 
+pub(super) use failure::{CLOSED, SILENT};
+pub use failure::{Failure, Trouble, welcomed};
+pub use interface::{Heard, Next, ReplyOf, Said, SaidOf, Work, WorkOf};
 pub use known_group::{Admitted, KnownGroup};
+pub use single::{answer_to, request, status_in};
 
 use crate::clock::random;
-use crate::disk::transient::is_passing;
 use crate::service::Service;
 use crate::service::size::{CommandLimit, unsendable};
 use crate::wire::diagnostics::IDENTITY;
-use crate::wire::frame;
-use crate::wire::protocol::{self, Ask, ReplyBody, Status, Welcome};
-use crate::wire::read_lease;
+use crate::wire::protocol::{self, Ask, ReplyBody};
+use crate::wire::{frame, read_lease};
 use anyway::Accepting;
 use nodes::{Node, START_AGAIN};
 use quorate::client::{self, Input, Kind, Outcome, Output, What};
-use quorate::id::{ClientId, GroupId, NodeId};
+use quorate::id::{ClientId, GroupId};
 use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, replica};
 use std::fmt;
-use std::io;
 use std::time::Duration;
 
 /// How long to wait for one node before asking another. A commit takes milliseconds.
@@ -34,227 +38,7 @@ const ATTEMPT: Duration = Duration::from_secs(1);
 /// The shortest pause before the nodes are asked again. An election takes several of these.
 const BACKOFF: Duration = Duration::from_millis(20);
 
-/// Why a request failed. The text is one line that says what is wrong and what to do.
-///
-/// ```
-/// # use quorate_host::client::session::Failure;
-/// fn advice(failure: &Failure) -> &'static str {
-///     match failure {
-///         Failure::NoAnswer { .. } => "it had no effect, so send it again",
-///         Failure::Refused(_) => "it had no effect, and the text says why",
-///         _ => "it may have taken effect, so read the state before you send it again",
-///     }
-/// }
-/// ```
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Failure {
-    /// No node accepted the request in time. It had no effect.
-    NoAnswer {
-        /// The timeout.
-        within: Duration,
-        /// The address of each node, and what happened when it was last asked.
-        nodes: Vec<(String, String)>,
-    },
-    /// A node accepted the request, but its outcome did not become known in time. The request took effect
-    /// once or not at all.
-    Unknown {
-        /// The timeout.
-        within: Duration,
-    },
-    /// The request is invalid, or the nodes belong to another group. It had no effect.
-    Refused(String),
-}
-
-impl Failure {
-    /// A node has sent an answer of the wrong kind.
-    #[must_use]
-    pub fn nonsense() -> Self {
-        Self::Refused(
-            "a node sent an unexpected answer; use the same version as the node".to_owned(),
-        )
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoAnswer { within, nodes } => {
-                write!(f, "no answer within {within:?}: ")?;
-                for (address, why) in nodes {
-                    write!(f, "{address} {why}; ")?;
-                }
-                f.write_str("check that most nodes run and reach each other, or wait longer")
-            }
-            Self::Unknown { within } => write!(
-                f,
-                "the outcome was not known within {within:?}: the request may have taken effect or not; \
-                 read the state before you repeat it"
-            ),
-            Self::Refused(why) => f.write_str(why),
-        }
-    }
-}
-
-impl std::error::Error for Failure {}
-
-/// Why there is no connection to a node. The text follows the node's address in a sentence.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Trouble {
-    /// What happened.
-    pub text: String,
-    /// Whether it is useless to try again, because the node does not belong to this group.
-    pub is_lasting: bool,
-}
-
-/// What is said of a node that may have got a request.
-pub(super) const SILENT: &str = "did not answer";
-pub(super) const CLOSED: &str = "closed the connection";
-
-impl fmt::Display for Trouble {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the node {}", self.text)
-    }
-}
-
-impl std::error::Error for Trouble {}
-
-impl Trouble {
-    /// The node did not answer in time.
-    #[must_use]
-    pub fn silence() -> Self {
-        Self::passing(SILENT)
-    }
-
-    /// The connection could not be opened.
-    #[must_use]
-    pub fn unreachable(error: &io::Error) -> Self {
-        Self::passing(unreachable_for(error))
-    }
-
-    /// The connection failed before the node sent its [`Welcome`].
-    #[must_use]
-    pub fn unwelcomed(error: &frame::Error, group: GroupId) -> Self {
-        match error {
-            // A node that does not serve the group may close the connection without an answer.
-            frame::Error::Closed => Self::passing(format!(
-                "hung up at once, as a node does that does not serve group {group}, or that demands TLS (--identity)"
-            )),
-            frame::Error::Io(_) => Self::passing(describe(error)),
-            _ => Self::lasting(describe(error)),
-        }
-    }
-
-    /// The connection was lost.
-    #[must_use]
-    pub fn lost(error: &frame::Error) -> Self {
-        Self::passing(describe(error))
-    }
-
-    pub(crate) fn passing(text: impl Into<String>) -> Self {
-        Self { text: text.into(), is_lasting: false }
-    }
-
-    pub(crate) fn lasting(text: impl Into<String>) -> Self {
-        Self { text: text.into(), is_lasting: true }
-    }
-}
-
-/// The number of the node that has accepted this client.
-///
-/// # Errors
-/// [`Trouble`], if the node has refused it.
-pub fn welcomed(welcome: &Welcome) -> Result<NodeId, Trouble> {
-    match welcome {
-        Welcome::Here { node } => Ok(*node),
-        Welcome::Full => Err(Trouble::passing("has no room for a connection")),
-        _ => Err(Trouble::lasting("takes this client for a member")),
-    }
-}
-
-fn describe(error: &frame::Error) -> String {
-    match error {
-        frame::Error::Closed => CLOSED.to_owned(),
-        frame::Error::Io(error) => unreachable_for(error),
-        frame::Error::Version { theirs } => {
-            format!("speaks version {theirs} and this program version {}", frame::VERSION)
-        }
-        frame::Error::Group { theirs } => format!("serves group {theirs}"),
-        other => format!("is not understood ({other})"),
-    }
-}
-
-fn unreachable_for(error: &io::Error) -> String {
-    match error.raw_os_error() {
-        // For example, this process has too many open files.
-        Some(_) if is_passing(error) => {
-            format!("was not reached, because of this computer: {error}")
-        }
-        Some(_) => format!("cannot be reached ({})", error.kind()),
-        None => format!("cannot be reached ({error})"), // The host name could not be resolved.
-    }
-}
-
-/// A client's request.
-#[derive(Clone, Debug)]
-pub enum Work<C, Q> {
-    /// A command, to be applied once.
-    Command(C),
-    /// A linearizable read.
-    Query(Q),
-}
-
-/// The result of a request.
-#[derive(Debug)]
-pub enum Said<R, A> {
-    /// The response to a command.
-    Response(R),
-    /// The answer to a query.
-    Answer(A),
-}
-
-/// A request to a service.
-pub type WorkOf<S> = Work<<S as quorate::StateMachine>::Command, <S as Service>::Query>;
-/// The result of a request to a service.
-pub type SaidOf<S> = Said<<S as quorate::StateMachine>::Response, <S as Service>::Answer>;
-/// A reply of a service, as it is sent.
-pub type ReplyOf<S> =
-    protocol::Reply<<S as quorate::StateMachine>::Response, <S as Service>::Answer>;
-
 type InputOf<'a, S> = Input<'a, WorkOf<S>, SaidOf<S>>;
-
-/// What the host does next. A node is given as its place in the list of [addresses](Asking::address).
-#[derive(Debug)]
-pub enum Next<T> {
-    /// Send a frame to a node, and connect to it first if necessary. Then wait for its reply as for
-    /// [`Next::Hear`].
-    Send {
-        /// The node.
-        node: u8,
-        /// The frame.
-        frame: Vec<u8>,
-    },
-    /// Wait for a reply from this node until [`Asking::deadline`].
-    Hear {
-        /// The node.
-        node: u8,
-    },
-    /// The request has ended.
-    Done(Result<T, Failure>),
-}
-
-/// What the host received from a node.
-#[derive(Debug)]
-pub enum Heard<T> {
-    /// A reply.
-    Reply(T),
-    /// The host could not connect, so the node has certainly not received the request.
-    NotReached(Trouble),
-    /// The connection was lost. The node may have received the request.
-    Lost(Trouble),
-    /// Nothing until the deadline.
-    Nothing,
-}
 
 /// A client of a group. It has one session and sends one request at a time.
 pub struct Asking<S: Service> {
@@ -632,74 +416,5 @@ impl<S: Service> Asking<S> {
             return format!("{each}; {START_AGAIN}");
         }
         format!("{each}; ask a node of group {}", self.group)
-    }
-}
-
-impl<R, A> Said<R, A> {
-    /// The response to a command.
-    ///
-    /// # Errors
-    /// [`Failure::Refused`], if this is an answer to a query.
-    pub fn response(self) -> Result<R, Failure> {
-        match self {
-            Self::Response(response) => Ok(response),
-            Self::Answer(_) => Err(Failure::nonsense()),
-        }
-    }
-
-    /// The answer to a query.
-    ///
-    /// # Errors
-    /// [`Failure::Refused`], if this is a response to a command.
-    pub fn answer(self) -> Result<A, Failure> {
-        match self {
-            Self::Answer(answer) => Ok(answer),
-            Self::Response(_) => Err(Failure::nonsense()),
-        }
-    }
-}
-
-/// Encodes a request to one node that does not depend on the service, such as [`Ask::Status`].
-///
-/// # Errors
-/// [`frame::Error::TooLarge`].
-pub fn request(group: GroupId, ask: Ask<(), ()>) -> Result<Vec<u8>, frame::Error> {
-    frame::encode(frame::Kind::Request, group, &protocol::Request { number: 1, ask })
-}
-
-/// The answer to such a request.
-///
-/// # Errors
-/// [`Failure`], if the node at `address` did not answer.
-pub fn answer_to<A>(
-    heard: Heard<protocol::Reply<(), A>>,
-    address: &str,
-    within: Duration,
-) -> Result<ReplyBody<(), A>, Failure> {
-    let trouble = match heard {
-        Heard::Reply(protocol::Reply { body, .. }) => return Ok(body),
-        Heard::NotReached(trouble) | Heard::Lost(trouble) => trouble,
-        Heard::Nothing => Trouble::silence(),
-    };
-    if trouble.is_lasting {
-        return Err(Failure::Refused(format!("{address} {}", trouble.text)));
-    }
-    let nodes = vec![(address.to_owned(), trouble.text)];
-    Err(Failure::NoAnswer { within, nodes })
-}
-
-/// The status in an answer to [`Ask::Status`].
-///
-/// # Errors
-/// [`Failure::Refused`], if it is another kind of answer.
-pub fn status_in(answer: ReplyBody<(), ()>) -> Result<Status, Failure> {
-    match answer {
-        ReplyBody::Status(status) => Ok(status),
-        // A node with many groups does not have this one.
-        ReplyBody::Rejected(why) => Err(Failure::Refused(why)),
-        ReplyBody::NotLeader { .. } => Err(Failure::Refused(
-            "the node does not take part in the group yet; it waits for other nodes".to_owned(),
-        )),
-        _ => Err(Failure::nonsense()),
     }
 }

@@ -6,9 +6,12 @@ mod health;
 mod input;
 mod joining;
 mod output;
+mod quota;
 mod rules;
 mod seen;
+mod sifting;
 mod states;
+mod step;
 
 pub(crate) use detection::detector;
 pub(crate) use executed::Executed;
@@ -22,25 +25,22 @@ use crate::group::agreement::Agreement;
 use crate::observer::{Durations, EventLog};
 use crate::service::Service;
 use crate::service::rules::Policy;
-use crate::signing::{
-    Accusation, Reply, Request, Signed, SignedStable, Signer, Vault, Verifier, shared, state_digest,
-};
+use crate::signing::{Accusation, Reply, Request, Signed, SignedStable, Signer, Vault, Verifier};
 use crate::storage::council::{Done, Task};
 use crate::storage::records::Outbox;
-use input::ABOUT_EACH;
 use joining::Joining;
-use quorate::council::{Council, Input, Output};
-use quorate::hlc::Stamp;
+use quorate::Event;
+use quorate::council::{Council, Input};
 use quorate::id::{ClientId, Digest, Index, Members, Slot};
 use quorate::machine::Machine;
 use quorate::membership::Detector;
 use quorate::pbft::{self, Checkpoint, Message};
-use quorate::time::{Instant, Now, Span};
-use quorate::{Event, Refused};
+use quorate::time::{Instant, Now};
+use quota::{Quota, Served};
 use states::Fetch;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::PoisonError;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, PoisonError};
+use step::Out;
 
 /// What the runtime must do. Tasks for the disk must keep their order. Everything else may be done in any
 /// order.
@@ -121,50 +121,6 @@ pub struct Member<S: Service> {
     syncs: Arc<Durations>,
 }
 
-/// A rate limit for bytes that are sent on request. A peer can ask without end, and must not exclude others.
-struct Quota {
-    since: Instant,
-    bytes: usize,
-}
-
-impl Quota {
-    const fn full_at(now: Instant) -> Self {
-        Self { since: now, bytes: 0 }
-    }
-
-    /// Whether fewer than `most` bytes were sent. The count starts again after `pause`.
-    fn has_room(&mut self, now: Instant, pause: Span, most: usize) -> bool {
-        if now >= self.since.after(pause) {
-            *self = Self::full_at(now);
-        }
-        self.bytes < most
-    }
-
-    fn spend(&mut self, bytes: usize) {
-        self.bytes = self.bytes.saturating_add(bytes).saturating_add(ABOUT_EACH);
-    }
-}
-
-/// What a member was sent because it had asked for it.
-struct Served {
-    payloads: Quota,
-    /// The position of the state that it was sent last, and when.
-    state: Option<(Index, Instant)>,
-    /// Whether it has asked for a part of a state.
-    takes_parts: bool,
-}
-
-impl Served {
-    const fn none_at(now: Instant) -> Self {
-        Self { payloads: Quota::full_at(now), state: None, takes_parts: false }
-    }
-
-    fn last(&self) -> Instant {
-        let since = self.payloads.since;
-        self.state.map_or(since, |(_, at)| at.max(since))
-    }
-}
-
 impl<S: Service> std::fmt::Debug for Member<S> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Member({:?}, view {})", self.me, self.council.pbft().view())
@@ -179,27 +135,6 @@ pub(crate) struct Recovered {
     pub(crate) executed: Executed,
     pub(crate) is_log_empty: bool,
     pub(crate) syncs: Arc<Durations>,
-}
-
-#[derive(Default)]
-struct Out {
-    outputs: Vec<Output>,
-    events: Vec<Event>,
-}
-
-impl quorate::Outbox<Output> for Out {
-    fn is_empty(&self) -> bool {
-        self.outputs.is_empty()
-    }
-    fn room(&self) -> usize {
-        usize::MAX
-    }
-    fn push(&mut self, output: Output) {
-        self.outputs.push(output);
-    }
-    fn event(&mut self, event: Event) {
-        self.events.push(event);
-    }
 }
 
 impl<S: Service> Member<S> {
@@ -382,66 +317,6 @@ impl<S: Service> Member<S> {
         Arc::clone(&self.signer)
     }
 
-    /// Drops what the machine does not want, before its signatures are checked. A member may send only its
-    /// own messages. A payload, which may contain a thousand signatures, is kept only with the proposal that
-    /// the machine waits for.
-    #[must_use]
-    pub fn sift(&self, from: Slot, packet: Packet) -> Option<Packet> {
-        if let Packet::Message(signed, _) = &packet
-            && signed.from == from
-        {
-            self.note_message(signed);
-        }
-        if !self.wants(from, &packet) {
-            return None;
-        }
-        let Packet::Message(signed, payload) = packet else { return Some(packet) };
-        let payload = payload.filter(|_| self.is_proposal(from, &signed.what));
-        Some(Packet::Message(signed, payload))
-    }
-
-    fn wants(&self, from: Slot, packet: &Packet) -> bool {
-        let pbft = self.council.pbft();
-        match packet {
-            Packet::Message(it, _) => it.from == from && pbft.wants(from, &it.what),
-            Packet::ViewChange(it) => {
-                // A member decides by itself that it leaves a view, so nobody else sends its view-change
-                // message.
-                let is_another = it.change.from == from && from != self.me;
-                is_another && it.change.what.view >= pbft.view()
-            }
-            Packet::NewView(it) => {
-                // In the current view, only a new-view message that contradicts the known one matters.
-                let is_news = !pbft.is_active() || it.said().senders() != pbft.begun_by();
-                it.view > pbft.view() || (it.view == pbft.view() && is_news)
-            }
-            Packet::Stable(it) => it.stable.checkpoint.index > pbft.stable().checkpoint.index,
-            // A client is told if its request comes too late. A member that forwards it is not.
-            Packet::Request(it) => !self.is_forwarded(from) || self.is_open(it),
-            Packet::Payload(QUESTION, _) => self.joining.is_some(),
-            Packet::Payload(RULES, _) => {
-                self.is_forwarded(from) && self.council.state().rules_number().is_some()
-            }
-            Packet::Payload(digest, _) => match Part::named(*digest) {
-                Some(part) => self.wants_part(from, part),
-                None => self.missing.contains(digest),
-            },
-            Packet::State(checkpoint, _) => self.council.fetching().any(|it| it == *checkpoint),
-            Packet::NeedPayload(_) | Packet::NeedState(_) | Packet::Sign(_) => true,
-        }
-    }
-
-    /// Whether a request comes from another member. A client's request comes under a slot that no other member
-    /// has.
-    fn is_forwarded(&self, from: Slot) -> bool {
-        self.council.pbft().config().members.without(self.me).contains(from)
-    }
-
-    /// Whether a request has a higher number than all executed requests of its client.
-    fn is_open(&self, it: &Request) -> bool {
-        self.council.answer(it.client).is_none_or(|last| last.sequence < it.sequence)
-    }
-
     /// When to call [`tick`](Self::tick).
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
@@ -497,103 +372,6 @@ impl<S: Service> Member<S> {
         self.take_events(&mut out, effects);
         self.perform_all(now, out.outputs, effects);
     }
-
-    /// Steps the machine, then does what has become possible. Returns whether the machine accepted the input.
-    fn feed(&mut self, now: Now, input: Input<'_, S::Command>, effects: &mut Vec<Effect>) -> bool {
-        let is_taken = self.step(now, input, effects).is_ok();
-        self.go_on(now, effects);
-        is_taken
-    }
-
-    /// Gives the machine the payloads that it needs, and proposes the requests that wait. If more batches can
-    /// be executed, proposes nothing yet: the machine sets a deadline for them, because this step may already
-    /// have taken long.
-    fn go_on(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        self.fetch_claimed(now, effects);
-        loop {
-            if let Some(digest) = self.wanted.pop() {
-                self.load_payload(now, digest, effects);
-            } else if self.council.has_more() || !self.propose(now, effects) {
-                return;
-            }
-        }
-    }
-
-    fn step(
-        &mut self,
-        now: Now,
-        input: Input<'_, S::Command>,
-        effects: &mut Vec<Effect>,
-    ) -> Result<(), Refused> {
-        let mut out = Out::default();
-        let restored = match input {
-            Input::Restore { checkpoint, .. } => Some(checkpoint.stamp),
-            _ => None,
-        };
-        let before = self.council.at().stamp;
-        let is_taken = self.council.step(now, input, &mut out);
-        self.take_events(&mut out, effects);
-        is_taken?;
-        if restored.is_some() {
-            self.executed.follow(self.council.clients());
-        }
-        self.verifier.follow_rules(self.council.state().rules_number());
-        self.note_executed(restored.unwrap_or(before));
-        self.perform_all(now, out.outputs, effects);
-        self.current.clear();
-        self.sharing.clear();
-        Ok(())
-    }
-
-    fn take_events(&mut self, out: &mut Out, effects: &mut Vec<Effect>) {
-        out.events.iter().for_each(|event| self.counters.count_event(*event));
-        effects.extend(out.events.drain(..).map(Effect::Event));
-    }
-
-    fn perform_all(&mut self, now: Now, outputs: Vec<Output>, effects: &mut Vec<Effect>) {
-        let mut answers = Vec::new();
-        for output in outputs {
-            match output {
-                Output::Pbft(output) => self.perform(output, effects),
-                Output::Reply { client } => answers.extend(self.answer(client)),
-                Output::Snapshot { index, stamp } => {
-                    let mut bytes = Bytes(Vec::new());
-                    if self.council.snapshot(&mut bytes).is_ok() {
-                        let state = state_digest(&bytes.0);
-                        let checkpoint = Checkpoint { index, state, stamp };
-                        self.keep_state(checkpoint, bytes.0, effects);
-                    }
-                }
-                Output::Payload { digest, .. } => self.wanted.push(digest),
-                Output::Fetch(_) => self.request_missing(now, effects),
-            }
-        }
-        self.reply(answers, effects);
-    }
-
-    /// Remembers which requests were executed in this step: the answers to them have a timestamp after `before`.
-    fn note_executed(&mut self, before: Stamp) {
-        if self.council.at().stamp <= before {
-            return;
-        }
-        let payload = self.council.executed_payload().and_then(|it| self.payloads.get(&it));
-        let requests = payload.and_then(|(_, bytes)| Request::read_all(bytes)).unwrap_or_default();
-        for it in &requests {
-            if let Some(last) = self.council.answer(it.client).filter(|it| it.at.stamp > before) {
-                let waited = self.requests.get(&it.client).filter(|(_, waited)| waited == it);
-                let name = waited.map_or_else(|| self.verifier.name_of(it), |(name, _)| *name);
-                self.executed.push(it.client, it.sequence, name, last.sequence);
-                let (content, path) = shared::split(&it.command);
-                if self.verifier.takes_shared()
-                    && path.is_some()
-                    && content.len() <= shared::MOST_CONTENT
-                {
-                    self.sharing.insert(name);
-                }
-            }
-        }
-        self.current = requests;
-    }
 }
 
 /// How many windows of payloads are held before any are removed. Beside those that the machine works on,
@@ -609,6 +387,7 @@ impl quorate::codec::Sink for Bytes {
         Ok(())
     }
 }
+
 /// Replaces each packet that a member sends by any number of others: makes a faulty member for demonstrations and tests.
 pub type PacketRewriter =
     Box<dyn FnMut(Members, Arc<Packet>) -> Vec<(Members, Arc<Packet>)> + Send>;

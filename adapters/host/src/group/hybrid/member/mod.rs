@@ -1,87 +1,40 @@
 //! The member: a node with its log, and beside it a member of the council that governs the log.
 
+mod accepted;
 mod backup;
 mod clients;
 mod ending;
 mod gathering;
+mod input;
+mod packet;
 mod turns;
 
+pub(crate) use accepted::AllAccepted;
+pub use packet::{Packet, PacketRewriter};
+
 use super::CouncilClock;
-use super::chunks::{self, Copies, Message, Next, Place};
+use super::chunks::{Copies, Place};
 use super::core::{CouncilView, Errand, GroupHolder};
 use super::generation::Generation;
 use super::pauses::Pauses;
 use super::reads::Reads;
-use super::rules::{Decided, Epoch, Rules};
-use crate::group::council::{self, Answered, Asked, Heard, check};
-use crate::group::raft::driver;
-use crate::group::raft::member::{self as raft, Host, Inbox};
+use super::rules::Rules;
+use crate::group::council::{self, Asked, check};
+use crate::group::raft::member as raft;
+use crate::group::raft::member::{Host, Inbox};
 use crate::group::{Stopped, earlier};
 use crate::service::Service;
-use crate::signing::{Accusation, LogHash, Reply, Signer, Unsigned, Verifier};
+use crate::signing::{Accusation, LogHash, Reply, Signer, Verifier};
 use crate::storage::council::Done;
 use crate::wire::generation::generation_of;
-use crate::wire::protocol::MemberMessage;
 use quorate::codec::Codec;
-use quorate::council::Work as CouncilWork;
-use quorate::group::{Answer, Checkpoint, Decree, Fetch, Group, Input, Mode, Segment, client_of};
+use quorate::group::{Checkpoint, Decree, Fetch, Group, Input, Mode, client_of};
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, GroupId, Index, Members, Slot};
-use quorate::replica::{Entry, Outcome};
-use quorate::state_machine::Position;
 use quorate::time::{Instant, Now, Span};
 use quorate::{Event, pbft};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::mem::take;
 use std::sync::Arc;
-
-/// A packet between members. The sender is known by its connection.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(bound(deserialize = "C: serde::de::DeserializeOwned"))]
-pub enum Packet<C> {
-    /// A packet of the council.
-    Council(council::Packet),
-    /// A frame with a message of Raft.
-    Log(#[serde(with = "crate::wire::bytes")] Vec<u8>),
-    /// Asks for entries.
-    Fetch(Fetch),
-    /// Entries that were asked for.
-    Segment(Segment, Vec<Entry<C>>),
-    /// Asks for the state of the log at a checkpoint.
-    NeedState(Checkpoint),
-    /// The state that was asked for.
-    State(#[serde(with = "crate::wire::bytes")] Vec<u8>),
-}
-
-impl<C> Packet<C> {
-    /// Whether the packet may be long and is useful only to a member that has asked for it.
-    #[must_use]
-    pub const fn is_bulk(&self) -> bool {
-        match self {
-            Self::Council(packet) => packet.is_bulk(),
-            Self::Segment(..) | Self::State(_) => true,
-            Self::Log(_) | Self::Fetch(_) | Self::NeedState(_) => false,
-        }
-    }
-}
-
-impl<C: Serialize + serde::de::DeserializeOwned> Packet<C> {
-    /// Its bytes in an item between the nodes of a cluster.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn to_bytes(&self) -> Vec<u8> {
-        // Encoding into memory cannot fail.
-        postcard::to_stdvec(self).unwrap_or_default()
-    }
-
-    /// The packet in these bytes.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        crate::wire::frame::decode(bytes).ok()
-    }
-}
 
 /// What the runtime must do for the council, in any order except that the tasks for the disk keep theirs.
 #[derive(Debug)]
@@ -104,33 +57,6 @@ pub enum Effect<C> {
 const BETWEEN_SEGMENTS: Span = Span::micros(200);
 const BETWEEN_STATES: Span = Span::millis(100);
 const BETWEEN_CHUNKS: Span = Span::millis(1);
-
-fn send_state<C>(to: Slot, bytes: Option<Vec<u8>>) -> Option<Effect<C>> {
-    bytes.map(|it| Effect::Send(Members::only(to), Packet::State(it)))
-}
-
-/// How many accepted commands of one client may wait for their responses. Programs that share a key have one each.
-const ACCEPTED: usize = 64;
-
-/// A critical command that the council has accepted and that has not taken effect here.
-#[derive(Clone)]
-pub(crate) struct Accepted {
-    /// The council's reply, which says only that the command was accepted, and the name of the request.
-    reply: Arc<Reply>,
-    name: Vec<u8>,
-}
-
-/// Such commands, by their client and their position in the council.
-pub(crate) type AllAccepted = BTreeMap<(ClientId, Index), Accepted>;
-
-/// Adds a command, and drops the oldest one of its client if that has too many.
-fn keep(all: &mut AllAccepted, (client, index): (ClientId, Index), accepted: Accepted) {
-    all.insert((client, index), accepted);
-    let own = (client, Index::ZERO)..=(client, Index::new(u64::MAX));
-    if let Some((&oldest, _)) = all.range(own).nth_back(ACCEPTED) {
-        all.remove(&oldest);
-    }
-}
 
 /// A member, without its sockets and threads.
 pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
@@ -202,25 +128,11 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         }
     }
 
-    /// The same member, which also answers what the council before has [left](Self::take_accepted).
-    pub(crate) fn inheriting(self, inherited: AllAccepted) -> Self {
-        Self { inherited, ..self }
-    }
-
     /// The same member for a node with many groups. Its council has this clock, and proposes only in
     /// [`propose_gathered`](Self::propose_gathered). Call this before [`wake`](Self::wake).
     pub(crate) fn among_many(mut self, clock: CouncilClock) -> Self {
         self.council.gathers = true;
         Self { clock, ..self }
-    }
-
-    /// The commands whose clients may ask the next council for their responses.
-    pub(crate) fn take_accepted(&mut self) -> AllAccepted {
-        let (mut all, answered) = (take(&mut self.inherited), take(&mut self.answered));
-        for (place, it) in answered.into_iter().chain(take(&mut self.accepted)) {
-            keep(&mut all, place, it);
-        }
-        all
     }
 
     /// The group.
@@ -312,104 +224,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         earlier(self.node.deadline(), earlier(self.segments.deadline(), self.chunks.deadline()))
     }
 
-    /// Handles a checked packet of the council, or a client's critical request.
-    pub(crate) fn hear(
-        &mut self,
-        now: Now,
-        from: Slot,
-        heard: Heard<Rules<S>>,
-        effects: &mut Vec<Effect<S::Command>>,
-    ) {
-        let heard = match heard {
-            Heard::Request(request) if !self.admits(&request) => return,
-            Heard::Request(request) if council::reads_the_log(&request.signed.command) => {
-                // Replies may be long, so a member cannot cause them by forwarding a read.
-                if !self.others.contains(from) {
-                    self.reads.push(now.mono, request);
-                }
-                return self.go_on(now, Vec::new(), effects);
-            }
-            other => other,
-        };
-        if let Heard::Request(it) = &heard {
-            // The answer has the name that the request had in the council before, so no other request can take it for its own.
-            let (client, sequence) = (it.request.client, it.request.sequence);
-            let own = self.inherited.range((client, Index::ZERO)..=(client, Index::new(u64::MAX)));
-            let asked = own.filter(|it| it.1.reply.sequence == sequence);
-            self.accepted.extend(asked.map(|(place, it)| (*place, it.clone())));
-        }
-        if let Heard::Request(request) = &heard
-            && let CouncilWork::Command(Decree::Critical(_)) = &request.request.work
-            && self
-                .council
-                .council()
-                .answer(request.request.client)
-                .is_none_or(|last| last.sequence < request.request.sequence)
-        {
-            let (client, sequence) = (request.request.client, request.request.sequence);
-            self.feed(now, Input::Request { client, sequence });
-        }
-        let mut all = Vec::new();
-        self.council.hear(self.clock.at(now), from, heard, &mut all);
-        self.go_on(now, all, effects);
-    }
-
-    /// Handles any other packet of a member. Returns the event for the node that it contains, if it does.
-    pub(crate) fn receive(
-        &mut self,
-        now: Now,
-        from: Slot,
-        packet: Packet<S::Command>,
-        effects: &mut Vec<Effect<S::Command>>,
-    ) -> Option<driver::Event<S>> {
-        match packet {
-            Packet::Council(_) => {}
-            Packet::Log(frame) => {
-                let message = MemberMessage::of_frame(&frame, self.group).ok()?;
-                return Some(driver::Event::Member(from, message));
-            }
-            Packet::Fetch(request) => {
-                let request = self.segments.admit(now.mono, from, request)?;
-                self.feed(now, Input::Fetch { from, request });
-            }
-            Packet::Segment(segment, entries) => {
-                self.feed(now, Input::Segment { from, segment, entries: &entries })
-            }
-            Packet::NeedState(checkpoint) => {
-                let checkpoint = self.states.admit(now.mono, from, checkpoint)?;
-                let state = self.group().state_at(&checkpoint);
-                effects
-                    .extend(send_state(from, state.and_then(|it| chunks::begin(checkpoint, it))));
-            }
-            Packet::State(bytes) => match Message::from_bytes(&bytes) {
-                Some(Message::Want(place)) => self.send_chunk(now, from, place, effects),
-                Some(Message::Chunk(place, length, chunk)) => {
-                    match self.copies.take(from, place, length, chunk)? {
-                        Next::Ask(request) => effects.extend(send_state(from, Some(request))),
-                        Next::Whole(state) => self.feed(now, Input::State(&state)),
-                    }
-                }
-                None => self.feed(now, Input::State(&bytes)),
-            },
-        }
-        self.go_on(now, Vec::new(), effects);
-        None
-    }
-
     fn feed(&mut self, now: Now, input: Input<'_, S::Command, LogHash>) {
         self.node.step_observed(now, |core, out| core.inner_mut().feed(now, input, out));
-    }
-
-    fn send_chunk(
-        &mut self,
-        now: Now,
-        to: Slot,
-        place: Place,
-        effects: &mut Vec<Effect<S::Command>>,
-    ) {
-        let Some(place) = self.chunks.admit(now.mono, to, place) else { return };
-        let state = self.group().state_at(&place.checkpoint);
-        effects.extend(send_state(to, state.and_then(|it| chunks::chunk(place, it))));
     }
 
     /// Wakes the member, if the group is quiesced.
@@ -608,52 +424,4 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             council::Effect::Event(event) => Effect::Event(event),
         })
     }
-
-    /// Keeps a reply that says that a command was accepted: its client waits for the response. Passes on the others.
-    fn take_reply(&mut self, reply: Arc<Reply>) -> Option<Effect<S::Command>> {
-        let decoded =
-            postcard::take_from_bytes::<Answered<Decided<S::Response>, Epoch>>(reply.content());
-        match decoded {
-            Ok((Answered::Done(Decided::Said(Answer::Accepted)), name)) if !reply.is_stale => {
-                let (place, name) = ((reply.client, reply.entry.index), name.to_vec());
-                keep(&mut self.accepted, place, Accepted { reply, name });
-                None
-            }
-            _ => Some(Effect::Reply(reply)),
-        }
-    }
-
-    /// Answers the critical commands that have taken effect here.
-    fn answer_accepted(&mut self, effects: &mut Vec<Effect<S::Command>>) {
-        let (group, mut answers) = (self.node.driver.core().inner().group(), Vec::new());
-        self.accepted.retain(|(client, index), accepted| {
-            let reply = &accepted.reply;
-            let earlier = || group.earlier_response(*client, *index);
-            let outcome = match group.outcome(*client, *index) {
-                Outcome::Superseded => earlier().map_or(Outcome::Superseded, Outcome::Done),
-                outcome => outcome,
-            };
-            match outcome {
-                Outcome::Done(response) => {
-                    let answer = Answered::<_, Epoch>::Done(Decided::Done(response.clone()));
-                    let at = Position { entry: reply.entry, stamp: reply.stamp };
-                    let (sequence, may_share) =
-                        (reply.sequence, reply.content().len() < reply.result.len());
-                    answers.extend(postcard::to_stdvec(&answer).ok().map(|mut result| {
-                        result.extend_from_slice(&accepted.name);
-                        Unsigned { client: *client, sequence, at, result, may_share }
-                    }));
-                    keep(&mut self.answered, (*client, *index), accepted.clone());
-                    false
-                }
-                // Many later commands of this client have taken effect since, so the response is lost.
-                Outcome::Superseded => false,
-                Outcome::Opened | Outcome::NoSession => true,
-            }
-        });
-        effects.extend(self.signer().replies(answers).into_iter().map(Arc::new).map(Effect::Reply));
-    }
 }
-
-/// Replaces each packet that a member sends by any number of others: makes a lying member for demonstrations and tests.
-pub type PacketRewriter<C> = Box<dyn FnMut(Members, Packet<C>) -> Vec<(Members, Packet<C>)> + Send>;

@@ -28,63 +28,42 @@
 //!
 //! The record is kept in the file `group` of the data folder. If it is lost, the node learns it again.
 
+mod answers;
 mod away;
 mod copy;
 mod first_frame;
+mod founding;
 mod inquiries;
+mod introductions;
+mod lines;
 mod link;
 mod overtaken;
 pub(crate) mod rivals;
 
 pub use first_frame::{FirstAnswer, Peer, Received};
+pub(crate) use founding::Founding;
+pub(crate) use lines::written;
 pub use link::{Ends, Gone, NoLink, linked};
 
-use crate::logging::{Level, Line};
-use crate::storage::group_file::{Kept, Remembered, decode, encode};
+use crate::logging::Line;
+use crate::storage::group_file::{Kept, decode, encode};
 use crate::storage::records::Record;
 use crate::wire::address_book::{Book, Entry};
-use crate::wire::introduction::{Answer, Description, Refusal, Run};
-use crate::wire::protocol::{Hello, Welcome};
+use crate::wire::introduction::{Description, Run};
 use away::Away;
+use founding::{Asking, WARNING};
+use introductions::is_older;
+use lines::RUNS_WITH_OLDER;
 use quorate::codec::digest;
-use quorate::id::{EntryId, Index, Members, NodeId, Slot};
+use quorate::id::{EntryId, Index, NodeId, Slot};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
-use quorate::time::{Instant, Span};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::net::SocketAddr;
 
-/// How long a founder waits for the other founders once a majority of them has accepted it.
-const PATIENCE: Span = Span::secs(3);
-/// After what time a founder that waits says for which others.
-const WARNING: Span = Span::secs(2);
-/// How long the only founder of a group waits for nodes that count it as a founder of theirs.
-const ALONE: Span = Span::millis(400);
 /// After how many records of the peers' entries the file is written.
 const KEEP: u32 = 10;
-/// The most nodes that the file remembers, apart from the members.
-const MOST_PEERS: usize = 64;
-/// How many lines about a peer a node remembers.
-const LAST_LINES: usize = 4;
-/// The most peers about which a node remembers lines.
-const MOST_LOGGED: usize = 64;
-
-/// Why a peer is refused as outdated.
-const RUNS_WITH_OLDER: &str = "runs with a copy of a data folder, or with older data than before";
-
-/// Whether a founder may found the group or take part in it.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum Founding {
-    /// It still asks the others.
-    Asks,
-    /// It follows a leader. It does not campaign, and votes only for a log with this entry or a newer one.
-    Follows(EntryId),
-    /// It takes part.
-    TakesPart,
-    /// It must end, for this reason.
-    Refused(String),
-}
 
 /// What a node knows of its group.
 #[derive(Debug)]
@@ -136,14 +115,6 @@ pub(crate) struct GroupRecord {
     away: BTreeMap<NodeId, Away>,
     /// The members that this node last reached at another address than the address book has.
     moved: BTreeMap<NodeId, SocketAddr>,
-}
-
-/// The answers to a founder that asks.
-#[derive(Default, Debug)]
-struct Asking {
-    began: Option<Instant>,
-    accepted: Vec<NodeId>,
-    refused: Option<String>,
 }
 
 impl GroupRecord {
@@ -217,56 +188,6 @@ impl GroupRecord {
         &self.me
     }
 
-    /// How far a node that has started may take part in its group now. Its durable log ends with `last`.
-    pub(crate) fn admission(&mut self, now: Instant, book: &Book, last: EntryId) -> Founding {
-        let mut verdict = self.founding(now, book);
-        if verdict == Founding::TakesPart {
-            verdict = self.admit_copy(now, book, last);
-        }
-        if verdict == Founding::TakesPart { self.await_rivals(now) } else { verdict }
-    }
-
-    /// Whether a founder may take part in its group now.
-    fn founding(&mut self, now: Instant, book: &Book) -> Founding {
-        let Some(asks) = &mut self.asks else { return Founding::TakesPart };
-        if let Some(why) = &asks.refused {
-            return Founding::Refused(why.clone());
-        }
-        if self.me.is_founded {
-            // A member of an existing group has accepted this node.
-            self.asks = None;
-            return Founding::TakesPart;
-        }
-        let waited = now.since(*asks.began.get_or_insert(now));
-        let others = book.others().count();
-        let is_majority = (asks.accepted.len() + 1) * 2 > others + 1;
-        let may = match others {
-            0 => waited >= ALONE,
-            _ => asks.accepted.len() >= others || (is_majority && waited >= PATIENCE),
-        };
-        if !may {
-            if waited >= WARNING {
-                self.log_missing(book);
-            }
-            return Founding::Asks;
-        }
-        self.asks = None;
-        Founding::TakesPart
-    }
-
-    /// Logs which founders have not accepted this one yet.
-    fn log_missing(&mut self, book: &Book) {
-        let has_accepted = |node| self.asks.as_ref().is_some_and(|it| it.accepted.contains(&node));
-        let missing: Vec<_> = book.others().filter(|(_, it)| !has_accepted(it.node)).collect();
-        for (_, entry) in missing {
-            let (node, address) = (entry.node, &entry.address);
-            self.log(
-                node,
-                format!("waits for node {node} at {address}, to found the group or to learn of it"),
-            );
-        }
-    }
-
     /// Records that the node's log has an entry: its group exists. `leader` names the node that has sent the entry,
     /// if it was another one.
     pub(crate) fn log_has_entries(&mut self, leader: impl FnOnce() -> Option<NodeId>) {
@@ -278,18 +199,6 @@ impl GroupRecord {
             // Founders without entries learn that the group exists, and remember its members.
             self.has_changed = true;
             self.keep_identity();
-        }
-    }
-
-    /// Whether all other members have answered the introductions of this run. One of them may remember that this
-    /// node had more.
-    pub(crate) fn was_answered_by_all(&self, book: &Book) -> bool {
-        book.others().all(|(_, entry)| self.answered.contains(&entry.node))
-    }
-
-    fn note_answer(&mut self, by: NodeId) {
-        if !self.answered.contains(&by) && self.answered.len() < Members::MOST {
-            self.answered.push(by);
         }
     }
 
@@ -337,60 +246,6 @@ impl GroupRecord {
         std::mem::take(&mut self.has_changed)
     }
 
-    /// Decides about a member that connects, and returns its slot. `peer` is what it says about itself, unless
-    /// it sent an old hello.
-    pub(crate) fn receive(
-        &mut self,
-        book: &Book,
-        hello: &Hello,
-        peer: Option<&Description>,
-    ) -> Result<(Slot, MemberId), Refusal> {
-        let Hello::Member { from, since, address, to, incarnation } = *hello else {
-            return Err(Refusal::Hello(Welcome::NotAMember));
-        };
-        if to == self.me.node.node {
-            let is_meant = incarnation.is_none_or(|it| it == self.me.node.incarnation);
-            let is_same = |peer: &Description| peer.is_founded && peer.founders == self.me.founders;
-            if let Some(known) = incarnation.filter(|_| !is_meant && peer.is_some_and(is_same)) {
-                let why = self.explain(None, &Refusal::Hello(Welcome::OtherLife { known }));
-                self.refuse_to_found(format!("node {}: {why}", from.node));
-            }
-            if is_meant && since == Index::ZERO && !self.me.is_founded && !names(book, from.node) {
-                self.refuse_to_found(format!(
-                    "node {} counts this node among the founders of its group, but the configuration file \
-                     of this node does not name node {}; make the files of all founders name the same \
-                     members",
-                    from.node, from.node
-                ));
-                return Err(Refusal::OtherFounders);
-            }
-            if let Some(peer) = peer.filter(|it| names(book, it.node.node)) {
-                self.note_founder(book, peer);
-            }
-            self.compare(book, peer, incarnation == Some(self.me.node.incarnation))?;
-        }
-        let identified = book.identify(from, since, (to, incarnation));
-        let newer = match &identified {
-            Err(Welcome::NotAMember | Welcome::OtherLife { .. }) => {
-                peer.and_then(|peer| book.newer_member(peer.slot, since, self.is_of_group(peer)))
-            }
-            _ => None,
-        };
-        let slot = newer.map_or(identified, Ok).map_err(Refusal::Hello)?;
-        self.check_run(book, slot, newer.is_some(), from, peer)?;
-        if newer.is_some() {
-            let address = crate::wire::address_book::written(address);
-            let (node, incarnation) = (from.node, Some(from.incarnation));
-            let entry = Entry { node, incarnation, since, address, leaves: false };
-            self.newer.insert(slot, entry);
-        }
-        if let Some(peer) = peer {
-            self.learn(peer);
-        }
-        self.addresses.insert(from.node, address);
-        Ok((slot, from))
-    }
-
     /// The address that a member gave when it last connected.
     pub(crate) fn address(&self, node: NodeId) -> Option<Address> {
         self.addresses.get(&node).copied()
@@ -426,328 +281,6 @@ impl GroupRecord {
         self.asks.is_some() || self.copied.is_some() || self.rivals.is_some()
     }
 
-    /// Whether a peer may be of the same group.
-    fn compare(
-        &self,
-        book: &Book,
-        peer: Option<&Description>,
-        knows_me: bool,
-    ) -> Result<(), Refusal> {
-        let Some(peer) = peer.filter(|_| self.is_used) else { return Ok(()) };
-        let (mine, theirs) = (self.me.identity, peer.identity);
-        let differs = mine.is_some() && theirs.is_some() && mine != theirs;
-        let is_known = knows_me && knows(book, peer.node);
-        match (self.me.is_founded, peer.is_founded) {
-            (true, true) if differs && !is_known => Err(Refusal::OtherGroup),
-            // A node that has joined with other limits would have another state.
-            (true, true)
-                if crate::wire::state_limits::differ(&self.me.founders, &peer.founders) =>
-            {
-                Err(Refusal::OtherFounders)
-            }
-            (false, false) if self.me.founders != peer.founders => Err(Refusal::OtherFounders),
-            // A founder that comes late must mean the same group. One that is no founder is no member either.
-            (true, false) | (false, true)
-                if self.me.founders != peer.founders
-                    && self.me.founders.contains(&peer.node.node)
-                    && peer.founders.contains(&self.me.node.node) =>
-            {
-                Err(Refusal::OtherFounders)
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Refuses a run of a peer that has less than an earlier one, and remembers the others.
-    fn check_run(
-        &mut self,
-        book: &Book,
-        slot: Slot,
-        is_newer: bool,
-        from: MemberId,
-        peer: Option<&Description>,
-    ) -> Result<(), Refusal> {
-        if !self.is_used {
-            return Ok(());
-        }
-        let known = self.kept.peers.get(&from.node).copied();
-        let same = known.filter(|known| known.incarnation == from.incarnation);
-        if let (None, Some(known)) = (same, known) {
-            // The roster does not contain this founder yet. The first incarnation that took part counts.
-            let is_in_roster =
-                is_newer || book.entry(slot).is_some_and(|entry| entry.incarnation.is_some());
-            if !is_in_roster {
-                // A founder that still asks cannot tell to which of two groups it belongs.
-                self.refuse_to_found(two_nodes(from.node));
-                return Err(Refusal::Hello(Welcome::OtherLife { known: known.incarnation }));
-            }
-        }
-        let (run, last) = peer.map_or_else(Default::default, |peer| (peer.run, peer.last));
-        if peer.zip(same).is_some_and(|(peer, known)| is_older(peer, &known)) {
-            return Err(Refusal::Outdated);
-        }
-        let before = same.unwrap_or(Remembered { incarnation: from.incarnation, run, last });
-        let now = Remembered { run: run.max(before.run), last: last.max(before.last), ..before };
-        if known != Some(now) {
-            if self.kept.peers.len() >= MOST_PEERS {
-                self.kept.peers.retain(|node, _| names(book, *node));
-            }
-            self.kept.peers.insert(from.node, now);
-            self.keep();
-        }
-        Ok(())
-    }
-
-    /// Takes the identity of a peer of the same group if the rules say so.
-    fn learn(&mut self, peer: &Description) {
-        let (mine, theirs) = (self.me.identity, peer.identity);
-        if let Some(theirs) = theirs.filter(|_| !self.me.is_founded) {
-            self.identities.insert(peer.node.node, theirs);
-        }
-        self.me.identity = match (self.me.is_founded, peer.is_founded) {
-            (false, true) => {
-                // The group exists. From now on members of another one are refused.
-                self.me.is_founded = theirs.is_some();
-                self.kept.peers.retain(|node, _| *node == peer.node.node);
-                theirs.or(mine)
-            }
-            (true, false) => mine, // The peer has only a proposal.
-            _ => mine.into_iter().chain(theirs).min(),
-        };
-        self.has_changed |= self.me.identity != mine;
-        if self.me.founders.is_empty() {
-            self.me.founders.clone_from(&peer.founders);
-        }
-        self.keep_identity();
-    }
-
-    /// What the answer of a member to the introduction means.
-    pub(crate) fn hear(&mut self, book: &Book, ends: &Ends, answer: &Answer) -> Result<(), NoLink> {
-        let by = &answer.by;
-        if ends.is_inquiry() {
-            return Err(self.hear_inquired(book, ends, answer));
-        }
-        self.moved.remove(&ends.to);
-        self.note_answer(ends.to);
-        self.note_stranger(ends.to, answer);
-        if by.node.node == ends.to {
-            self.note_founder(book, by);
-        }
-        let Some(refusal) = &answer.refusal else {
-            if let Err(refusal) = self.compare(book, Some(by), true) {
-                return self.refused(book, ends, Some(by), &refusal);
-            }
-            let known = self.kept.peers.get(&ends.to);
-            if self.asks.is_some() && known.is_some_and(|it| it.incarnation != by.node.incarnation)
-            {
-                self.refuse_to_found(two_nodes(ends.to));
-                return Err(NoLink::Misfit(two_nodes(ends.to)));
-            }
-            if self.check_run(book, by.slot, true, by.node, Some(by)) == Err(Refusal::Outdated) {
-                return Err(NoLink::Misfit(format!("it {RUNS_WITH_OLDER}")));
-            }
-            self.learn(by);
-            self.accepted(ends.to);
-            return Ok(());
-        };
-        self.refused(book, ends, Some(by), refusal)
-    }
-
-    /// What the answer of a member to the old hello means.
-    pub(crate) fn hear_old(
-        &mut self,
-        book: &Book,
-        ends: &Ends,
-        welcome: &Welcome,
-    ) -> Result<(), NoLink> {
-        if ends.is_inquiry() {
-            // The answer to the old hello does not tell how the other node stands.
-            if let Some(copied) = &mut self.copied {
-                copied.consent(ends.to);
-                copied.told_by(ends.to, EntryId::ZERO);
-            }
-            return Err(NoLink::Silent);
-        }
-        self.moved.remove(&ends.to);
-        self.note_answer(ends.to);
-        if matches!(welcome, Welcome::Here { .. }) {
-            self.accepted(ends.to);
-            return Ok(());
-        }
-        self.refused(book, ends, None, &Refusal::Hello(welcome.clone()))
-    }
-
-    fn accepted(&mut self, by: NodeId) {
-        if let Some(copied) = &mut self.copied {
-            copied.accepted_by(by);
-        }
-        self.ends.remove(&by);
-        if let Some(asks) = self.asks.as_mut().filter(|asks| !asks.accepted.contains(&by)) {
-            asks.accepted.push(by);
-        }
-    }
-
-    fn refused(
-        &mut self,
-        book: &Book,
-        ends: &Ends,
-        by: Option<&Description>,
-        refusal: &Refusal,
-    ) -> Result<(), NoLink> {
-        let why = self.explain(by, refusal);
-        let is_passing = matches!(refusal, Refusal::Hello(Welcome::Full));
-        let is_elsewhere = matches!(refusal, Refusal::Hello(Welcome::NotThatNode { .. }));
-        if is_passing {
-            return Err(NoLink::Silent);
-        }
-        if self.asks.is_some() {
-            // This node has just taken the identity of one first leader, and there is another one.
-            let is_rival = *refusal == Refusal::OtherGroup
-                && by.is_some_and(|by| by.founders == self.me.founders);
-            if by.is_none_or(|by| by.is_founded) && !is_elsewhere && !is_rival {
-                self.refuse_to_found(format!("node {} at {}: {why}", ends.to, ends.address));
-            }
-            return Err(NoLink::Misfit(why));
-        }
-        let gone = match refusal {
-            Refusal::Hello(Welcome::Departed) => Gone::Left,
-            Refusal::Hello(Welcome::Outlived { by }) => Gone::Outlived(*by),
-            Refusal::Outdated => Gone::Outlived(self.me.node.incarnation),
-            _ => {
-                self.ends.remove(&ends.to);
-                return Err(NoLink::Misfit(why));
-            }
-        };
-        let is_proved =
-            by.is_some_and(|by| by.identity.is_some() && by.identity == self.me.identity);
-        self.ends.insert(ends.to, (gone, is_proved));
-        let has_forgotten = is_proved && *refusal == Refusal::Outdated;
-        if !has_forgotten && !self.is_over(book) {
-            return Err(NoLink::Misfit(why));
-        }
-        if *refusal == Refusal::Outdated {
-            let why = format!("node {} at {}: {why}; the node stops", ends.to, ends.address);
-            self.kept.outdated = Some(why);
-            self.keep();
-        }
-        Err(NoLink::Over(gone))
-    }
-
-    /// Whether the words of peers end this node.
-    fn is_over(&self, book: &Book) -> bool {
-        let others = book.others().map(|(_, entry)| entry.node);
-        let (mut count, mut words, mut proved) = (0, 0, 0);
-        for node in others {
-            count += 1;
-            if let Some((_, is_proved)) = self.ends.get(&node) {
-                words += 1;
-                proved += usize::from(*is_proved);
-            }
-        }
-        let leaves = book.entry(book.slot()).is_some_and(|entry| entry.leaves);
-        (words * 2 > count && (words > 1 || proved > 0)) || (leaves && words > 0)
-    }
-
-    /// Why the node must end, if its data folder is a copy or older than what peers remember.
-    pub(crate) fn outdated(&self) -> Option<&str> {
-        self.kept.outdated.as_deref()
-    }
-
-    fn refuse_to_found(&mut self, why: String) {
-        if let Some(asks) = &mut self.asks {
-            asks.refused.get_or_insert(why);
-        }
-    }
-
-    /// A refusal as one line, with what to do. It follows the name of the node that refused.
-    fn explain(&self, by: Option<&Description>, refusal: &Refusal) -> String {
-        let asks = self.asks.is_some();
-        let number = |identity: Option<u64>| identity.map_or("unknown".to_owned(), written);
-        match refusal {
-            Refusal::OtherGroup => format!(
-                "it belongs to another group with the same number (identity {}, here {}); if the group was recovered \
-                 or restored without this node, let it join with an empty data folder; otherwise give each group a \
-                 number of its own, and check the address",
-                number(by.and_then(|by| by.identity)),
-                number(self.me.identity)
-            ),
-            Refusal::OtherFounders if self.me.is_founded && by.is_some_and(|by| by.is_founded) => {
-                crate::wire::state_limits::of_joined(by.map_or(&[], |by| &by.founders), &self.me.founders)
-            }
-            Refusal::OnlyAsked(..) => "it refuses this node".to_owned(),
-            Refusal::OtherFounders => {
-                format!(
-                    "its configuration file names the founders {}, and the file of this node {}; make them \
-                     equal",
-                    by.map_or_else(String::new, |by| crate::wire::state_limits::written(&by.founders)),
-                    crate::wire::state_limits::written(&self.me.founders)
-                )
-            }
-            Refusal::Outdated => "it remembers a later run of this node, so the data folder is a copy or was \
-                                  replaced by older data; stop one of the copies, and run `quorate replace` \
-                                  with an empty data folder"
-                .to_owned(),
-            Refusal::Hello(Welcome::OtherLife { known } | Welcome::Outlived { by: known }) if asks => {
-                format!(
-                    "the group exists and knows another incarnation of this node ({known}), whose data is \
-                     not in this data folder; run `quorate replace --config FILE --join HOST:PORT`, then start the \
-                     node again"
-                )
-            }
-            Refusal::Hello(Welcome::NotAMember | Welcome::Departed) if asks => {
-                "the group exists and has no such member; to join it, remove the [[member]] tables from the \
-                 configuration file of this node and start it with --join HOST:PORT"
-                    .to_owned()
-            }
-            Refusal::Hello(Welcome::Departed) => "it says that this node has left the group".to_owned(),
-            Refusal::Hello(Welcome::Outlived { by }) => {
-                format!("it says that a later incarnation of this node ({by}) is a member")
-            }
-            Refusal::Hello(welcome) => match crate::group::raft::record::linked(welcome) {
-                Err(NoLink::Misfit(why)) => why,
-                _ => "it refuses this node".to_owned(),
-            },
-        }
-    }
-
-    /// Logs that a member was refused, once for each reason.
-    pub(crate) fn log_refusal(&mut self, hello: &Hello, peer: &Description, refusal: &Refusal) {
-        let Hello::Member { from, address, .. } = hello else { return };
-        let what = match refusal {
-            Refusal::OtherGroup => format!(
-                "belongs to another group with the same number (identity {})",
-                peer.identity.map_or("unknown".to_owned(), written)
-            ),
-            Refusal::OtherFounders => {
-                "has a configuration file with other founders, `sessions` or `leases`".to_owned()
-            }
-            Refusal::Outdated => RUNS_WITH_OLDER.to_owned(),
-            Refusal::Hello(_) | Refusal::OnlyAsked(..) => return,
-        };
-        let address = crate::wire::address_book::written(*address);
-        self.log(from.node, format!("node {} at {address} is refused: it {what}", from.node));
-    }
-
-    /// Logs a line about a peer, unless it was one of the last few about that peer. Two nodes with one number
-    /// would otherwise fill the log.
-    pub(crate) fn log(&mut self, node: NodeId, line: String) {
-        if self.logged.len() >= MOST_LOGGED {
-            self.logged.clear();
-        }
-        let last = self.logged.entry(node).or_default();
-        if last.contains(&line) {
-            return;
-        }
-        last.truncate(LAST_LINES - 1);
-        last.insert(0, line.clone());
-        self.say(&line);
-    }
-
-    /// Logs a line that an operator should look at.
-    pub(crate) fn say(&mut self, line: &str) {
-        self.to_log.push(Line::new(Level::Warn, line).by(self.me.node.node));
-    }
-
     fn keep_identity(&mut self) {
         // A founder that asks has only a proposal.
         let identity = self.me.identity.filter(|_| self.me.is_founded);
@@ -776,19 +309,6 @@ impl GroupRecord {
     }
 }
 
-/// Whether a run of a peer has less than this node remembers of it.
-fn is_older(peer: &Description, known: &Remembered) -> bool {
-    peer.run < known.run || (peer.run != known.run && peer.last < known.last)
-}
-
-/// Why a founder does not found a group.
-fn two_nodes(node: NodeId) -> String {
-    format!(
-        "two nodes are node {node} of this group; check the addresses in the configuration files, or give \
-         each group a number of its own"
-    )
-}
-
 /// Whether the address book contains this incarnation of a node.
 fn knows(book: &Book, id: MemberId) -> bool {
     let mut members = book.page().members.values();
@@ -798,11 +318,6 @@ fn knows(book: &Book, id: MemberId) -> bool {
 /// Whether the address book contains any incarnation of a node.
 fn names(book: &Book, node: NodeId) -> bool {
     book.page().members.values().any(|entry| entry.node == node)
-}
-
-/// The identity of a group as it is shown.
-pub(crate) fn written(identity: u64) -> String {
-    format!("{identity:016x}")
 }
 
 #[cfg(test)]

@@ -1,9 +1,12 @@
 use super::*;
 use crate::wire::address_book::Page;
+use crate::wire::introduction::Answer;
 use crate::wire::introduction::stored;
+use crate::wire::protocol::{Hello, Welcome};
 use crate::wire::state_limits;
 use quorate::id::Incarnation;
 use quorate::id::{GroupId, Members, Term};
+use quorate::time::{Instant, Span};
 
 /// A node with its record and its address book, without sockets.
 struct Node {

@@ -1,0 +1,171 @@
+//! Takes the events of a turn, and passes messages of other nodes to their groups.
+
+use super::{Driver, Event};
+use crate::group::cluster::Io;
+use crate::group::cluster::clients::reply;
+use crate::group::cluster::directory::DIRECTORY;
+use crate::group::cluster::known::Life;
+use crate::group::cluster::objections::Objection;
+use crate::group::cluster::queues::Arrived;
+use crate::group::cluster::state::State;
+use crate::group::cluster::wire::{Item, NODES};
+use crate::group::raft::driver::BESIDE;
+use crate::service::{Service, rules, size};
+use crate::storage::store::Done;
+use crate::wire::protocol::{Ask, MemberMessage, ReplyBody};
+use quorate::id::{GroupId, Incarnation, NodeId, Slot};
+use quorate::node::Input;
+use quorate::raft::Message;
+use quorate::replica;
+
+impl<S: Service> Driver<S> {
+    pub(super) fn take(&mut self, event: Event<S>, io: &mut impl Io) {
+        match event {
+            // A node that was replaced may still run.
+            Event::Node(from, life, _) if !self.is_present(from, life.start()) => {}
+            Event::Node(from, life, batch) => {
+                let incarnation = life.start();
+                self.hear_start(from, incarnation);
+                for item in batch {
+                    match item {
+                        Item::Detector(message) => {
+                            self.step(Input::Detector { from, message }, io);
+                        }
+                        Item::Group(NODES, message) => {
+                            self.hear_rules((life.slot, from), &message.chunk);
+                            self.hear_ends((from, incarnation), &message.chunk);
+                            self.hear_clock(from, &message.chunk);
+                            self.hear_map(from, &message.chunk, io);
+                            self.hear_gossip(from, &message.chunk);
+                            self.hear_alone(from, &message.chunk);
+                            self.hear_leftover(from, &message.chunk, io);
+                            self.hear_database(from, &message.chunk);
+                        }
+                        Item::Group(group, message) => {
+                            self.queue_message(
+                                group,
+                                Arrived { from, incarnation, epoch: 0, message },
+                                io,
+                            );
+                        }
+                        Item::InEpoch(group, epoch, message) => {
+                            self.queue_message(
+                                group,
+                                Arrived { from, incarnation, epoch, message },
+                                io,
+                            );
+                        }
+                        Item::Last(_) => {}
+                    }
+                }
+            }
+            Event::Request(connection, group, request) => {
+                let objection = match &request.ask {
+                    Ask::Submit(it) if rules::is_reserved::<State<S>>(it) => {
+                        Some(Objection::Ever(rules::NOT_FOR_CLIENTS.to_owned()))
+                    }
+                    Ask::Submit(replica::Request::Command {
+                        command: crate::group::cluster::state::OneOf::Service(command),
+                        ..
+                    }) if self.node.group(group).is_some_and(|it| {
+                        it.is_too_large()
+                            && size::is_refused_for_size(it, command, S::shrinks(command))
+                    }) =>
+                    {
+                        // A quiesced group has no timer by which it would measure its state again.
+                        self.step(Input::Group { group, input: replica::Input::Tick }, io);
+                        Some(Objection::Ever(size::TOO_LARGE.to_owned()))
+                    }
+                    _ => (group == DIRECTORY).then(|| self.objection(&request)).flatten(),
+                };
+                match objection {
+                    Some(objection) => {
+                        let body = match objection {
+                            Objection::Now(why) => ReplyBody::Busy(why),
+                            Objection::Ever(why) => ReplyBody::Rejected(why),
+                        };
+                        reply::<S>(group, (connection, request.number), body, io);
+                    }
+                    None => {
+                        if let Some(left) = self.answer_alone(group, connection, request, io) {
+                            self.queue_request(group, connection, left, io);
+                        }
+                    }
+                }
+            }
+            Event::Disk(done, last) => {
+                (self.liveness.writes_since, self.exchange.has_written) = (None, true);
+                if !done.is_empty() {
+                    self.last = last;
+                }
+                for (group, done) in done {
+                    let input = match done {
+                        Done::Persisted(receipt) => replica::Input::Persisted(receipt),
+                        Done::Stored(snapshot) => {
+                            if let Some(it) = self.groups.get_mut(&group) {
+                                it.storing = it.storing.saturating_sub(1);
+                            }
+                            replica::Input::Stored(snapshot)
+                        }
+                    };
+                    self.step(Input::Group { group, input }, io);
+                    self.rewrite(group, io);
+                }
+            }
+            Event::Stale(groups) => {
+                for group in groups {
+                    if let Some(it) = self.groups.get_mut(&group) {
+                        it.is_stale = true;
+                    }
+                    self.rewrite(group, io);
+                }
+            }
+            Event::HandOver => self.hand_over(io),
+            Event::Asides(count) => self.stored_asides(count),
+        }
+    }
+
+    /// Whether a node still has the slot that is in its [incarnation](Life::start).
+    pub(crate) fn is_present(&self, node: NodeId, incarnation: Incarnation) -> bool {
+        let has = |slot: Slot| Life::slot_in(incarnation) == u64::from(slot.number());
+        match self.view.membership() {
+            Some(it) => {
+                it.nodes.get(&node).is_some_and(|it| it.incarnation.is_some() && has(it.slot))
+            }
+            None => self.settings.slots().any(|(slot, it)| it == node && has(slot)),
+        }
+    }
+
+    /// `is_current` if the message has the [epoch](super::Group::epoch) of its group. Then the slots of the replica tell who is a member.
+    pub(in crate::group::cluster) fn receive(
+        &mut self,
+        group: GroupId,
+        arrived: &Arrived<S>,
+        is_current: bool,
+        io: &mut impl Io,
+    ) {
+        let &Arrived {
+            from,
+            incarnation,
+            epoch,
+            message: MemberMessage { header, ref entries, ref chunk },
+        } = arrived;
+        if !is_current && !self.admits(group, from, epoch) {
+            return self.step(sign_of_life(from, incarnation), io);
+        }
+        if matches!(header.message, Message::Campaign { .. }) {
+            self.groups.entry(group).and_modify(|it| it.was_asked = true);
+        }
+        if !self.is_too_early(group, &header.message) {
+            self.step(Input::Message { from, incarnation, group, header, entries, chunk }, io);
+        }
+        if self.has_lost_entries((from, incarnation), group, &header.message) {
+            self.step(Input::Group { group, input: replica::Input::StepDown }, io);
+        }
+    }
+}
+
+/// An input that only the failure detector takes into account, because no group has its number.
+pub(super) fn sign_of_life<'a, C>(from: NodeId, incarnation: Incarnation) -> Input<'a, C> {
+    Input::Message { from, incarnation, group: NODES, header: BESIDE, entries: &[], chunk: &[] }
+}

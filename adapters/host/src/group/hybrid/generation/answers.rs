@@ -1,0 +1,102 @@
+//! What a node answers when it is asked for its generation, and what others read from that.
+
+use super::{Generation, council_of};
+use crate::config::council::Config as CouncilConfig;
+use crate::config::hybrid::Config;
+use crate::text::hex;
+use crate::wire::diagnostics;
+use quorate::id::{Members, Slot};
+use quorate::quorum;
+
+/// How many bytes of a generation one answer contains.
+pub(super) const PART: usize = 64 << 10;
+
+/// The configuration of the council as it is now, from what nodes have answered under [`diagnostics::GENERATION`]. None if fewer
+/// of them say the same than one correct node needs.
+#[must_use]
+pub fn present_council(config: &Config, answers: &[Present]) -> Option<CouncilConfig> {
+    let most = quorum::liars(config.council.members.len());
+    let is_sure = |it: &&Present| {
+        let same =
+            |other: &&Present| (other.generation, other.members) == (it.generation, it.members);
+        answers.iter().filter(same).count() > most
+    };
+    let newest = answers.iter().filter(is_sure).max()?;
+    council_of(config, newest.generation, newest.members).ok()
+}
+
+/// What a node says of the present members: how often they have changed, and who they are.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[non_exhaustive]
+pub struct Present {
+    /// How often the members have changed.
+    pub generation: u32,
+    /// The members.
+    pub members: Members,
+    /// The length of the proof.
+    pub(super) length: usize,
+}
+
+impl Present {
+    /// Reads the answer to a request under the number [`diagnostics::GENERATION`].
+    #[must_use]
+    pub fn read(answer: &str) -> Option<Self> {
+        let mut words = answer.split(' ');
+        let generation = words.next()?.parse().ok()?;
+        let members = Members::from_bits(words.next()?.parse().ok()?);
+        Some(Self { generation, members, length: words.next()?.parse().ok()? })
+    }
+
+    /// The slots and ids of the members, as the node that gives the same answer has them. Older programs name none.
+    pub(crate) fn ids_in(answer: &str) -> impl Iterator<Item = (Slot, u64)> {
+        answer.split(' ').skip(3).take(Members::MOST).filter_map(|word| {
+            let (slot, id) = word.split_once(':')?;
+            Some((Slot::new(slot.parse().ok()?), id.parse().ok()?))
+        })
+    }
+}
+
+/// What a node answers to others that ask for the generation: first its number and length, then its parts.
+pub(in crate::group::hybrid) struct Answers {
+    number: u32,
+    members: Members,
+    bytes: Vec<u8>,
+    /// The words for [`Present::ids_in`].
+    ids: Vec<String>,
+}
+
+impl Answers {
+    /// `nodes` has the id at each slot.
+    pub(in crate::group::hybrid) fn new(generation: &Generation, nodes: &[u64]) -> Self {
+        let word = |slot: Slot| Some(format!("{}:{}", slot.number(), nodes.get(slot.position())?));
+        let (bytes, ids) =
+            (generation.to_bytes(), generation.members.iter().filter_map(word).collect());
+        Self { number: generation.number, members: generation.members, bytes, ids }
+    }
+
+    /// Answers with another generation. No slot changes its id.
+    pub(in crate::group::hybrid) fn replace(&mut self, generation: &Generation) {
+        (self.number, self.members, self.bytes) =
+            (generation.number, generation.members, generation.to_bytes());
+    }
+
+    pub(in crate::group::hybrid) fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    pub(in crate::group::hybrid) fn answer(&self, request: u64) -> Option<String> {
+        match diagnostics::GENERATION.checked_sub(request)? {
+            0 => Some(format!(
+                "{} {} {} {}",
+                self.number,
+                self.members.bits(),
+                self.bytes.len(),
+                self.ids.join(" ")
+            )),
+            nth => {
+                let part = self.bytes.chunks(PART).nth(usize::try_from(nth).ok()?.checked_sub(1)?);
+                part.map(hex)
+            }
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! Handles the packets of other members.
+
+use super::packet::Packet;
+use super::{Effect, Member};
+use crate::group::council::{self, Heard};
+use crate::group::hybrid::chunks::{self, Message, Next, Place};
+use crate::group::hybrid::core::GroupHolder;
+use crate::group::hybrid::rules::Rules;
+use crate::group::raft::driver;
+use crate::group::raft::member::Host;
+use crate::service::Service;
+use crate::wire::protocol::MemberMessage;
+use quorate::codec::Codec;
+use quorate::council::Work as CouncilWork;
+use quorate::group::{Decree, Input};
+use quorate::id::{Index, Members, Slot};
+use quorate::time::Now;
+
+fn send_state<C>(to: Slot, bytes: Option<Vec<u8>>) -> Option<Effect<C>> {
+    bytes.map(|it| Effect::Send(Members::only(to), Packet::State(it)))
+}
+
+impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
+    /// Handles a checked packet of the council, or a client's critical request.
+    pub(crate) fn hear(
+        &mut self,
+        now: Now,
+        from: Slot,
+        heard: Heard<Rules<S>>,
+        effects: &mut Vec<Effect<S::Command>>,
+    ) {
+        let heard = match heard {
+            Heard::Request(request) if !self.admits(&request) => return,
+            Heard::Request(request) if council::reads_the_log(&request.signed.command) => {
+                // Replies may be long, so a member cannot cause them by forwarding a read.
+                if !self.others.contains(from) {
+                    self.reads.push(now.mono, request);
+                }
+                return self.go_on(now, Vec::new(), effects);
+            }
+            other => other,
+        };
+        if let Heard::Request(it) = &heard {
+            // The answer has the name that the request had in the council before, so no other request can take it for its own.
+            let (client, sequence) = (it.request.client, it.request.sequence);
+            let own = self.inherited.range((client, Index::ZERO)..=(client, Index::new(u64::MAX)));
+            let asked = own.filter(|it| it.1.reply.sequence == sequence);
+            self.accepted.extend(asked.map(|(place, it)| (*place, it.clone())));
+        }
+        if let Heard::Request(request) = &heard
+            && let CouncilWork::Command(Decree::Critical(_)) = &request.request.work
+            && self
+                .council
+                .council()
+                .answer(request.request.client)
+                .is_none_or(|last| last.sequence < request.request.sequence)
+        {
+            let (client, sequence) = (request.request.client, request.request.sequence);
+            self.feed(now, Input::Request { client, sequence });
+        }
+        let mut all = Vec::new();
+        self.council.hear(self.clock.at(now), from, heard, &mut all);
+        self.go_on(now, all, effects);
+    }
+
+    /// Handles any other packet of a member. Returns the event for the node that it contains, if it does.
+    pub(crate) fn receive(
+        &mut self,
+        now: Now,
+        from: Slot,
+        packet: Packet<S::Command>,
+        effects: &mut Vec<Effect<S::Command>>,
+    ) -> Option<driver::Event<S>> {
+        match packet {
+            Packet::Council(_) => {}
+            Packet::Log(frame) => {
+                let message = MemberMessage::of_frame(&frame, self.group).ok()?;
+                return Some(driver::Event::Member(from, message));
+            }
+            Packet::Fetch(request) => {
+                let request = self.segments.admit(now.mono, from, request)?;
+                self.feed(now, Input::Fetch { from, request });
+            }
+            Packet::Segment(segment, entries) => {
+                self.feed(now, Input::Segment { from, segment, entries: &entries })
+            }
+            Packet::NeedState(checkpoint) => {
+                let checkpoint = self.states.admit(now.mono, from, checkpoint)?;
+                let state = self.group().state_at(&checkpoint);
+                effects
+                    .extend(send_state(from, state.and_then(|it| chunks::begin(checkpoint, it))));
+            }
+            Packet::State(bytes) => match Message::from_bytes(&bytes) {
+                Some(Message::Want(place)) => self.send_chunk(now, from, place, effects),
+                Some(Message::Chunk(place, length, chunk)) => {
+                    match self.copies.take(from, place, length, chunk)? {
+                        Next::Ask(request) => effects.extend(send_state(from, Some(request))),
+                        Next::Whole(state) => self.feed(now, Input::State(&state)),
+                    }
+                }
+                None => self.feed(now, Input::State(&bytes)),
+            },
+        }
+        self.go_on(now, Vec::new(), effects);
+        None
+    }
+
+    pub(super) fn send_chunk(
+        &mut self,
+        now: Now,
+        to: Slot,
+        place: Place,
+        effects: &mut Vec<Effect<S::Command>>,
+    ) {
+        let Some(place) = self.chunks.admit(now.mono, to, place) else { return };
+        let state = self.group().state_at(&place.checkpoint);
+        effects.extend(send_state(to, state.and_then(|it| chunks::chunk(place, it))));
+    }
+}

@@ -1,0 +1,178 @@
+//! Keeps the roster and the address book up to date as nodes connect, join and leave.
+
+use super::Driver;
+use super::commands::{Waiter, WaitsFor};
+use super::machine::Core;
+use super::runtime::Io;
+use crate::service::Service;
+use crate::wire::address_book;
+use crate::wire::protocol::ReplyBody;
+use quorate::Refused;
+use quorate::id::{Incarnation, NodeId, Slot};
+use quorate::membership::Address;
+use quorate::membership::roster::MemberId;
+use quorate::raft::Write;
+use quorate::replica::{Body, Entry, Input};
+use quorate::time::{Instant, Now};
+
+impl<S: Service, M: Core<S>> Driver<S, M> {
+    /// If this node leads, records in the roster the identity and address that members gave when they
+    /// connected: founders are not in the roster before, and other members may have moved. One entry at a
+    /// time.
+    pub(super) fn introduce(&mut self, now: Now, io: &mut impl Io) {
+        let is_loopback = |address| address_book::socket_of(address).ip().is_loopback();
+        let applied = self.core.replica().applied().entry.index;
+        if !self.core.replica().raft().leads()
+            || self.introduced.is_empty()
+            || applied < self.introducing
+        {
+            return;
+        }
+        let roster = self.core.replica().roster();
+        let is_done = |slot: Slot, (id, address): (MemberId, Address)| {
+            let member = roster.member(slot);
+            member.is_some_and(|member| {
+                // A loopback address was given to a member on the same machine, and leads others nowhere.
+                let is_worse = is_loopback(address) && !is_loopback(member.address);
+                member.life != id || member.address == address || is_worse
+            })
+        };
+        self.introduced.retain(|slot, said| !is_done(*slot, *said));
+        let Some((&slot, &(id, address))) = self.introduced.first_key_value() else { return };
+        let founder = roster.find(id).is_none().then_some(slot);
+        let input = Input::Admit { life: id, address, founder, replaces: None };
+        match self.step(now, input) {
+            Ok(()) => {
+                self.introducing = self.core.replica().raft().log().last().index;
+                self.perform(io);
+            }
+            Err(Refused::Unfit(_) | Refused::Meaningless) => {
+                self.introduced.remove(&slot);
+            }
+            Err(_) => {} // The next event tries again.
+        }
+    }
+
+    /// Adds a member to the address book that joined with an entry that this node's log lacks.
+    pub(crate) fn expect(&mut self, slot: Slot, entry: address_book::Entry, io: &mut impl Io) {
+        if self.book.expect(slot, entry) {
+            io.members(&self.book);
+        }
+    }
+
+    /// Whether an incarnation of a node is this one, or has sent a message within the last two election timeouts.
+    pub(super) fn is_heard(&self, now: Now, node: NodeId, incarnation: Incarnation) -> bool {
+        let raft = self.core.replica().raft();
+        let id = MemberId { node, incarnation };
+        let Some((slot, _)) = self.core.replica().roster().find(id) else { return false };
+        let heard = self.observer.heard(slot);
+        let silence = raft.config().election_timeout.times(2);
+        slot == raft.config().me || heard > Instant::ORIGIN && now.mono.since(heard) < silence
+    }
+
+    /// Registers a founder that is to leave but has never connected: only a node in the roster can be removed.
+    /// The client asks again.
+    pub(super) fn register_absent(
+        &mut self,
+        now: Now,
+        node: NodeId,
+        io: &mut impl Io,
+    ) -> ReplyBody<S::Response, S::Answer> {
+        let mut members = self.book.page().members.iter();
+        let found = members.find(|(_, entry)| entry.node == node);
+        let found =
+            found.map(|(slot, entry)| (*slot, entry.address.parse().map(address_book::address_of)));
+        let Some((slot, address)) = found.filter(|(slot, _)| !self.introduced.contains_key(slot))
+        else {
+            return ReplyBody::Busy("the node has just connected; ask again".to_owned());
+        };
+        // Lower than every incarnation that a data folder gets.
+        let id = MemberId { node, incarnation: Incarnation::new(1) };
+        let address = address.unwrap_or_default();
+        let input = Input::Admit { life: id, address, founder: Some(slot), replaces: None };
+        match self.step(now, input) {
+            Ok(()) => {
+                self.perform(io);
+                ReplyBody::Busy("the group first registers the node; ask again".to_owned())
+            }
+            Err(refused) => self.refusal(refused),
+        }
+    }
+
+    /// Asks the replica to change the roster. The client receives its reply once the change is applied.
+    pub(super) fn change(
+        &mut self,
+        now: Now,
+        input: Input<'_, S::Command>,
+        (connection, number, waits_for): (u64, u64, WaitsFor),
+        io: &mut impl Io,
+    ) {
+        match self.step(now, input) {
+            Ok(()) => {
+                let index = self.core.replica().raft().log().last().index;
+                let since = now.mono;
+                self.waiting.push_back(Waiter { index, since, connection, number, waits_for });
+                self.perform(io);
+            }
+            Err(refused) => {
+                let body = self.refusal(refused);
+                self.reply(connection, number, body, io);
+            }
+        }
+    }
+
+    /// The reply to a node that has asked to join, once its entry is applied.
+    pub(super) fn joined(&self, id: MemberId) -> ReplyBody<S::Response, S::Answer> {
+        let Some((slot, member)) = self.core.replica().roster().find(id) else {
+            return ReplyBody::Busy("another node took the slot; ask again".to_owned());
+        };
+        let (applied, belong) = address_book::belonging(self.core.replica());
+        let wanted = self.core.replica().roster_config().replication_factor;
+        let timeout = self.core.replica().raft().config().election_timeout;
+        ReplyBody::Seated {
+            slot,
+            since: member.since,
+            founders: self.core.replica().raft().config().voters,
+            replication_factor: wanted,
+            heartbeat_timeout_ms: timeout.as_millis(),
+            page: self.book.page_for_others(self.core.replica().roster(), applied, belong),
+        }
+    }
+
+    /// Whether a node is known only from the configuration file, so that the roster has no entry to remove.
+    pub(super) fn is_unregistered(&self, node: NodeId) -> bool {
+        let mut members = self.book.page().members.values();
+        self.core.replica().roster().latest(node).is_none()
+            && members.any(|entry| entry.node == node)
+    }
+
+    /// Whether a node that was asked to leave has left. `None` if it was not asked to, or is not in the
+    /// roster.
+    pub(super) fn departure(&self, id: MemberId) -> Option<ReplyBody<S::Response, S::Answer>> {
+        let (slot, member) = self.core.replica().roster().find(id)?;
+        let (_, belong) = address_book::belonging(self.core.replica());
+        let body = if belong.contains(slot) { ReplyBody::Leaving } else { ReplyBody::Left };
+        member.leaves.then_some(body)
+    }
+
+    /// Whether a write contains an entry about members, or may remove one from the log.
+    pub(super) fn changes_members(&mut self, write: &Write) -> bool {
+        let Some((first, last)) = write.entries() else {
+            return matches!(write, Write::Rebase { .. });
+        };
+        let removes_entries = first <= self.written;
+        self.written = last;
+        let is_change =
+            |entry: &Entry<S::Command>| matches!(entry.body, Body::Roster(_) | Body::Change);
+        removes_entries || self.core.replica().entries(first, last).any(is_change)
+    }
+
+    /// Updates the address book from the roster. If it changed, saves it and tells the runtime.
+    pub(super) fn update_book(&mut self, log_has_changed: bool, io: &mut impl Io) {
+        if self.book.follow(self.core.replica(), log_has_changed) {
+            self.observer.members(&self.book);
+            self.save_hints(io);
+            io.members(&self.book);
+        }
+    }
+}

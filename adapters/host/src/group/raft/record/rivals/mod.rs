@@ -1,0 +1,289 @@
+//! Keeps nodes that were each [restored or recovered](crate::storage::backup) from running as several groups.
+//!
+//! A member of a group that began anew asks the other nodes of its configuration file how their groups stand, unless a majority of
+//! the nodes in the file are members of its own. A node that is the only member takes part once all have answered or were silent for
+//! [`PATIENCE`]. A node listens before it asks, so of two that reach each other the later one hears of the earlier one. A node ends
+//! for good in these cases:
+//!
+//! 1. It has never taken part, and another node has. A node of the lost group counts only if that group works, or has a majority of
+//!    the nodes in the file.
+//! 2. Neither has taken part, and the other has the newer log. The other waits until this one is silent.
+//! 3. Both have taken part, because they could not reach each other, and the other group works and has the higher [`rank`]. Both
+//!    nodes compare the same ranks, so one group goes on.
+
+use super::{Ends, Founding, Gone, GroupRecord, NoLink, written};
+use crate::config::Config;
+use crate::service::Service;
+use crate::storage::backup::is_from_clock;
+use crate::wire::address_book::Book;
+use crate::wire::introduction::{Answer, Description, Refusal, Standing};
+use quorate::id::{Index, Members, NodeId, Slot};
+use quorate::replica::Replica;
+use quorate::time::{Instant, Span};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+/// How long a node waits for the answers when it starts.
+const PATIENCE: Span = Span::secs(2);
+/// After how many answers of other nodes one that has given none counts as stopped. All are asked equally often.
+const OUTLASTED: u32 = 100;
+
+/// What a member of a group that began anew knows of the other nodes in its file.
+#[derive(Debug)]
+pub(crate) struct Rivals {
+    folder: PathBuf,
+    /// These nodes, with their addresses.
+    named: Vec<(NodeId, String)>,
+    /// Members among them at whose address a node of another group has answered.
+    strangers: BTreeSet<NodeId>,
+    /// The identity of each named node that takes part in another group, and how many answers of others have followed its last one.
+    running: BTreeMap<NodeId, (Option<u64>, u32)>,
+    /// Whether this node has never taken part.
+    is_new: bool,
+    /// The time of the last entry of the lost group, in microseconds. The positions of that group are lower, and those of a group
+    /// that began since are higher.
+    lost_at: Index,
+    /// Whether this node waits for answers, and since when.
+    waits: bool,
+    since: Option<Instant>,
+    /// A node that has answered since the last check, and that may yet take part in another group.
+    undecided: Option<NodeId>,
+}
+
+/// What follows from the answer of a node of another group.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Outcome {
+    /// That group is no rival.
+    Nothing,
+    /// Both groups grant leases, and this one goes on.
+    GoesOn,
+    /// This node must end.
+    GivesWay,
+}
+
+/// Of two groups that work, the one with the higher rank goes on: one that never gives way, else the one with more members, else
+/// the one with the higher fencing tokens.
+const fn rank(it: Standing) -> (bool, usize, Index) {
+    (it.stays, it.members, it.reached)
+}
+
+impl Rivals {
+    /// None unless the node's group began anew, and its file names others.
+    pub(crate) fn of<S: Service>(
+        config: &Config,
+        replica: &Replica<S>,
+        book: &Book,
+    ) -> Option<Self> {
+        let others = config.members.iter().filter(|it| it.id != config.node.id);
+        let named: Vec<_> = others.map(|it| (NodeId::new(it.id), it.address.clone())).collect();
+        let (raft, is_alone) = (replica.raft(), book.others().next().is_none());
+        let reached = raft.log().last().index.max(raft.config().since);
+        (!named.is_empty() && is_from_clock(reached)).then(|| Self {
+            folder: config.node.data.clone(),
+            named,
+            strangers: BTreeSet::new(),
+            running: BTreeMap::new(),
+            is_new: is_alone && raft.vote().is_none(),
+            lost_at: Index::new(replica.applied().stamp.millis().saturating_mul(1_000)),
+            waits: is_alone,
+            since: None,
+            undecided: None,
+        })
+    }
+
+    /// The named nodes that are not in this node's group.
+    fn outside(&self, book: &Book) -> impl Iterator<Item = &(NodeId, String)> {
+        self.named.iter().filter(|(node, _)| {
+            self.strangers.contains(node) || book.others().all(|(_, it)| it.node != *node)
+        })
+    }
+
+    /// Whether so many nodes are a majority of those in the file.
+    const fn is_majority(&self, count: usize) -> bool {
+        count * 2 > self.named.len() + 1
+    }
+
+    /// Whether a majority of the nodes in the file are in this node's group.
+    fn has_majority(&self, book: &Book) -> bool {
+        self.is_majority(self.named.len() + 1 - self.outside(book).count())
+    }
+
+    /// The rules of this module. A node of an older program does not say how its group stands.
+    fn hear(
+        &mut self,
+        (me, mine): (&Description, Standing),
+        (peer, theirs): (&Description, Option<Standing>),
+    ) -> Outcome {
+        let node = peer.node.node;
+        let has_begun = peer.slot == Slot::new(0) && is_from_clock(peer.last.index);
+        if !peer.is_founded {
+            self.running.remove(&node);
+            self.undecided = Some(node);
+            let is_first = has_begun && (peer.last, me.node.node) > (me.last, node);
+            return if self.is_new && is_first { Outcome::GivesWay } else { Outcome::Nothing };
+        }
+        self.running.retain(|_, (_, later)| {
+            *later += 1;
+            *later < OUTLASTED
+        });
+        self.running.insert(node, (peer.identity, 0));
+        let members = self.running.values().filter(|it| it.0 == peer.identity).count();
+        let is_majority = self.is_majority(members);
+        let (works, last) = (has_begun || is_majority, peer.last);
+        let theirs = theirs.unwrap_or(Standing {
+            works,
+            stays: is_majority,
+            members,
+            reached: last.index,
+            last,
+            ..Standing::default()
+        });
+        if self.is_new {
+            let is_lost = Index::ZERO < theirs.reached && theirs.reached < self.lost_at;
+            let may_begin = is_lost && !theirs.works && !is_majority;
+            return if may_begin { Outcome::Nothing } else { Outcome::GivesWay };
+        }
+        // Any other group has only got the address.
+        let is_related =
+            is_majority || is_from_clock(theirs.reached) || peer.founders.contains(&me.node.node);
+        match theirs.works && is_related {
+            false => Outcome::Nothing,
+            true if mine.stays || rank(mine) > rank(theirs) => Outcome::GoesOn,
+            true => Outcome::GivesWay,
+        }
+    }
+}
+
+impl GroupRecord {
+    /// Makes the node ask the others of its file, if it must.
+    pub(crate) fn look_for(&mut self, rivals: Option<Rivals>) {
+        self.rivals = rivals;
+    }
+
+    /// The nodes that may run in a rival group.
+    pub(super) fn suspects(&self, book: &Book) -> Vec<(NodeId, String)> {
+        let rivals = self.rivals.as_ref().filter(|it| !it.has_majority(book));
+        rivals.map_or_else(Vec::new, |it| it.outside(book).cloned().collect())
+    }
+
+    /// Records by its answer to the introduction whether a member still is of this group. It may have been recovered.
+    pub(super) fn note_stranger(&mut self, node: NodeId, answer: &Answer) {
+        let Some(it) = &mut self.rivals else { return };
+        self.asks_others |= match answer.refusal {
+            Some(Refusal::OtherGroup) => {
+                it.named.iter().any(|named| named.0 == node) && it.strangers.insert(node)
+            }
+            None => it.strangers.remove(&node),
+            Some(_) => false,
+        };
+    }
+
+    /// What this node answers to an inquiry. A group that began anew exists only once its node has taken part.
+    pub(crate) fn described(&self) -> Description {
+        let is_new = self.rivals.as_ref().is_some_and(|it| it.is_new);
+        Description { is_founded: self.me.is_founded && !is_new, ..self.me.clone() }
+    }
+
+    /// How this node's group stands.
+    pub(crate) fn standing(&self, book: &Book) -> Standing {
+        let members = book.others().count() + 1;
+        // A node that has joined with a file that names no others does not know whether the founder gives way.
+        let speaks_for_all = !is_from_clock(self.reached) || self.me.slot == Slot::new(0);
+        Standing {
+            works: (self.has_leader || members == 1) && self.kept.outdated.is_none(),
+            stays: self.rivals.as_ref().map_or(speaks_for_all, |it| it.has_majority(book)),
+            members,
+            reached: self.reached,
+            last: self.last,
+            others: book.others().fold(Members::default(), |all, (slot, _)| all.with(slot)),
+            newest: book.others().map(|(slot, it)| (slot, it.since)).max_by_key(|it| it.1),
+            has_applied: book.page().as_of > Index::ZERO,
+            applied_term: self.beginning.applied_term,
+            first_terms: self.beginning.terms,
+        }
+    }
+
+    /// Decides by the answer of a node to an inquiry whether this one must end.
+    pub(super) fn hear_suspect(
+        &mut self,
+        book: &Book,
+        ends: &Ends,
+        (peer, theirs): (&Description, Option<Standing>),
+    ) -> NoLink {
+        let mine = self.standing(book);
+        let is_suspect = self.suspects(book).iter().any(|it| it.0 == ends.to);
+        // A node that has just joined does not know its own group yet.
+        let is_other = self.me.identity.is_some_and(|own| peer.identity != Some(own));
+        let Some(rivals) =
+            self.rivals.as_mut().filter(|_| is_other && is_suspect && peer.node.node == ends.to)
+        else {
+            return NoLink::Silent;
+        };
+        let outcome = rivals.hear((&self.me, mine), (peer, theirs));
+        let (node, address, folder) = (ends.to, &ends.address, rivals.folder.display());
+        let identity = peer.identity.map_or("unknown".to_owned(), written);
+        let found = format!(
+            "node {node} at {address} runs in another group with the same number (identity {identity}), and both would grant \
+             the same leases"
+        );
+        match outcome {
+            Outcome::Nothing => {}
+            Outcome::GoesOn => {
+                self.log(node, format!("{found}; this group goes on, so stop that one"))
+            }
+            Outcome::GivesWay => {
+                let reached = theirs.map_or(peer.last.index, |it| it.reached);
+                let tokens = match !rivals.is_new && mine.reached > reached {
+                    true => {
+                        ". This group has given higher fencing tokens; to raise those of the other, stop it and run \
+                         `quorate recover` on one of its nodes"
+                    }
+                    false => "",
+                };
+                let members =
+                    if mine.members > 1 { "stop all members of this group, " } else { "" };
+                self.kept.outdated = Some(format!(
+                    "the group of this node was restored or recovered, but {found}; {members}empty {folder} and start this node with \
+                     --join {address}. To go on with this node's data instead, stop the other nodes and run `quorate recover` \
+                     here{tokens}"
+                ));
+                self.keep();
+                return NoLink::Over(Gone::Outlived(self.me.node.incarnation));
+            }
+        }
+        NoLink::Silent
+    }
+
+    /// Whether the node has waited long enough for the answers.
+    pub(super) fn await_rivals(&mut self, now: Instant) -> Founding {
+        let Some(rivals) = self.rivals.as_mut().filter(|it| it.waits) else {
+            return Founding::TakesPart;
+        };
+        if let Some(why) = &self.kept.outdated {
+            return Founding::Refused(why.clone());
+        }
+        if let Some(node) = rivals.undecided.take().filter(|_| rivals.is_new) {
+            rivals.since = Some(now);
+            self.log(node, format!("waits until node {node} has ended, because that node is about to begin another group"));
+            return Founding::Asks;
+        }
+        let waited = now.since(*rivals.since.get_or_insert(now));
+        if rivals.running.len() < rivals.named.len() && waited < PATIENCE {
+            return Founding::Asks;
+        }
+        (rivals.waits, rivals.is_new) = (false, false);
+        let silent = rivals.named.iter().filter(|it| !rivals.running.contains_key(&it.0));
+        let silent: Vec<_> = silent.map(|it| it.0.to_string()).collect();
+        if !silent.is_empty() {
+            self.say(&format!(
+                "this node grants leases alone, without an answer from node {}; if another group runs there, both grant the same \
+                 leases until they reach each other",
+                silent.join(", ")
+            ));
+        }
+        Founding::TakesPart
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,124 @@
+//! What a node starts with, from its configuration and its data folder: its membership, its address book and its replica's settings.
+
+use super::error::{OpenError, UNRESOLVED};
+use crate::config::{Config, LAN_MS, Member, NodeConfig};
+use crate::disk::Disk;
+use crate::disk::folder::{Folder, Membership};
+use crate::wire::address_book::{self, Book, Entry, Page};
+use quorate::id::{EntryId, Incarnation, Index, Members, NodeId, Slot};
+use quorate::limits::Limits;
+use quorate::membership::Address;
+use quorate::membership::roster::{self, MemberId};
+use quorate::time::Span;
+use quorate::{hlc, raft, replica};
+use std::net::ToSocketAddrs;
+
+/// The node's membership in its group. That of a founder is written into its data folder at the first start:
+/// its slot is its place among the members of the configuration file, in the order of their ids.
+pub(super) fn membership_of<D: Disk>(
+    config: &Config,
+    folder: &mut Folder<D>,
+) -> Result<Membership, OpenError> {
+    let ids = config.member_ids();
+    if let (None, Some(place)) =
+        (folder.membership(), ids.iter().position(|id| *id == config.node.id))
+    {
+        let membership = Membership {
+            slot: u8::try_from(place).unwrap_or(u8::MAX),
+            since: 0,
+            founders: Members::first(ids.len()).bits(),
+            replication_factor: config.group.replication_factor.unwrap_or(u32::MAX),
+            heartbeat_timeout_ms: config.group.heartbeat_timeout_ms.unwrap_or(LAN_MS),
+        };
+        folder.set_membership(membership).map_err(OpenError::Folder)?;
+    }
+    folder.membership().ok_or(OpenError::NotJoined)
+}
+
+/// The address at which others reach a node, as a socket address. A host name is resolved once, here.
+///
+/// # Errors
+/// [`OpenError::Address`].
+pub fn address_of(node: &NodeConfig) -> Result<Address, OpenError> {
+    let text = node.advertise.as_ref().unwrap_or(&node.listen);
+    let sockets = text.to_socket_addrs();
+    let unknown = |why: String| OpenError::Address(format!("{UNRESOLVED} {text}: {why}"));
+    let socket = sockets.map_err(|error| unknown(error.to_string()))?.next();
+    let socket = socket.ok_or_else(|| unknown("it has no address; give another".to_owned()))?;
+    if socket.ip().is_unspecified() {
+        let what = format!(
+            "{text} stands for every address of this machine, so others cannot connect to it; give them one in [node]: advertise = \"HOST:PORT\""
+        );
+        return Err(OpenError::Address(what));
+    }
+    Ok(address_book::address_of(socket))
+}
+
+/// The address book at the start of a node.
+pub(super) fn book_of<D: Disk>(
+    config: &Config,
+    folder: &Folder<D>,
+    membership: Membership,
+    address: Address,
+    kept: Option<Vec<u8>>,
+) -> Book {
+    let me = MemberId {
+        node: NodeId::new(config.node.id),
+        incarnation: Incarnation::new(folder.incarnation()),
+    };
+    let mut founders = config.members.clone();
+    founders.sort_by_key(|member| member.id);
+    let entry = |member: &Member| Entry {
+        node: NodeId::new(member.id),
+        incarnation: None,
+        since: Index::ZERO,
+        address: member.address.clone(),
+        leaves: false,
+    };
+    let given = founders.iter().map(|it| (NodeId::new(it.id), it.address.clone())).collect();
+    let founded = || Page {
+        as_of: Index::ZERO,
+        belong: Members::from_bits(membership.founders),
+        members: (0..).map(Slot::new).zip(founders.iter().map(entry)).collect(),
+    };
+    let kept = kept.as_deref().and_then(|bytes| postcard::take_from_bytes(bytes).ok());
+    let (page, rest) = kept.unwrap_or_else(|| (founded(), &[]));
+    let me = (me, Slot::new(membership.slot), Index::new(membership.since));
+    let mut book = Book::new(me, address, given, page);
+    book.applied = postcard::from_bytes(rest).unwrap_or(EntryId::ZERO);
+    book
+}
+
+/// The configuration of the replica. Settings that the file omits are those that the node received when it
+/// joined.
+pub(crate) fn replica_config(
+    config: &Config,
+    membership: Membership,
+    limits: Limits,
+    seed: u64,
+) -> replica::Config {
+    let timeout = config.group.heartbeat_timeout_ms.unwrap_or(membership.heartbeat_timeout_ms);
+    let election_timeout = Span::millis(timeout);
+    let wanted = config.group.replication_factor.unwrap_or(membership.replication_factor);
+    replica::Config {
+        raft: raft::Config {
+            me: Slot::new(membership.slot),
+            voters: Members::from_bits(membership.founders),
+            since: Index::new(membership.since),
+            boot: 0,
+            seed,
+            election_timeout,
+            heartbeat: election_timeout.divided(5),
+            clock_drift: None,
+            promotion_lag: Some(limits.batch as u32),
+            rests: false,
+            limits,
+        },
+        clock: hlc::Config::default(),
+        roster: roster::Config {
+            replication_factor: wanted,
+            evict_after: config.group.evict_after_ms.map(Span::millis),
+            ..roster::Config::default()
+        },
+    }
+}
