@@ -10,6 +10,7 @@
 //! - After a failed sync the content of the file is unknown, and the next sync may return `Ok` without having
 //!   written anything. So the caller must stop after the first failure.
 
+pub(crate) mod checksum;
 pub mod folder;
 mod interface;
 pub mod log;

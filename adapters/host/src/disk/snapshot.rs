@@ -21,7 +21,7 @@
 
 use super::Disk;
 use crate::disk;
-use crc32c::{crc32c, crc32c_append};
+use crate::disk::checksum::{crc32c, crc32c_append};
 use std::fmt;
 
 const HEADER: usize = 44;

@@ -1,6 +1,7 @@
 //! The file `group`: the identity of a group, and what a node remembers of the other members.
 
 use super::platform::{read_file, replace_file};
+use crate::disk::checksum::crc32c;
 use crate::disk::transient::repeat;
 use crate::disk::{self, Disk};
 use crate::wire::introduction::Run;
@@ -73,7 +74,7 @@ pub(crate) fn identity_if_alone(data: &Path, me: NodeId) -> Option<u64> {
 pub(crate) fn encode(kept: &Kept) -> Vec<u8> {
     // Encoding into memory cannot fail. An empty file counts as lost.
     let mut bytes = postcard::to_stdvec(kept).unwrap_or_default();
-    let sum = crc32c::crc32c(&bytes);
+    let sum = crc32c(&bytes);
     bytes.extend_from_slice(&sum.to_le_bytes());
     bytes
 }
@@ -81,7 +82,7 @@ pub(crate) fn encode(kept: &Kept) -> Vec<u8> {
 /// The content of the file, if it is whole.
 pub(crate) fn decode(bytes: Vec<u8>) -> Option<Kept> {
     let (kept, sum) = bytes.split_last_chunk()?;
-    let is_whole = crc32c::crc32c(kept) == u32::from_le_bytes(*sum);
+    let is_whole = crc32c(kept) == u32::from_le_bytes(*sum);
     is_whole.then(|| postcard::from_bytes(kept).ok())?
 }
 /// The content of the file, if there is one.

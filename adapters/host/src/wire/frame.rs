@@ -13,22 +13,13 @@
 //! Length, version, group and kind are checked before the body is read, so an unknown peer cannot make the
 //! reader wait for much or allocate much. Each kind has its own limit for the body: [`Kind::most`].
 
+use crate::disk::checksum::crc32c;
 use postcard::ser_flavors::Flavor;
 use quorate::id::GroupId;
 use quorate::limits;
 use serde::{Serialize, de::DeserializeOwned};
 use std::fmt;
 use std::io::{self, Read};
-
-/// CRC-32C. The playground builds this file without the dependencies of a node.
-// Not inlined: `crc_fast` would be compiled again for every processor family in every crate that makes a frame.
-#[inline(never)]
-fn checksum(bytes: &[u8]) -> u32 {
-    #[cfg(feature = "node")]
-    return crc_fast::crc32_iscsi(bytes);
-    #[cfg(not(feature = "node"))]
-    crc32c::crc32c(bytes)
-}
 
 /// The version of the format that this program uses.
 pub const VERSION: u8 = 1;
@@ -230,7 +221,7 @@ pub(crate) fn finish_within(
     if let Some(front) = frame.first_chunk_mut::<HEAD>() {
         *front = head;
     }
-    let sum = checksum(frame);
+    let sum = crc32c(frame);
     frame.extend_from_slice(&sum.to_le_bytes());
     Ok(())
 }
@@ -284,7 +275,7 @@ pub(crate) fn body_within(
         return Err(Error::Closed);
     }
     let Some((covered, sum)) = frame.split_last_chunk::<SUM>() else { return Err(Error::Closed) };
-    if checksum(covered) != u32::from_le_bytes(*sum) {
+    if crc32c(covered) != u32::from_le_bytes(*sum) {
         return Err(Error::Checksum);
     }
     Ok(covered.get(HEAD..).unwrap_or(&[]))
@@ -435,7 +426,7 @@ mod tests {
         let frame = encode(Kind::Hello, GroupId::new(1), &3_u8).unwrap();
         assert_eq!(frame[..HEAD], [1, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0]);
         assert_eq!(frame[HEAD..frame.len() - SUM], [3]);
-        assert_eq!(frame[frame.len() - SUM..], crc32c::crc32c(&frame[..17]).to_le_bytes());
+        assert_eq!(frame[frame.len() - SUM..], ::crc32c::crc32c(&frame[..17]).to_le_bytes());
     }
 
     #[test]

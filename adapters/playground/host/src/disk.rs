@@ -1,5 +1,7 @@
 //! The log, the snapshots and the data folder, on any disk.
 
+#[path = "checksum.rs"]
+pub(crate) mod checksum;
 #[path = "../../../host/src/disk/folder/mod.rs"]
 pub mod folder;
 #[path = "../../../host/src/disk/interface.rs"]

@@ -1,6 +1,6 @@
 //! The part of `quorate-host` that needs no operating system: the shipped log, snapshots, data folder and frames.
 //!
-//! The files are those of `quorate-host`. Only what stands here in place of its `RealDisk`, `config`, `Service` and
+//! The files are those of `quorate-host`. Only what stands here in place of its `RealDisk`, `checksum`, `config`, `Service` and
 //! `store` is written again, without files, sockets and TLS. The test compares the runs of both builds.
 
 #[path = "../../../host/src/legacy/app.rs"]

@@ -2,6 +2,7 @@
 
 use super::error::Error;
 use super::{FORMAT, FORMER_FORMAT, IDENTITY, TEMPORARY};
+use crate::disk::checksum::crc32c;
 use crate::disk::{self, Disk};
 use quorate::limits::Limits;
 use std::fmt::{self, Write as _};
@@ -158,7 +159,7 @@ fn text(Content { format, identity, incarnation, membership, limits }: &Content)
             let _ = writeln!(lines, "{label} {limit}");
         }
     }
-    let checksum = crc32c::crc32c(lines.as_bytes());
+    let checksum = crc32c(lines.as_bytes());
     format!("{lines}checksum {checksum:08x}\n")
 }
 

@@ -43,6 +43,7 @@ pub(crate) use lock::lock_with;
 use super::log::{self, Absence};
 use super::{Disk, RealDisk};
 use crate::disk;
+use crate::disk::checksum::crc32c;
 use identity::{Content, check, write};
 use std::path::{Path, PathBuf};
 
@@ -321,7 +322,7 @@ impl<D: Disk> Folder<D> {
     /// The disk failed. The hints saved before are still there.
     pub fn keep_members(&self, bytes: &[u8]) -> Result<(), disk::Error> {
         let file = self.disk.create(MEMBERS_TEMPORARY, 0)?;
-        self.disk.write_at(&file, 0, &crc32c::crc32c(bytes).to_le_bytes())?;
+        self.disk.write_at(&file, 0, &crc32c(bytes).to_le_bytes())?;
         self.disk.write_at(&file, 4, bytes)?;
         self.disk.sync(&file)?;
         self.disk.rename(MEMBERS_TEMPORARY, MEMBERS)?;
@@ -335,7 +336,7 @@ impl<D: Disk> Folder<D> {
         let mut bytes = vec![0; length.min(MOST_MEMBERS)];
         self.disk.read_at(&file, 0, &mut bytes).ok()?;
         let (sum, bytes) = bytes.split_at_checked(4)?;
-        (sum == crc32c::crc32c(bytes).to_le_bytes()).then(|| bytes.to_vec())
+        (sum == crc32c(bytes).to_le_bytes()).then(|| bytes.to_vec())
     }
 
     /// The folder's path.

@@ -16,7 +16,7 @@
 //! payload is torn, and a search for headers reads each byte only once, whatever lengths the headers contain.
 
 use crate::disk::ZEROS;
-use crc32c::crc32c_append;
+use crate::disk::checksum::crc32c_append;
 
 /// The length of a record's header in bytes.
 pub(super) const HEADER: usize = 40;

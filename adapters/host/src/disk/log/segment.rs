@@ -25,8 +25,8 @@
 
 use super::Error;
 use super::record::Fields;
+use crate::disk::checksum::crc32c;
 use crate::disk::{self, Disk};
-use crc32c::crc32c;
 
 /// The length of a segment's header in bytes.
 pub(super) const HEADER: usize = 64;

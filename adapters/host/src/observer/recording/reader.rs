@@ -1,6 +1,7 @@
 //! Reads the records of a recording, and reports where it is damaged.
 
 use super::MAGIC;
+use crate::disk::checksum::{crc32c, crc32c_append};
 use quorate::replica::RecoverError;
 use std::fmt;
 use std::io::{self, Read};
@@ -108,7 +109,7 @@ impl<R: Read> Reader<R> {
             return Ok(if head.is_empty() { Found::End } else { Found::Cut(from) });
         };
         let Ok(check) = <[u8; 4]>::try_from(check) else { return Ok(Found::Cut(from)) };
-        let checked = crc32c::crc32c(length);
+        let checked = crc32c(length);
         if checked.to_le_bytes() != check {
             return damaged("its length has a wrong checksum");
         }
@@ -120,7 +121,7 @@ impl<R: Read> Reader<R> {
         if end.len() as u64 != length {
             return Ok(Found::Cut(from));
         }
-        if crc32c::crc32c_append(checked, end).to_le_bytes() != *check {
+        if crc32c_append(checked, end).to_le_bytes() != *check {
             return damaged("its content has a wrong checksum");
         }
         content.truncate(content.len().saturating_sub(4));

@@ -2,6 +2,7 @@
 
 use super::digester::Digester;
 use super::{Head, MAGIC, Record, Sum, Times};
+use crate::disk::checksum::{crc32c, crc32c_append};
 use crate::service::Service;
 use quorate::Refused;
 use quorate::raft::{Snapshot, Write};
@@ -188,10 +189,10 @@ impl Drop for Recorder {
 pub(super) fn frame(content: &[u8], into: &mut Vec<u8>) -> bool {
     let Ok(length) = u32::try_from(content.len()) else { return false };
     let length = length.to_le_bytes();
-    let checked = crc32c::crc32c(&length);
+    let checked = crc32c(&length);
     into.extend_from_slice(&length);
     into.extend_from_slice(&checked.to_le_bytes());
     into.extend_from_slice(content);
-    into.extend_from_slice(&crc32c::crc32c_append(checked, content).to_le_bytes());
+    into.extend_from_slice(&crc32c_append(checked, content).to_le_bytes());
     true
 }

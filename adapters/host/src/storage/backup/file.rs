@@ -14,6 +14,7 @@
 //! The state follows the last line. It begins with the position and the time of the last entry that it covers. The
 //! checksum is the CRC-32C of the lines before it and of the state.
 
+use crate::disk::checksum::{crc32c, crc32c_append};
 use crate::service::Service;
 use quorate::codec::Codec;
 use quorate::hlc::Stamp;
@@ -168,7 +169,7 @@ impl Backup {
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = self.lines().into_bytes();
-        let sum = crc32c::crc32c_append(crc32c::crc32c(&bytes), &self.state);
+        let sum = crc32c_append(crc32c(&bytes), &self.state);
         bytes.extend_from_slice(format!("checksum {sum:08x}\n").as_bytes());
         bytes.extend_from_slice(&self.state);
         bytes
@@ -194,7 +195,7 @@ impl Backup {
         let whole = Some(rest).filter(|rest| rest.len() as u64 == size).ok_or(Damaged::Changed)?;
         let backup =
             Self::from_state(kind, from, settings, whole.to_vec()).ok_or(Damaged::Changed)?;
-        let known = crc32c::crc32c_append(crc32c::crc32c(backup.lines().as_bytes()), whole);
+        let known = crc32c_append(crc32c(backup.lines().as_bytes()), whole);
         if sum == format!("{known:08x}") { Ok(backup) } else { Err(Damaged::Changed) }
     }
 

@@ -7,7 +7,7 @@
 //! | 4 | CRC-32C of the block's number in 8 bytes and its content, little-endian |
 //! | | the content |
 
-use crc_fast::{CrcAlgorithm, Digest};
+use crate::disk::checksum::{crc32c, crc32c_append};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::io::{self, ErrorKind, Read, Write};
@@ -17,12 +17,8 @@ const HEAD: usize = 8;
 /// The most content in a block.
 const BLOCK: usize = 256 << 10;
 
-#[inline(never)]
 fn checksum(number: u64, content: &[u8]) -> [u8; 4] {
-    let mut digest = Digest::new(CrcAlgorithm::Crc32Iscsi);
-    digest.update(&number.to_le_bytes());
-    digest.update(content);
-    (digest.finalize() as u32).to_le_bytes()
+    crc32c_append(crc32c(&number.to_le_bytes()), content).to_le_bytes()
 }
 
 fn damaged(what: &str) -> io::Error {
@@ -173,7 +169,7 @@ mod tests {
 
     #[test]
     fn the_checksum_is_crc_32c() {
-        assert_eq!(checksum(1, b"a"), crc32c::crc32c(b"\x01\0\0\0\0\0\0\0a").to_le_bytes());
+        assert_eq!(checksum(1, b"a"), ::crc32c::crc32c(b"\x01\0\0\0\0\0\0\0a").to_le_bytes());
     }
 
     #[test]
