@@ -38,6 +38,7 @@ use std::sync::Arc;
 const QUEUED: usize = 1_024;
 
 /// The signed port of a node.
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Endpoint {
     /// As `HOST:PORT`.
@@ -46,13 +47,16 @@ pub struct Endpoint {
 }
 
 /// Names a request of a [`Client`].
+#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Ticket(u64);
 
 /// What `f + 1` members have answered.
+#[doc(hidden)]
 pub type Outcome = Result<Answer<Vec<u8>>, Failure>;
 
 /// Moves the bytes of a client for a caller that waits.
+#[doc(hidden)]
 pub trait Transport<S> {
     /// The time.
     fn now(&self) -> Now;
@@ -61,6 +65,7 @@ pub trait Transport<S> {
 }
 
 /// A client of all groups, whose states are an `S`.
+#[doc(hidden)]
 pub struct Client<S> {
     config: Config,
     identity: Option<Identity>,

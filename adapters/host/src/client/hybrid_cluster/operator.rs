@@ -34,6 +34,7 @@ const GROUPS: usize = 1_000;
 const NODES: usize = 16;
 
 /// What the nodes have said about each group.
+#[doc(hidden)]
 pub type Standings = BTreeMap<GroupId, BTreeMap<Slot, Standing>>;
 
 /// The operator of a cluster.
@@ -62,6 +63,7 @@ fn is_ready(
 
 impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
     /// Changes need a client that is [the operator's](Client::of_operator).
+    #[doc(hidden)]
     pub const fn new(client: &'a mut Client<S>, transport: &'a mut T, within: Span) -> Self {
         Self { client, transport, within }
     }
@@ -179,6 +181,7 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
     }
 
     /// Asks those of these nodes that have a replica how these groups stand. A node that is silent for a second is left out.
+    #[doc(hidden)]
     pub fn standings(
         &mut self,
         directory: &Directory,
@@ -215,6 +218,7 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
     ///
     /// # Errors
     /// [`Failure::NoAnswer`] if no further group becomes ready in time.
+    #[doc(hidden)]
     pub fn await_all(&mut self) -> Result<(), Failure> {
         let directory = self.directory()?;
         let all = (&directory, directory.nodes.keys().copied().collect(), self.within);

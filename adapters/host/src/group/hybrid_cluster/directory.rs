@@ -18,10 +18,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most groups beside the directory.
-pub const MOST: usize = 4_096;
+pub(crate) const MOST: usize = 4_096;
 /// The highest number of a group. The groups share the keys of their nodes, and up to this number no two of their councils sign under
 /// the same number (K3).
-pub const HIGHEST: u64 = 65_535;
+pub(crate) const HIGHEST: u64 = 65_535;
 
 /// A node, as the operator has listed it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -55,20 +55,17 @@ pub struct Placement {
 
 impl Placement {
     /// The node at a slot of the group.
-    #[must_use]
-    pub fn node_at(&self, slot: Slot) -> Option<Slot> {
+    pub(crate) fn node_at(&self, slot: Slot) -> Option<Slot> {
         self.seats.get(slot.position()).copied()
     }
 
     /// The nodes at these slots.
-    #[must_use]
-    pub fn nodes_at(&self, slots: Members) -> Members {
+    pub(crate) fn nodes_at(&self, slots: Members) -> Members {
         slots.iter().filter_map(|it| self.node_at(it)).collect()
     }
 
     /// The slots that have a replica.
-    #[must_use]
-    pub fn seated(&self) -> Members {
+    pub(crate) fn seated(&self) -> Members {
         self.members.and(self.next.unwrap_or(Members::NONE))
     }
 
@@ -96,6 +93,7 @@ impl Placement {
 }
 
 /// One node gives up its replica of a group, or one gets a replica, or both.
+#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Move {
     /// The group.
@@ -109,6 +107,7 @@ pub struct Move {
 }
 
 /// A change of the directory.
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Command {
@@ -135,6 +134,7 @@ impl Codec for Command {
 }
 
 /// A question about the directory. The first one is that of every cluster.
+#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Query {
@@ -145,6 +145,7 @@ pub enum Query {
 }
 
 /// The answer to a [`Query`].
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Answer {

@@ -6,7 +6,7 @@
 //! - **K1** The directory takes only critical commands of the operator: `Directory::apply_for`.
 //! - **K2** A node gives up a replica, or takes a seat, only as its own replica of the directory says. It enters a generation only with the
 //!   signatures of `f + 1` nodes that the directory names as members: `Site::trusted`.
-//! - **K3** The number under which a council signs names one group and one generation: [`directory::HIGHEST`].
+//! - **K3** The number under which a council signs names one group and one generation: `directory::HIGHEST`.
 //! - **K4** Each item of a frame has its own length, so a bad one costs no other group a message: `wire::items`. The quota for
 //!   signatures counts for each peer, over all groups.
 //! - **K5** The command that creates a group names its founders, and later seats are only added: `Site::founders`.
@@ -15,4 +15,5 @@
 
 pub mod directory;
 pub(crate) mod site;
+#[doc(hidden)]
 pub mod wire;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// What an item between two nodes carries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Carried {
+pub(crate) enum Carried {
     /// A [packet](crate::group::hybrid::Packet) of the members of this generation.
     Packet(u32),
     /// No bytes. It asks for the [generation](crate::wire::diagnostics::GENERATION) under this number.
@@ -17,17 +17,17 @@ pub enum Carried {
 }
 
 /// One item: its group, what it carries, and its bytes.
-pub type Item<'a> = (GroupId, Carried, &'a [u8]);
+pub(crate) type Item<'a> = (GroupId, Carried, &'a [u8]);
 
 /// Appends an item to the body of a frame.
-pub fn push(body: &mut Vec<u8>, (group, carried, bytes): Item<'_>) {
+pub(crate) fn push(body: &mut Vec<u8>, (group, carried, bytes): Item<'_>) {
     // Encoding into memory cannot fail.
     let _ = frame::append(&(group, carried, bytes.len()), body);
     body.extend_from_slice(bytes);
 }
 
 /// The items in the body of a frame. The bytes of an item are not looked at, so a bad one hides no other (K4).
-pub fn items(mut body: &[u8]) -> impl Iterator<Item = Item<'_>> {
+pub(crate) fn items(mut body: &[u8]) -> impl Iterator<Item = Item<'_>> {
     std::iter::from_fn(move || {
         let ((group, carried, length), rest) = postcard::take_from_bytes(body).ok()?;
         let bytes;
