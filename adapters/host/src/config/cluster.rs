@@ -28,8 +28,7 @@
 
 use super::validation::read_election_timeout;
 use super::{
-    Error, File, GroupsTable, NodeConfig, Wrong, identity_in, parse_file, read_file, read_timeout,
-    unused, wrong,
+    Error, File, GroupsTable, NodeConfig, Wrong, identity_in, read_timeout, unused, wrong,
 };
 use crate::clock::Pulse;
 use crate::config;
@@ -110,8 +109,7 @@ impl Config {
     /// # Errors
     /// As [`config::Config::load`].
     pub fn load(path: &Path) -> Result<Option<Self>, Error> {
-        let (file, text) = read_file(path)?;
-        Self::parse(&file, &text, path.parent().unwrap_or(Path::new("")))
+        config::load_with(path, Self::parse)
     }
 
     /// Reads a configuration from `text`, as [`config::Config::parse`] does.
@@ -119,11 +117,10 @@ impl Config {
     /// # Errors
     /// As [`load`](Self::load).
     pub fn parse(file: &str, text: &str, folder: &Path) -> Result<Option<Self>, Error> {
-        let node = config::Config::parse(file, text, folder)?;
-        let text = crate::text::tidy(text);
-        let read = parse_file(&text).and_then(|tables| read(node, &tables));
-        let secured = |it| Ok(Self { identity: identity_in(&text, folder)?, ..it });
-        read.and_then(|it| it.map(secured).transpose()).map_err(|wrong| wrong.located(file, &text))
+        config::parse_with(file, text, folder, |node, tables, text| {
+            let secured = |it| Ok(Self { identity: identity_in(text, folder)?, ..it });
+            read(node, tables)?.map(secured).transpose()
+        })
     }
 }
 

@@ -25,7 +25,7 @@
 //! ```
 
 use super::council::{Client, Config as CouncilConfig, Member, check_key};
-use super::{Error, File, Source, Tolerance, parse_file, read_address, read_file, unused, wrong};
+use super::{Error, File, Source, Tolerance, read_address, unused, wrong};
 use crate::config;
 use crate::signing::words::Names;
 use crate::signing::{Keys, PublicKey};
@@ -70,8 +70,7 @@ impl Config {
     /// # Errors
     /// [`Error`], as [`config::Config::load`].
     pub fn load(path: &Path) -> Result<Option<Self>, Error> {
-        let (file, text) = read_file(path)?;
-        Self::parse(&file, &text, path.parent().unwrap_or(Path::new("")))
+        config::load_with(path, Self::parse)
     }
 
     /// Reads a configuration from `text`, as [`config::Config::parse`] does.
@@ -79,11 +78,9 @@ impl Config {
     /// # Errors
     /// As [`load`](Self::load).
     pub fn parse(file: &str, text: &str, folder: &Path) -> Result<Option<Self>, Error> {
-        let node = config::Config::parse(file, text, folder)?;
-        let text = crate::text::tidy(text);
-        let tables = parse_file(&text).map_err(|wrong| wrong.located(file, &text))?;
-        let source = Source::new(file, &text, folder);
-        read(node, &tables, source).map_err(|wrong| wrong.located(file, &text))
+        config::parse_with(file, text, folder, |node, tables, text| {
+            read(node, tables, Source::new(file, text, folder))
+        })
     }
 
     /// The same configuration for a node that takes no changes without a quorum. It names the keys that have no effect then.

@@ -17,9 +17,7 @@
 use super::cluster::{NODES, read_factor, read_shared, read_zone};
 use super::council::{Client, Member};
 use super::hybrid::{self, as_client};
-use super::{
-    Error, File, GroupTable, Source, Tolerance, Wrong, parse_file, read_file, unused, wrong,
-};
+use super::{Error, File, GroupTable, Source, Tolerance, Wrong, unused, wrong};
 use crate::config;
 use crate::signing::PublicKey;
 use quorate::group::OPERATOR;
@@ -60,8 +58,7 @@ impl Config {
     /// # Errors
     /// As [`config::Config::load`].
     pub fn load(path: &Path) -> Result<Option<Self>, Error> {
-        let (file, text) = read_file(path)?;
-        Self::parse(&file, &text, path.parent().unwrap_or(Path::new("")))
+        config::load_with(path, Self::parse)
     }
 
     /// Reads a configuration from `text`, as [`config::Config::parse`] does.
@@ -69,11 +66,9 @@ impl Config {
     /// # Errors
     /// As [`load`](Self::load).
     pub fn parse(file: &str, text: &str, folder: &Path) -> Result<Option<Self>, Error> {
-        let node = config::Config::parse(file, text, folder)?;
-        let text = crate::text::tidy(text);
-        let read =
-            parse_file(&text).and_then(|it| read(node, &it, Source::new(file, &text, folder)));
-        read.map_err(|wrong| wrong.located(file, &text))
+        config::parse_with(file, text, folder, |node, tables, text| {
+            read(node, tables, Source::new(file, text, folder))
+        })
     }
 
     /// The configuration of a group whose seats have these addresses and keys, for the member at `me`.

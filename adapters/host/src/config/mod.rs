@@ -89,7 +89,7 @@ use std::io::Read;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use toml::Spanned;
-use validation::{read, read_drift, read_state_limits};
+use validation::{read_drift, read_state_limits};
 
 /// The election timeout of the preset `lan`, for members within one site, in milliseconds. The default.
 pub const LAN_MS: u64 = 150;
@@ -171,10 +171,11 @@ impl Config {
     /// # Errors
     /// [`Error`], whose text is one line: the place, what is wrong, and what to do.
     pub fn load(path: &Path) -> Result<Self, Error> {
-        let (file, text) = read_file(path)?;
-        let refused = refuse_tls(&text).and_then(|()| refuse_state_limits(&text));
-        refused.map_err(|wrong| wrong.located(&file, &text))?;
-        Self::parse(&file, &text, path.parent().unwrap_or(Path::new("")))
+        load_with(path, |file, text, folder| {
+            let refused = refuse_tls(text).and_then(|()| refuse_state_limits(text));
+            refused.map_err(|wrong| wrong.located(file, text))?;
+            Self::parse(file, text, folder)
+        })
     }
 
     /// Reads a configuration from `text`. Errors name the file `file`, and a relative data folder is resolved
@@ -183,12 +184,7 @@ impl Config {
     /// # Errors
     /// As [`load`](Config::load).
     pub fn parse(file: &str, text: &str, folder: &Path) -> Result<Self, Error> {
-        let text = tidy(text);
-        let config = parse_file(&text)
-            .and_then(|it| read(&it, folder))
-            .map_err(|wrong| wrong.located(file, &text))?;
-        Source::new(file, &text, folder).remember(&config.node);
-        Ok(config)
+        parse_with(file, text, folder, |config, _, _| Ok(config))
     }
 
     /// The members' numbers, ascending: a number's place in this list is the member's slot.
@@ -198,6 +194,31 @@ impl Config {
         ids.sort_unstable();
         ids
     }
+}
+
+/// Reads a file, and gives `parse` its name, its text and its folder.
+fn load_with<T>(
+    path: &Path,
+    parse: impl FnOnce(&str, &str, &Path) -> Result<T, Error>,
+) -> Result<T, Error> {
+    let (file, text) = read_file(path)?;
+    parse(&file, &text, path.parent().unwrap_or(Path::new("")))
+}
+
+/// Reads what the file of every Raft node has. `read` adds what one kind of node has beside it, from the tables and the tidy text.
+fn parse_with<T>(
+    file: &str,
+    text: &str,
+    folder: &Path,
+    read: impl FnOnce(Config, &File, &str) -> Result<T, Wrong>,
+) -> Result<T, Error> {
+    let text = tidy(text);
+    let all = parse_file(&text).and_then(|tables| {
+        let config = validation::read(&tables, folder)?;
+        Source::new(file, &text, folder).remember(&config.node);
+        read(config, &tables, &text)
+    });
+    all.map_err(|wrong| wrong.located(file, &text))
 }
 
 /// The file's name, and its text as [`tidy`] returns it.

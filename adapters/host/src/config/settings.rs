@@ -58,9 +58,7 @@ pub struct Settings {
 /// # Errors
 /// As [`Config::load`].
 pub fn load(path: &Path) -> Result<(Config, Settings), Error> {
-    let (file, text) = config::read_file(path)?;
-    let config = Config::parse(&file, &text, path.parent().unwrap_or(Path::new("")))?;
-    Ok((config, Settings::load(path)?))
+    Ok((config::load_with(path, Config::parse)?, Settings::load(path)?))
 }
 
 impl Settings {
@@ -70,18 +68,20 @@ impl Settings {
     /// # Errors
     /// As [`Config::load`].
     pub fn load(path: &Path) -> Result<Self, Error> {
-        let (file, text) = config::read_file(path)?;
-        let folder = path.parent().unwrap_or(Path::new(""));
-        let located = |wrong: config::Wrong| wrong.located(&file, &text);
+        config::load_with(path, Self::parse)
+    }
+
+    fn parse(file: &str, text: &str, folder: &Path) -> Result<Self, Error> {
+        let located = |wrong: config::Wrong| wrong.located(file, text);
         let mut settings = Self {
-            identity: config::identity_in(&text, folder).map_err(located)?,
-            state: config::state_limits_in(&text).map_err(located)?,
-            max_command_bytes: config::command_bytes_in(&text).map_err(located)?,
-            unused: config::unused_in(&text, folder).map_err(located)?,
-            read_lease_drift_ppm: config::read_lease_in(&text).map_err(located)?,
+            identity: config::identity_in(text, folder).map_err(located)?,
+            state: config::state_limits_in(text).map_err(located)?,
+            max_command_bytes: config::command_bytes_in(text).map_err(located)?,
+            unused: config::unused_in(text, folder).map_err(located)?,
+            read_lease_drift_ppm: config::read_lease_in(text).map_err(located)?,
             ..Self::default()
         };
-        if let Some(millis) = config::divergence_in(&text).map_err(located)? {
+        if let Some(millis) = config::divergence_in(text).map_err(located)? {
             settings.degraded.longest = Span::millis(millis);
         }
         Ok(settings)

@@ -2,6 +2,7 @@
 
 pub(crate) mod agreement;
 pub mod cluster;
+mod collecting;
 pub mod council;
 pub(crate) mod degraded;
 pub mod hybrid;

@@ -115,19 +115,10 @@ pub(super) fn digest(context: &Context, parts: &[&[u8]]) -> Digest {
 
 /// The bytes that are signed.
 pub(super) fn signed_bytes(statement: &Statement<'_>, scope: &Scope, from: Slot) -> Vec<u8> {
-    let mut bytes = Bytes(Vec::with_capacity(192));
+    let mut bytes = Vec::with_capacity(192);
     // Writing to a vector cannot fail.
     let _ = statement.signed_bytes(scope, from, &mut bytes);
-    bytes.0
-}
-
-struct Bytes(Vec<u8>);
-
-impl Sink for Bytes {
-    fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
-        self.0.extend_from_slice(bytes);
-        Ok(())
-    }
+    bytes
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 
 use super::Group;
 use quorate::StateMachine;
-use quorate::codec::{NoRoom, Sink};
 use quorate::id::{Index, Term};
 use quorate::lease::Table;
 use quorate::replica::Replica;
@@ -46,17 +45,8 @@ impl Group {
 
 /// The state of a member as a snapshot has it.
 fn bytes_of(machine: &Replica<Table>) -> Vec<u8> {
-    let mut bytes = Bytes(Vec::new());
+    let mut bytes = Vec::new();
     // A vector always has room.
     let _ = machine.state().snapshot(&mut bytes);
-    bytes.0
-}
-
-struct Bytes(Vec<u8>);
-
-impl Sink for Bytes {
-    fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
-        self.0.extend_from_slice(bytes);
-        Ok(())
-    }
+    bytes
 }

@@ -5,9 +5,10 @@ mod council;
 use super::council::ConfigError;
 use super::schema::NodeTable;
 use super::settings::Settings;
+use super::validation::read;
 use super::{
     ClientTable, File, GroupTable, GroupsTable, MemberTable, ServerConfig, Source, Wrong, cluster,
-    hybrid, read, read_state_limits, unused,
+    hybrid, read_state_limits, unused,
 };
 use crate::signing::{Keys, PublicKey};
 use crate::tls::Identity;

@@ -6,6 +6,7 @@ use super::databases::Key;
 use super::driver::Driver;
 use super::state::State;
 use crate::group::Stopped;
+use crate::group::collecting::Collecting;
 use crate::group::raft::jobs::{Finished, Job, job};
 use crate::logging::{Level, Line};
 use crate::observer::events::about_size;
@@ -55,27 +56,17 @@ pub(super) struct Stepped {
     size: Option<Event>,
 }
 
-impl Outbox<Output> for Stepped {
-    fn is_empty(&self) -> bool {
-        self.outputs.is_empty()
-    }
-
-    fn room(&self) -> usize {
-        usize::MAX
-    }
-
-    fn push(&mut self, output: Output) {
-        self.outputs.push(output);
-    }
-
-    fn event(&mut self, event: Event) {
-        if matches!(
-            event,
-            Event::StateLarge { .. } | Event::StateTooLarge { .. } | Event::StateFits
-        ) {
-            // That a state fits again is the greater news.
-            self.size = self.size.filter(|it| *it == Event::StateFits).or(Some(event));
-        }
+impl Stepped {
+    pub(super) fn collect(&mut self) -> impl Outbox<Output> {
+        Collecting(&mut self.outputs, |event| {
+            if matches!(
+                event,
+                Event::StateLarge { .. } | Event::StateTooLarge { .. } | Event::StateFits
+            ) {
+                // That a state fits again is the greater news.
+                self.size = self.size.filter(|it| *it == Event::StateFits).or(Some(event));
+            }
+        })
     }
 }
 
@@ -146,7 +137,8 @@ impl<S: Service> Driver<S> {
         io: &mut impl Io,
     ) {
         let Some(it) = self.groups.get_mut(&group).filter(|it| it.since == since) else { return };
-        if let Some(snapshot) = self.node.adopt(group, encoded, &mut self.outbox) {
+        let adopted = self.node.adopt(group, encoded, &mut self.outbox.collect());
+        if let Some(snapshot) = adopted {
             it.storing = it.storing.saturating_add(1);
             io.disk(Task::Group(group, store::Task::Snapshot { snapshot, bytes }));
         }

@@ -2,11 +2,7 @@
 
 use crate::client::links::{PACKETS, Quota};
 use crate::config::council::Config;
-use crate::group::council::Permit;
-use crate::logging::tell;
-use crate::signing::{Hello, Request, Speaker, Verifier};
-use crate::tls::is_of_tls;
-use crate::wire::frame;
+use crate::signing::{Hello, Speaker, Verifier};
 use quorate::id::{ClientId, GroupId, Slot};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,9 +19,6 @@ const REQUESTS: usize = 4;
 const REPLIES: usize = 1 << 20;
 /// How often a peer that is refused is reported. Anybody can claim to be a member.
 const REPORTED: Duration = Duration::from_secs(60);
-
-/// How often a peer that disagrees about TLS is reported.
-const MISMATCHED: Duration = Duration::from_secs(5);
 
 /// The quota for the replies that wait for one client ID on one connection.
 #[must_use]
@@ -44,8 +37,6 @@ pub struct Access {
     added: Mutex<BTreeMap<ClientId, Quota>>,
     /// When the log last said that a peer was refused.
     reported: Mutex<BTreeMap<Speaker, Instant>>,
-    /// When it last said that a peer disagrees about TLS.
-    mismatched: Mutex<Option<Instant>>,
 }
 
 impl fmt::Debug for Access {
@@ -71,7 +62,6 @@ impl Access {
             quotas,
             added: Mutex::default(),
             reported: Mutex::default(),
-            mismatched: Mutex::default(),
         }
     }
 
@@ -92,57 +82,6 @@ impl Access {
             Ok(who) => self.quota_of(who).map(|quota| (who, quota)).ok_or(None),
             Err(_) => Err(self.explain(hello, nonce)),
         }
-    }
-
-    /// As [`identify`](Self::identify), for a peer whose certificate has this permit.
-    ///
-    /// # Errors
-    /// As [`identify`](Self::identify), and if a member has not shown the certificate of a node.
-    pub fn identify_with(
-        &self,
-        permit: Permit,
-        hello: &Hello,
-        nonce: u64,
-    ) -> Result<(Speaker, Quota), Option<String>> {
-        match self.identify(hello, nonce)? {
-            (who @ Speaker::Member(from), _) if !permit.is_node() => {
-                Err(self.is_due(who).then(|| {
-                    format!(
-                        "member {from} is refused: its certificate is not that of a node; give it one that \
-                         `quorate keys --nodes` has made"
-                    )
-                }))
-            }
-            identified => Ok(identified),
-        }
-    }
-
-    /// Logs why a connection has failed before its peer was known, if the reason is TLS.
-    #[doc(hidden)]
-    pub fn note_failure(&self, error: &frame::Error) {
-        let is_mismatch = match error {
-            frame::Error::Io(error) => is_of_tls(error),
-            other => matches!(other, frame::Error::Forbidden(_)),
-        };
-        let mut said = self.mismatched.lock().unwrap_or_else(PoisonError::into_inner);
-        if is_mismatch && said.is_none_or(|at| at.elapsed() >= MISMATCHED) {
-            *said = Some(Instant::now());
-            tell(format_args!("a connection to the council's port was dropped: {error}"));
-        }
-    }
-
-    /// Whether the certificate of a client allows a request. If not, the log says so; close the connection.
-    #[must_use]
-    pub fn allows(&self, permit: Permit, request: &Request) -> bool {
-        let Some(needed) = permit.lacks(request) else { return true };
-        if self.is_due(Speaker::Client(request.client)) {
-            tell(format_args!(
-                "a command of client {} is refused: it needs a certificate with the role `{}`",
-                request.client,
-                needed.word()
-            ));
-        }
-        false
     }
 
     /// Whether the log is to say now that a listed peer was refused.

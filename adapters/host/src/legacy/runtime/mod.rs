@@ -8,12 +8,11 @@
 //! 1. It registers the connection in [`Connections`], which may close older ones.
 //! 2. It sends a [`nonce`](crate::signing::nonce) in a frame of the kind [`Hello`](crate::wire::frame::Kind::Hello), and reads
 //!    the peer's signed [`Hello`](crate::signing::Hello) within [`PATIENCE`].
-//! 3. [`Access::identify_with`] returns who the peer is, with its [`Quota`], if the [`Permit`] of its certificate fits.
+//! 3. [`Access::identify`] returns who the peer is, with its [`Quota`].
 //! 4. Every packet takes a [`Reservation`] from that quota, which is dropped when the packet was handled. If the quota is
 //!    full, the packet is dropped, and the next one is read after [`BACKPRESSURE`].
 //!
-//! Clients connect in the same way, and get their replies on that connection through a [`SendQueue`]. A connection ends
-//! with the first request that [`Access::allows`] refuses.
+//! Clients connect in the same way, and get their replies on that connection through a [`SendQueue`].
 
 mod access;
 mod checking;
@@ -21,11 +20,10 @@ mod clients;
 mod connections;
 mod link_health;
 
-pub use crate::client::links::SHARERS;
 pub use crate::client::links::{
-    Links, PATIENCE, PAUSE, Quota, Reservation, SendQueue, Waiting, join,
+    Links, PATIENCE, PAUSE, Quota, Reservation, SHARERS, SendQueue, Waiting, join,
 };
-pub use crate::group::council::{LOST_DISK, Monitor, Permit, TakeStatus, line_of};
+pub use crate::group::council::{LOST_DISK, Monitor, TakeStatus, line_of};
 pub use crate::logging::{Logger, logger};
 pub use crate::start::council::StartError;
 pub use access::{Access, quota_for_replies};
@@ -39,10 +37,6 @@ use crate::storage::council::{Done, Store, Task};
 use crate::storage::store::DiskFailed;
 use std::time::{Duration, Instant};
 
-/// How long a member that also allows connections without TLS waits for the first byte of a handshake. A peer without TLS sends
-/// nothing before it has got the nonce, for which it waits for [`PATIENCE`].
-#[doc(hidden)]
-pub const FIRST_BYTE: Duration = Duration::from_millis(500);
 /// The pause before the next read from a sender whose quota is full.
 pub const BACKPRESSURE: Duration = Duration::from_millis(1);
 

@@ -38,7 +38,7 @@ impl<S: Service> Driver<S> {
         };
         let input =
             if S::IS_DETACHED { self.databases.admit(&self.node, input) } else { Ok(input) };
-        let stepped = input.and_then(|it| self.node.step(self.now, it, &mut self.outbox));
+        let stepped = input.and_then(|it| self.node.step(self.now, it, &mut self.outbox.collect()));
         match stepping {
             Some(group) if S::IS_DETACHED => self.databases.stir(group),
             Some(group) => self.follow_size(group, io),

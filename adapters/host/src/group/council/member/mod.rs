@@ -368,7 +368,7 @@ impl<S: Service> Member<S> {
         self.requests.remove(&client);
         let mut out = Out::default();
         // Only a machine that has stopped refuses this.
-        let _ = self.council.drop_request(now, client, &mut out);
+        let _ = self.council.drop_request(now, client, &mut out.collect());
         self.take_events(&mut out, effects);
         self.perform_all(now, out.outputs, effects);
     }
@@ -377,16 +377,6 @@ impl<S: Service> Member<S> {
 /// How many windows of payloads are held before any are removed. Beside those that the machine works on,
 /// there are payloads that were voted for in earlier views, and members may still claim them.
 const WINDOWS: usize = 4;
-
-/// Collects the bytes of a state, to hash them.
-struct Bytes(Vec<u8>);
-
-impl quorate::codec::Sink for Bytes {
-    fn put(&mut self, bytes: &[u8]) -> Result<(), quorate::codec::NoRoom> {
-        self.0.extend_from_slice(bytes);
-        Ok(())
-    }
-}
 
 /// Replaces each packet that a member sends by any number of others: makes a faulty member for demonstrations and tests.
 pub type PacketRewriter =

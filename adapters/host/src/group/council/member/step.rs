@@ -1,6 +1,7 @@
 //! Steps the machine, and passes on its outputs and events.
 
-use super::{Bytes, Effect, Member};
+use super::{Effect, Member};
+use crate::group::collecting::Collecting;
 use crate::service::Service;
 use crate::signing::{Request, shared, state_digest};
 use quorate::council::{Input, Output};
@@ -8,7 +9,7 @@ use quorate::hlc::Stamp;
 use quorate::machine::Machine;
 use quorate::pbft::Checkpoint;
 use quorate::time::Now;
-use quorate::{Event, Refused};
+use quorate::{Event, Outbox, Refused};
 
 #[derive(Default)]
 pub(super) struct Out {
@@ -16,18 +17,9 @@ pub(super) struct Out {
     events: Vec<Event>,
 }
 
-impl quorate::Outbox<Output> for Out {
-    fn is_empty(&self) -> bool {
-        self.outputs.is_empty()
-    }
-    fn room(&self) -> usize {
-        usize::MAX
-    }
-    fn push(&mut self, output: Output) {
-        self.outputs.push(output);
-    }
-    fn event(&mut self, event: Event) {
-        self.events.push(event);
+impl Out {
+    pub(super) fn collect(&mut self) -> impl Outbox<Output> {
+        Collecting(&mut self.outputs, |event| self.events.push(event))
     }
 }
 
@@ -70,7 +62,7 @@ impl<S: Service> Member<S> {
             _ => None,
         };
         let before = self.council.at().stamp;
-        let is_taken = self.council.step(now, input, &mut out);
+        let is_taken = self.council.step(now, input, &mut out.collect());
         self.take_events(&mut out, effects);
         is_taken?;
         if restored.is_some() {
@@ -101,11 +93,11 @@ impl<S: Service> Member<S> {
                 Output::Pbft(output) => self.perform(output, effects),
                 Output::Reply { client } => answers.extend(self.answer(client)),
                 Output::Snapshot { index, stamp } => {
-                    let mut bytes = Bytes(Vec::new());
+                    let mut bytes = Vec::new();
                     if self.council.snapshot(&mut bytes).is_ok() {
-                        let state = state_digest(&bytes.0);
+                        let state = state_digest(&bytes);
                         let checkpoint = Checkpoint { index, state, stamp };
-                        self.keep_state(checkpoint, bytes.0, effects);
+                        self.keep_state(checkpoint, bytes, effects);
                     }
                 }
                 Output::Payload { digest, .. } => self.wanted.push(digest),

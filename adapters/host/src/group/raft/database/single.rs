@@ -1,6 +1,7 @@
 //! The machine of a single group with a database.
 
 use super::{Attached, Attachment as _, Body, Log, Served};
+use crate::group::collecting::Collecting;
 use crate::group::raft::driver::{Core, Errand};
 use crate::group::raft::jobs::{Finished, Job, Working};
 use crate::group::{Stopped, earlier};
@@ -13,7 +14,7 @@ use quorate::id::{EntryId, Index, Slot};
 use quorate::replica::detached::{Detached, Input, Output};
 use quorate::replica::{self, Replica};
 use quorate::time::{Instant, Now};
-use quorate::{Event, Machine as _, Outbox, Refused};
+use quorate::{Machine as _, Outbox, Refused};
 
 /// What a driver steps for such a node.
 pub(crate) struct WithDatabase<D: Database> {
@@ -39,7 +40,8 @@ impl<D: Database> WithDatabase<D> {
         input: Input<'_, Command<OnDisk<D>>>,
         out: &mut impl Outbox<replica::Output>,
     ) -> Result<(), Refused> {
-        let stepped = self.machine.step(now, input, &mut WithEvents(&mut self.outputs, out));
+        let mut collecting = Collecting(&mut self.outputs, |event| out.event(event));
+        let stepped = self.machine.step(now, input, &mut collecting);
         for output in self.outputs.drain(..) {
             self.database.obey(now.mono, output, &log_of(&self.machine));
             if let Output::Replica(output) = output {
@@ -136,26 +138,5 @@ impl<D: Database> Core<Served<D>> for WithDatabase<D> {
         out: &mut X,
     ) -> Result<(), Refused> {
         self.feed(now, Input::Replica(input), out)
-    }
-}
-
-/// Collects the outputs of the machine, and passes its events on.
-struct WithEvents<'a, X>(&'a mut Vec<Output>, &'a mut X);
-
-impl<X: Outbox<replica::Output>> Outbox<Output> for WithEvents<'_, X> {
-    fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    fn room(&self) -> usize {
-        usize::MAX
-    }
-
-    fn push(&mut self, output: Output) {
-        self.0.push(output);
-    }
-
-    fn event(&mut self, event: Event) {
-        self.1.event(event);
     }
 }

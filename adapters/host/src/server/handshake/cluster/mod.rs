@@ -193,20 +193,8 @@ impl Nodes {
         group: GroupId,
         first: &FirstFrame,
     ) -> Result<(), frame::Error> {
-        let guest = io.connections.guest(id);
-        // The role in all groups. One in a single group is looked up for each request.
-        let role = guest.role(DIRECTORY);
         match first {
-            FirstFrame::Client if role.is_none() && guest.role(group).is_none() => {
-                let why =
-                    format!("its certificate gives it no role in group {group}, nor in group 0");
-                return Err(frame::Error::Forbidden(why));
-            }
-            FirstFrame::Client if io.identify(id, Peer::Client(role)) => {
-                io.answer(id, group, &Welcome::Here { node: self.me });
-                return Ok(());
-            }
-            FirstFrame::Client => io.answer(id, group, &Welcome::Full),
+            FirstFrame::Client => return welcome_client(io, id, group, self.me),
             FirstFrame::Member { .. } => io.answer(id, group, &Welcome::NotAMember),
             // A question that nodes with many groups do not answer.
             _ => {}
@@ -406,4 +394,27 @@ impl Nodes {
         self.known.replaced = nodes.to_vec();
         self.save(io);
     }
+}
+
+/// Answers the first frame of a client at the node `me` of a cluster.
+pub(in crate::server) fn welcome_client(
+    io: &mut Io,
+    id: ConnectionId,
+    group: GroupId,
+    me: NodeId,
+) -> Result<(), frame::Error> {
+    let guest = io.connections.guest(id);
+    // The role in all groups. One in a single group is looked up for each request.
+    let role = guest.role(DIRECTORY);
+    if role.is_none() && guest.role(group).is_none() {
+        let why = format!("its certificate gives it no role in group {group}, nor in group 0");
+        return Err(frame::Error::Forbidden(why));
+    }
+    if io.identify(id, Peer::Client(role)) {
+        io.answer(id, group, &Welcome::Here { node: me });
+    } else {
+        io.answer(id, group, &Welcome::Full);
+        io.close(id);
+    }
+    Ok(())
 }

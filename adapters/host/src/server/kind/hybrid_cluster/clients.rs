@@ -11,7 +11,7 @@ use crate::group::hybrid_cluster::directory::{DIRECTORY, Query};
 use crate::group::hybrid_cluster::site::addresses;
 use crate::group::hybrid_cluster::wire::{FromNode, Standing, ToNode};
 use crate::server::Io;
-use crate::server::connections::Peer;
+use crate::server::handshake::cluster::welcome_client;
 use crate::server::io::ConnectionId;
 use crate::signing::Speaker;
 use crate::tls::Role;
@@ -35,22 +35,10 @@ impl HybridClusterNode {
         group: GroupId,
         first: &FirstFrame,
     ) -> Result<(), frame::Error> {
-        let guest = io.connections.guest(id);
-        // The role in all groups. One in a single group is looked up for each request.
-        let role = guest.role(DIRECTORY);
-        match first {
-            FirstFrame::Client if role.is_none() && guest.role(group).is_none() => {
-                return Err(frame::Error::Forbidden(format!(
-                    "its certificate gives it no role in group {group}, nor in group 0"
-                )));
-            }
-            FirstFrame::Client if io.identify(id, Peer::Client(role)) => {
-                io.answer(id, group, &Welcome::Here { node: self.out.own.id.node });
-                return Ok(());
-            }
-            FirstFrame::Client => io.answer(id, group, &Welcome::Full),
-            _ => io.answer(id, group, &Welcome::NotAMember),
+        if matches!(first, FirstFrame::Client) {
+            return welcome_client(io, id, group, self.out.own.id.node);
         }
+        io.answer(id, group, &Welcome::NotAMember);
         io.close(id);
         Ok(())
     }
