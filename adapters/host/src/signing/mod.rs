@@ -59,14 +59,14 @@
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod accusation;
+mod cache;
 mod checked;
 mod decree;
 pub mod evidence;
-mod former;
+mod former_keys;
 mod hash;
 mod hello;
 mod keys;
-mod known;
 pub(crate) mod queues;
 mod roll;
 mod share;
@@ -84,7 +84,7 @@ mod tests;
 
 pub use accusation::Accusation;
 pub use checked::{Checked, Checks, Rejected};
-pub use former::FormerKeys;
+pub use former_keys::FormerKeys;
 pub use hash::{LogHash, LogHasher};
 pub use hash::{command_digest, payload_digest, result_digest, state_digest, statement_digest};
 pub use hello::{Hello, Speaker, nonce};

@@ -21,10 +21,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 ///
 /// The default takes the identity from the first node that says one.
 #[derive(Clone, Debug, Default)]
-pub struct KnownGroup(Arc<Mutex<Known>>);
+pub struct KnownGroup(Arc<Mutex<Knowledge>>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct Knowledge {
     source: Source,
     /// The identity with which the clients began. It stays valid, so no later word of one node locks the others out.
     first: Option<u64>,
@@ -67,7 +67,7 @@ impl KnownGroup {
     /// The group of a node in this process. Until that node has [told](Self::learn_from_own) its identity, nodes that have one are not
     /// used.
     pub(crate) fn of_own_node() -> Self {
-        Self(Arc::new(Mutex::new(Known { source: Source::Node, ..Known::default() })))
+        Self(Arc::new(Mutex::new(Knowledge { source: Source::Node, ..Knowledge::default() })))
     }
 
     /// Takes the first identity from the node in this process.
@@ -159,7 +159,8 @@ impl KnownGroup {
         }
         let has_left = |said: &Listed| present(config).all(|it| it.0 != said.node);
         if !known.members.is_empty() && known.members.iter().all(has_left) {
-            *known = Known { round: known.round, log_end: known.log_end, ..Known::default() };
+            *known =
+                Knowledge { round: known.round, log_end: known.log_end, ..Knowledge::default() };
         }
         known.proved = Some((generation, config.clone()));
     }
@@ -178,7 +179,7 @@ impl KnownGroup {
         self.known().log_end
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn known(&self) -> MutexGuard<'_, Knowledge> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -189,7 +190,7 @@ fn present(config: &hybrid::Config) -> impl Iterator<Item = (NodeId, String)> {
     members.map(|it| (NodeId::new(it.id), it.address.clone()))
 }
 
-impl Known {
+impl Knowledge {
     /// The rule of this module.
     fn check(&self, report: &Report, is_source: bool) -> Result<(), Trouble> {
         let is_known =

@@ -10,7 +10,7 @@ use super::state::{Inner, OneOf, RequestOf, State, of_service, request_of};
 use super::wire::{NODES, encode_marked};
 use crate::group::degraded::{Merges, Merging, Seen};
 use crate::group::raft::driver::Errand;
-use crate::group::raft::driver::age::Known;
+use crate::group::raft::driver::age::Freshness;
 use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::service::queries::TOO_MUCH;
@@ -268,7 +268,7 @@ impl<S: Service> Driver<S> {
             _ if self.alone.merges.is_none() || group == DIRECTORY => {
                 Refused::NeedsQuorum.to_string()
             }
-            None => super::objections::NO_MAP.to_owned(),
+            None => super::preconditions::NO_MAP.to_owned(),
             Some(_) => {
                 "its state may lack changes that it has taken before its start; ask another node"
                     .to_owned()
@@ -279,7 +279,7 @@ impl<S: Service> Driver<S> {
     /// An idle group sends nothing by which a member could know that its state is current. So the age counts from its last entry.
     fn age(&self, group: GroupId) -> Span {
         let written =
-            self.node.group(group).map(|it| Known::Written(it.applied().stamp).age(self.now));
+            self.node.group(group).map(|it| Freshness::Written(it.applied().stamp).age(self.now));
         // The civil clock may have been set back.
         let applied_at = self.groups.get(&group).and_then(|it| it.applied_at);
         let lost = applied_at.or_else(|| self.lost_at(group)).map(|at| self.now.mono.since(at));

@@ -15,7 +15,7 @@ use quorate::time::{Instant, Now, Span};
 use quorate::{Event, Machine, Outbox, Refused};
 
 /// What the group wants beside the outputs of its replica, with everything that they refer to.
-pub(super) enum Errand<C> {
+pub(super) enum GroupEffect<C> {
     /// Submit a decree to the council, as this member's request of that number.
     Decree(u64, Decree<C>),
     /// Ask a member for entries.
@@ -31,7 +31,7 @@ pub(super) enum Errand<C> {
 /// A group, for a [`Driver`](crate::group::raft::driver::Driver).
 pub struct GroupCore<S: Service> {
     group: Group<S, LogHash>,
-    errands: Vec<Errand<S::Command>>,
+    effects: Vec<GroupEffect<S::Command>>,
     generation: Answers,
     /// The node at each slot.
     nodes: Vec<u64>,
@@ -101,7 +101,7 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
         let generation = Answers::new(generation, &nodes);
         Self {
             group,
-            errands: Vec::new(),
+            effects: Vec::new(),
             generation,
             nodes,
             council: None,
@@ -146,8 +146,8 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
         &self.group
     }
 
-    pub(super) fn take_errands(&mut self) -> Vec<Errand<S::Command>> {
-        std::mem::take(&mut self.errands)
+    pub(super) fn take_effects(&mut self) -> Vec<GroupEffect<S::Command>> {
+        std::mem::take(&mut self.effects)
     }
 
     /// Takes what the council has decided.
@@ -180,17 +180,17 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
         self.group.step(now, input, &mut split)?;
         for output in split.others {
             // Encoded now, because it refers to the present state.
-            self.errands.push(match output {
+            self.effects.push(match output {
                 Output::Decree { sequence } => {
-                    Errand::Decree(sequence, self.group.decree(sequence))
+                    GroupEffect::Decree(sequence, self.group.decree(sequence))
                 }
-                Output::Fetch { to, request } => Errand::Fetch(to, request),
+                Output::Fetch { to, request } => GroupEffect::Fetch(to, request),
                 Output::Segment { to, segment } => {
                     let entries = self.group.entries_of(&segment).cloned().collect();
-                    Errand::Segment(to, segment, entries)
+                    GroupEffect::Segment(to, segment, entries)
                 }
-                Output::State(checkpoint) => Errand::State(checkpoint),
-                Output::EndTurn => Errand::EndTurn,
+                Output::State(checkpoint) => GroupEffect::State(checkpoint),
+                Output::EndTurn => GroupEffect::EndTurn,
                 _ => continue,
             });
         }

@@ -1,10 +1,10 @@
 //! Finds out what a signature claims, and checks such claims in batches.
 
 use super::{Single, Verdict, Verifier, wanted};
+use crate::signing::cache::{SignatureCache, name_of};
 use crate::signing::checked::{Checked, Rejected};
 use crate::signing::hash::signed_bytes;
 use crate::signing::hello::Speaker;
-use crate::signing::known::{Known, name_of};
 use crate::signing::shared::{self, Path};
 use crate::signing::validity::{self, BATCH, Claim};
 use crate::signing::wire::{Reply, Request, Signature};
@@ -194,7 +194,7 @@ impl Verifier {
         if it.was_valid() { Ok(()) } else { Err(Rejected::Forged(it.from)) }
     }
 
-    pub(super) fn known(&self) -> MutexGuard<'_, Known> {
+    pub(super) fn known(&self) -> MutexGuard<'_, SignatureCache> {
         // The cache is consistent after every call, so it can be used even if a thread has panicked.
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -1,7 +1,7 @@
 //! The keys that count beside those of the roll: replaced keys of clients, and former keys of members.
 
 use super::Verifier;
-use crate::signing::former::{Former, FormerKeys};
+use crate::signing::former_keys::{Former, FormerKeys};
 use crate::signing::hello::Speaker;
 use crate::signing::keys::PublicKey;
 use crate::signing::roll::{RollError, usable};

@@ -7,12 +7,12 @@ mod keys;
 pub(super) use certificates::named;
 
 use super::accusation::Accusation;
+use super::cache::SignatureCache;
 use super::checked::{Checked, Checks, Rejected};
-use super::former::Former;
+use super::former_keys::Former;
 use super::hash::{signed_bytes, statement_digest};
 use super::hello::{Hello, Speaker};
 use super::keys::PublicKey;
-use super::known::Known;
 use super::roll::Roll;
 use super::validity::Claim;
 use super::wire::{Reply, Request, Signed};
@@ -49,7 +49,7 @@ pub struct Verifier {
     scope: Scope,
     floor: Checkpoint,
     slots: usize,
-    known: Mutex<Known>,
+    known: Mutex<SignatureCache>,
     /// The keys from before replacements of members, which still count in certificates.
     former: RwLock<Vec<Former>>,
     /// The keys of clients that count instead of those in the roll. None locks a client out.

@@ -5,7 +5,7 @@ use crate::group::cluster::Io;
 use crate::group::cluster::clients::reply;
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::known::Life;
-use crate::group::cluster::objections::Objection;
+use crate::group::cluster::preconditions::Objection;
 use crate::group::cluster::queues::Arrived;
 use crate::group::cluster::state::State;
 use crate::group::cluster::wire::{Item, NODES};

@@ -74,7 +74,7 @@ pub(super) struct Group<S: Service> {
     pub(super) storing: u32,
     /// Whether the log needs the group to be written anew.
     pub(super) is_stale: bool,
-    /// Since when it [holds back](super::successor) its questions for votes.
+    /// Since when it [holds back](super::first_candidate) its questions for votes.
     pub(super) holds_back: Option<Instant>,
     /// The epoch of the placement in which this node got its replica.
     pub(super) since: u64,

@@ -14,7 +14,7 @@ pub use packet::{Packet, PacketRewriter};
 
 use super::CouncilClock;
 use super::chunks::{Copies, Place};
-use super::core::{CouncilView, Errand, GroupHolder};
+use super::core::{CouncilView, GroupEffect, GroupHolder};
 use super::generation::Generation;
 use super::pauses::Pauses;
 use super::reads::Reads;
@@ -302,27 +302,29 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             }
             let has_offered = self.follow_clients(now, &mut new, effects);
             self.serve_reads(now, effects);
-            let errands = self.node.step_core(|core, _| core.inner_mut().take_errands());
-            if errands.is_empty() && new.is_empty() && !has_offered {
+            let wanted = self.node.step_core(|core, _| core.inner_mut().take_effects());
+            if wanted.is_empty() && new.is_empty() && !has_offered {
                 break;
             }
-            for errand in errands {
-                match errand {
-                    Errand::Decree(sequence, Decree::Wish { epoch }) if self.council.gathers => {
+            for effect in wanted {
+                match effect {
+                    GroupEffect::Decree(sequence, Decree::Wish { epoch })
+                        if self.council.gathers =>
+                    {
                         self.held_wish = Some((sequence, epoch, now.mono));
                     }
-                    Errand::Decree(sequence, decree) => {
+                    GroupEffect::Decree(sequence, decree) => {
                         self.decree(now, (sequence, decree), &mut new, effects)
                     }
-                    Errand::Fetch(to, request) => {
+                    GroupEffect::Fetch(to, request) => {
                         effects.push(Effect::Send(Members::only(to), Packet::Fetch(request)));
                     }
-                    Errand::Segment(to, segment, entries) => {
+                    GroupEffect::Segment(to, segment, entries) => {
                         let packet = Packet::Segment(segment, entries);
                         effects.push(Effect::Send(Members::only(to), packet));
                     }
-                    Errand::EndTurn => self.council.end_turn(),
-                    Errand::State(checkpoint) => {
+                    GroupEffect::EndTurn => self.council.end_turn(),
+                    GroupEffect::State(checkpoint) => {
                         if let Some(state) =
                             self.node.step_core(|core, _| core.inner_mut().first_state.take())
                         {

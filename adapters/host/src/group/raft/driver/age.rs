@@ -18,14 +18,14 @@ const GAP: u64 = 2;
 
 /// What is known about the age of a state.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Known {
+pub(crate) enum Freshness {
     /// It was current at this moment.
     Current(Instant),
     /// Its last entry has this timestamp.
     Written(Stamp),
 }
 
-impl Known {
+impl Freshness {
     /// The age at present.
     pub(crate) fn age(self, now: Now) -> Span {
         match self {
@@ -103,7 +103,8 @@ impl Age {
     }
 
     /// What is known about the present state of the replica.
-    pub(super) fn known<S: Service>(&self, replica: &Replica<S>) -> Known {
-        self.current.map_or(Known::Written(replica.applied().stamp), |(at, _)| Known::Current(at))
+    pub(super) fn known<S: Service>(&self, replica: &Replica<S>) -> Freshness {
+        self.current
+            .map_or(Freshness::Written(replica.applied().stamp), |(at, _)| Freshness::Current(at))
     }
 }

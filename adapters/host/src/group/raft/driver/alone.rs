@@ -3,7 +3,7 @@
 //! What is committed is not in the log. So a node saves from time to time which entry it has applied, with the addresses of the
 //! members. If it finds no quorum after a restart, it applies its log up to that entry.
 
-use super::age::{Age, Known};
+use super::age::{Age, Freshness};
 use super::{Core, Driver, Io};
 use crate::service::Service;
 use crate::storage::store::{self, Task};
@@ -35,7 +35,7 @@ pub(super) struct Alone {
     /// Since when it knows of no leader.
     lost_at: Option<Instant>,
     /// What it knew about its state when it last had no quorum.
-    last: Option<Known>,
+    last: Option<Freshness>,
     /// The last applied entry on the disk, and when this run has saved it.
     saved: (EntryId, Option<Instant>),
     /// The last applied entry, and since when it is that.

@@ -28,7 +28,7 @@ pub(crate) enum Founding {
 
 /// The answers to a founder that asks.
 #[derive(Default, Debug)]
-pub(super) struct Asking {
+pub(super) struct Poll {
     pub(super) began: Option<Instant>,
     pub(super) accepted: Vec<NodeId>,
     refused: Option<String>,

@@ -24,7 +24,7 @@
 //! **Ends.** Other words of peers end a node with a log only if they come from a majority of the other
 //! members, or if the node's own log says that it is leaving.
 //!
-//! A node also waits if its data folder is a copy (`copy.rs`), or if it was restored and may have rivals (`rivals.rs`).
+//! A node also waits if its data folder is a copy (`copy.rs`), or if it was restored and may have rivals (`rivals`).
 //!
 //! The record is kept in the file `group` of the data folder. If it is lost, the node learns it again.
 
@@ -51,7 +51,7 @@ use crate::storage::records::Record;
 use crate::wire::address_book::{Book, Entry};
 use crate::wire::introduction::{Description, Run};
 use away::Away;
-use founding::{Asking, WARNING};
+use founding::{Poll, WARNING};
 use introductions::is_older;
 use lines::RUNS_WITH_OLDER;
 use quorate::codec::digest;
@@ -76,7 +76,7 @@ pub(crate) struct GroupRecord {
     me: Description,
     kept: Kept,
     /// Whether the node still asks whether the group exists.
-    asks: Option<Asking>,
+    asks: Option<Poll>,
     copied: Option<copy::Copied>,
     rivals: Option<rivals::Rivals>,
     /// The highest position of the log that this node knows, the end of its own log, and whether it knows a leader.
@@ -175,7 +175,7 @@ impl GroupRecord {
                 me.founders.clone_from(&kept.founders);
             }
         }
-        let asks = (!me.is_founded).then(Asking::default);
+        let asks = (!me.is_founded).then(Poll::default);
         let mut record = Self { is_used: true, kept, asks, ..Self::unused(me.node, me.slot) };
         record.reached = since;
         (record.me, record.number) = (me, number);

@@ -1,6 +1,6 @@
 //! Reads the chunks that members and clients have asked for.
 
-use super::{Asker, Asking, Sender};
+use super::{Asker, Download, Sender};
 use crate::group::raft::database::wire::{Message, WINDOW};
 use crate::group::raft::database::{Done, Orders};
 use crate::service::database::Database;
@@ -31,7 +31,7 @@ impl Sender {
     pub(super) fn read<D: Database>(&mut self, now: Instant, orders: &mut Orders<D>) {
         let mut wanted = Vec::new();
         for _ in 0..WINDOW {
-            let is_ready = |it: &Asking| it.ready(&self.files, self.chunk).is_some();
+            let is_ready = |it: &Download| it.ready(&self.files, self.chunk).is_some();
             if !self.askers.values().any(is_ready) {
                 break;
             }

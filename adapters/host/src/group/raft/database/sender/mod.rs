@@ -35,7 +35,7 @@ pub(super) enum Asker {
     Client(u64),
 }
 
-struct Asking {
+struct Download {
     heard: Instant,
     /// It needs the entries after this one. `None` for a client.
     needs: Option<Index>,
@@ -50,7 +50,7 @@ struct Asking {
 
 pub(super) struct Sender {
     spool: Spool,
-    askers: BTreeMap<Asker, Asking>,
+    askers: BTreeMap<Asker, Download>,
     files: BTreeMap<u64, File>,
     /// The number of the last file. No run of the node uses those of another.
     number: u64,
@@ -121,7 +121,7 @@ impl Sender {
                 let needs = self.files.get(&file).filter(|_| is_state).map_or(after, |it| it.last);
                 self.askers.insert(
                     asker,
-                    Asking {
+                    Download {
                         heard: now,
                         needs: Some(needs),
                         file: Some(file),
@@ -163,7 +163,7 @@ impl Sender {
         }
         let file = Some(self.add(None, last, Stage::AwaitsView).0);
         let asking =
-            Asking { heard: now, needs: None, file, pulls: [0].into(), sent: None, has: 0 };
+            Download { heard: now, needs: None, file, pulls: [0].into(), sent: None, has: 0 };
         let replaced = self.askers.insert(asker, asking).map(|it| it.pulls).unwrap_or_default();
         self.failed.extend(replaced.into_iter().map(|nth| (connection, nth)));
     }
@@ -223,7 +223,7 @@ impl Sender {
     }
 }
 
-impl Asking {
+impl Download {
     /// The file and the chunk that it waits for, if that is written, and the bytes that the file has.
     fn ready(&self, files: &BTreeMap<u64, File>, chunk: u64) -> Option<(u64, u64, u64)> {
         let ((number, file), nth) = (files.get_key_value(&self.file?)?, *self.pulls.front()?);

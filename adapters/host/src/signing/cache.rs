@@ -22,7 +22,7 @@ const ROOTS: usize = 4_096;
 
 /// The cache.
 #[derive(Debug, Default)]
-pub(super) struct Known(BTreeMap<Speaker, Share>, Share);
+pub(super) struct SignatureCache(BTreeMap<Speaker, Share>, Share);
 
 #[derive(Debug, Default)]
 struct Share {
@@ -37,7 +37,7 @@ pub(super) fn name_of(bytes: &[u8], signature: &Signature) -> Digest {
     digest(&context::SIGNATURE, &[r, s, bytes])
 }
 
-impl Known {
+impl SignatureCache {
     pub(super) fn contains(&self, signer: Speaker, name: &Digest) -> bool {
         self.0.get(&signer).is_some_and(|share| share.known.contains(name))
     }
@@ -88,7 +88,7 @@ mod tests {
     #[test]
     fn a_signer_that_floods_displaces_only_its_own_signatures() {
         let [liar, honest] = [1, 2].map(|of| Speaker::Member(Slot::new(of)));
-        let mut known = Known::default();
+        let mut known = SignatureCache::default();
         known.insert(honest, name(1));
         known.insert(liar, name(1));
         known.insert(liar, name(1));
