@@ -1,7 +1,7 @@
 //! Whatever is on a flash, a replica continues from it or refuses it. The checksums are right, so that the fuzzer gets past them.
 #![no_main]
 
-use crc32c::crc32c;
+use crc_fast::crc32_iscsi as crc32c;
 use embedded_storage::nor_flash::{ErrorType, NorFlash, NorFlashErrorKind, ReadNorFlash};
 use libfuzzer_sys::fuzz_target;
 use quorate::id::{Members, Slot};

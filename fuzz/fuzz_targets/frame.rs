@@ -30,7 +30,7 @@ fn read_body<T: Serialize + DeserializeOwned>(kind: Kind, body: &[u8]) {
     (framed[4], framed[5]) = (frame::VERSION, kind as u8);
     framed[8..16].copy_from_slice(&GROUP.number().to_le_bytes());
     framed.extend_from_slice(body);
-    let sum = crc32c::crc32c(&framed);
+    let sum = crc_fast::crc32_iscsi(&framed);
     framed.extend_from_slice(&sum.to_le_bytes());
     read::<T>(kind, &framed);
 }

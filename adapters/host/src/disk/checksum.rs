@@ -22,16 +22,22 @@ pub(crate) fn crc32c_append(before: u32, bytes: &[u8]) -> u32 {
 mod tests {
     use super::*;
 
+    /// The definition, bit by bit (RFC 3720, section 12.1).
+    fn defined(before: u32, bytes: &[u8]) -> u32 {
+        let shift = |sum: u32, _| (sum >> 1) ^ ((sum & 1) * 0x82f6_3b78);
+        !bytes.iter().fold(!before, |sum, byte| (0..8).fold(sum ^ u32::from(*byte), shift))
+    }
+
     // Folders on disk and the frames of other nodes depend on this.
     #[test]
-    fn the_checksums_are_those_of_another_implementation() {
+    fn the_checksums_are_those_of_the_definition() {
         assert_eq!(crc32c(b"123456789"), 0xe306_9283);
         let bytes = Vec::from_iter((0..70_000_u32).map(|it| (it % 251) as u8));
         for length in (0..600).chain([4_096, 65_537]) {
             let bytes = &bytes[length % 8..][..length];
-            assert_eq!(crc32c(bytes), ::crc32c::crc32c(bytes));
+            assert_eq!(crc32c(bytes), defined(0, bytes));
             for before in [0, 0x1234_5678, u32::MAX] {
-                assert_eq!(crc32c_append(before, bytes), ::crc32c::crc32c_append(before, bytes));
+                assert_eq!(crc32c_append(before, bytes), defined(before, bytes));
             }
         }
     }

@@ -426,7 +426,7 @@ mod tests {
         let frame = encode(Kind::Hello, GroupId::new(1), &3_u8).unwrap();
         assert_eq!(frame[..HEAD], [1, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0]);
         assert_eq!(frame[HEAD..frame.len() - SUM], [3]);
-        assert_eq!(frame[frame.len() - SUM..], ::crc32c::crc32c(&frame[..17]).to_le_bytes());
+        assert_eq!(frame[frame.len() - SUM..], crc_fast::crc32_iscsi(&frame[..17]).to_le_bytes());
     }
 
     #[test]

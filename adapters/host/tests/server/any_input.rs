@@ -195,7 +195,7 @@ fn framed(kind: Kind, group: GroupId, body: &[u8]) -> Vec<u8> {
     frame.truncate(frame::HEAD);
     frame[..4].copy_from_slice(&(body.len() as u32).to_le_bytes());
     frame.extend(body);
-    frame.extend(crc32c::crc32c(&frame).to_le_bytes());
+    frame.extend(crc_fast::crc32_iscsi(&frame).to_le_bytes());
     frame
 }
 
@@ -207,6 +207,6 @@ fn changed(frame: &[u8], changes: &[u8]) -> Vec<u8> {
         let at = usize::from(change[0]) * 6 + usize::from(change[1]);
         at.checked_rem(body.len()).into_iter().for_each(|at| body[at] = change[2]);
     }
-    frame.extend(crc32c::crc32c(&frame).to_le_bytes());
+    frame.extend(crc_fast::crc32_iscsi(&frame).to_le_bytes());
     frame
 }

@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn the_checksum_is_crc_32c() {
-        assert_eq!(checksum(1, b"a"), ::crc32c::crc32c(b"\x01\0\0\0\0\0\0\0a").to_le_bytes());
+        assert_eq!(checksum(1, b"a"), crc_fast::crc32_iscsi(b"\x01\0\0\0\0\0\0\0a").to_le_bytes());
     }
 
     #[test]

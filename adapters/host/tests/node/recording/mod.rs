@@ -50,10 +50,10 @@ fn framed(contents: impl IntoIterator<Item = Vec<u8>>) -> Vec<u8> {
     let mut bytes = b"QUORREC2".to_vec();
     for content in contents {
         let length = u32::try_from(content.len()).unwrap().to_le_bytes();
-        let check = crc32c::crc32c(&length);
+        let check = crc_fast::crc32_iscsi(&length);
         bytes.extend(length.into_iter().chain(check.to_le_bytes()));
         bytes.extend_from_slice(&content);
-        bytes.extend(crc32c::crc32c_append(check, &content).to_le_bytes());
+        bytes.extend(crc_fast::crc32_iscsi(&[&length[..], &content].concat()).to_le_bytes());
     }
     bytes
 }

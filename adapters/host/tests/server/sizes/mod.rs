@@ -135,7 +135,7 @@ fn a_query_an_answer_and_a_response_have_limits_of_their_own() {
         let mut longer = frame::encode(Kind::Member, GROUP, &query(15_996)).unwrap();
         longer[5] = Kind::Request as u8;
         let (covered, sum) = longer.split_last_chunk_mut().unwrap();
-        *sum = crc32c::crc32c(covered).to_le_bytes();
+        *sum = crc_fast::crc32_iscsi(covered).to_le_bytes();
         assert!(rejection(nodes.exchange(&end, &longer)).contains("may have 16000"));
 
         let why = rejection(nodes.ask(1, Ask::Query((frame::MOST, String::new()))));

@@ -124,7 +124,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     /// The reply to a node that has asked to join, once its entry is applied.
     pub(super) fn joined(&self, id: MemberId) -> ReplyBody<S::Response, S::Answer> {
         let Some((slot, member)) = self.core.replica().roster().find(id) else {
-            return ReplyBody::Busy("another node took the slot; ask again".to_owned());
+            return ReplyBody::Busy("the node has no slot yet; ask again".to_owned());
         };
         let (applied, belong) = address_book::belonging(self.core.replica());
         let wanted = self.core.replica().roster_config().replication_factor;
