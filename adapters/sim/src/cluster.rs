@@ -278,7 +278,8 @@ impl<S: Subject> Cluster<S> {
     pub fn step(&mut self, slot: Slot, input: Stimulus<S>) -> Result<(), Refused> {
         let mut effects = self.encode(slot, input)?;
         if let Some(rng) = &mut self.disorder {
-            shuffle_but_writes(&mut effects, rng);
+            let is_write = |it: &Effect<S>| matches!(it, Effect::Persist { .. });
+            shuffle_but_writes(&mut effects, is_write, &mut |bound| rng.below(bound));
         }
         effects.into_iter().for_each(|effect| self.perform(slot, effect));
         if self.nodes[slot.position()].disk_is_fast {
@@ -541,11 +542,14 @@ fn store<S: Subject>(disk: &mut Disk<S>, record: S::Record, rebase: bool) {
     disk.records.push(record);
 }
 
-/// Shuffles the effects, but keeps the order of the writes.
-fn shuffle_but_writes<S: Subject>(effects: &mut [Effect<S>], rng: &mut Rng) {
-    let is_write = |effect: &Effect<S>| matches!(effect, Effect::Persist { .. });
+/// Shuffles the effects, but keeps the order of the writes. `below` draws a number below its argument.
+pub(crate) fn shuffle_but_writes<T>(
+    effects: &mut [T],
+    is_write: fn(&T) -> bool,
+    below: &mut dyn FnMut(u64) -> u64,
+) {
     for last in (1..effects.len()).rev() {
-        let other = rng.below(last as u64 + 1) as usize;
+        let other = below(last as u64 + 1) as usize;
         let crosses_a_write = effects[other..=last].iter().filter(|e| is_write(e)).count() > 1;
         if !crosses_a_write {
             effects.swap(other, last);

@@ -97,6 +97,8 @@ mod steering;
 pub mod swarm;
 #[cfg(feature = "swarm")]
 pub mod trace;
+#[cfg(feature = "swarm")]
+mod world;
 
 #[cfg(feature = "swarm")]
 pub use nodes::application::Simulation;

@@ -5,6 +5,15 @@ use crate::choices::Choices;
 /// How many messages of each kind the liars remember.
 const REMEMBERED: usize = 6;
 
+/// Adds a packet to a sample of all that were ever sent. In a full sample it replaces a random one.
+pub(crate) fn add_to_sample<P>(sample: &mut Vec<P>, most: usize, packet: P, rng: &mut Choices) {
+    if sample.len() < most {
+        sample.push(packet);
+    } else {
+        sample[rng.below(most as u64) as usize] = packet;
+    }
+}
+
 /// The messages that the liars have overheard, by kind. The first of each kind is the newest.
 #[derive(Debug)]
 pub(crate) struct Overheard<P>(Vec<(u64, Vec<P>)>);

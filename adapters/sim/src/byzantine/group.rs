@@ -12,21 +12,17 @@ use crate::choices::Choices;
 use crate::cluster::{Disk, Stimulus, Subject};
 use crate::overheard::Overheard;
 use crate::pbft::{Book, Kept, Packet, Peer, Record, Setup, What, payload};
+use crate::world::{Clocks, Next, Timer, World};
 use quorate::hlc::Stamp;
 use quorate::id::{Digest, Members, Slot};
 use quorate::pbft::Message;
 use quorate::pbft::statement::CLIENT;
-use quorate::time::{Instant, Now, Span, Wall};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fmt::Write as _;
+use quorate::time::{Instant, Now, Span};
+use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
-/// The wall-clock time when a run begins: an arbitrary day in 2026.
-const EPOCH: u64 = 1_790_000_000 * SECOND;
-
-/// A write that is not durable yet: when it will be, what to acknowledge then, the records, and
-/// whether they replace all others.
-pub(super) type Pending = (u64, Option<Kept>, Vec<Record>, bool);
+/// A write that is not durable yet: what to acknowledge then, the records, and whether they replace all others.
+pub(super) type Pending = (Option<Kept>, Vec<Record>, bool);
 
 /// A process that runs one machine. A liar may run several, all with the same key.
 #[derive(Debug)]
@@ -34,9 +30,10 @@ pub(super) struct Process {
     pub(super) slot: Slot,
     pub(super) peer: Option<Peer>,
     pub(super) disk: Vec<Record>,
-    pub(super) pending: VecDeque<Pending>,
+    pub(super) pending: VecDeque<(u64, Pending)>,
     incarnation: u64,
-    ahead: i64,
+    clocks: Clocks,
+    /// By how many millionths its monotonic clock is fast.
     drift: u64,
     /// The members that it exchanges packets with.
     pub(super) reachable: Members,
@@ -50,7 +47,7 @@ pub(super) struct Process {
 }
 
 /// A packet in flight to a process.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Flight {
     pub(super) from: Slot,
     pub(super) to: usize,
@@ -60,7 +57,7 @@ pub(super) struct Flight {
 /// The group and its network.
 #[derive(Debug)]
 pub(super) struct ByzantineGroup {
-    pub(super) now: u64,
+    pub(super) world: World<Slot, Flight>,
     pub(super) options: Options,
     pub(super) book: Book,
     pub(super) oracle: Oracle,
@@ -70,24 +67,14 @@ pub(super) struct ByzantineGroup {
     pub(super) habits: Option<Habits>,
     pub(super) overheard: Overheard<Rc<Packet>>,
     pub(super) marks: Marks,
-    pub(super) rng: Choices,
-    pub(super) events: u64,
-    pub(super) is_calm: bool,
     /// A sample of all packets that were ever sent.
     pub(super) sent_packets: Vec<Rc<Packet>>,
     /// The members to which liars send the second version of a message.
     pub(super) fooled: Members,
     setup: Setup,
-    pub(super) hash: u64,
-    pub(super) flights: BTreeMap<(u64, u64), Flight>,
-    pub(super) sent: u64,
-    pub(super) island: Members,
-    /// The cut links, as (sender, receiver).
-    pub(super) cuts: BTreeSet<(Slot, Slot)>,
     /// The member that has stopped for good.
     pub(super) dead: Option<Slot>,
     pub(super) asked: Vec<Digest>,
-    pub(super) story: Option<String>,
 }
 
 impl ByzantineGroup {
@@ -97,10 +84,10 @@ impl ByzantineGroup {
         setup.config.turn = options.turn.map(Span::micros);
         setup.book.is_strict();
         let members = setup.config.members;
-        let mut rng = Choices::new(seed);
+        let mut world = World::new(Choices::new(seed), with_story);
+        (world.network, world.disk) = options.delays();
         let liar = |(slot, lies): &(Slot, Vec<Lie>)| (*slot, Liar::new(*slot, lies.clone()));
         let mut group = Self {
-            now: SECOND,
             oracle: Oracle::new(members, options.liars(), setup.book.clone()),
             book: setup.book.clone(),
             processes: Vec::new(),
@@ -108,34 +95,26 @@ impl ByzantineGroup {
             habits: None,
             overheard: Overheard::default(),
             marks: Marks::default(),
-            events: 0,
-            is_calm: false,
             sent_packets: Vec::new(),
-            fooled: Members::from_bits(rng.draw() as u32),
-            rng,
+            fooled: Members::from_bits(world.rng.draw() as u32),
+            world,
             setup,
-            hash: 0,
-            flights: BTreeMap::new(),
-            sent: 0,
-            island: members,
-            cuts: BTreeSet::new(),
             dead: None,
             asked: Vec::new(),
-            story: with_story.then(String::new),
             options,
         };
         for slot in members.iter() {
             let is_twin = group.liars.get(&slot).is_some_and(|it| it.tells(Lie::Twins));
-            let copies = if is_twin { 2 + group.rng.below(2) } else { 1 };
+            let copies = if is_twin { 2 + group.world.rng.below(2) } else { 1 };
             for _ in 0..copies {
-                let (ahead, drift) = group.draw_clock();
+                let (clocks, drift) = group.draw_clock();
                 group.processes.push(Process {
                     slot,
                     peer: None,
                     disk: Vec::new(),
                     pending: VecDeque::new(),
                     incarnation: 0,
-                    ahead,
+                    clocks,
                     drift,
                     reachable: members,
                     checked: 0,
@@ -150,10 +129,10 @@ impl ByzantineGroup {
         group
     }
 
-    fn draw_clock(&mut self) -> (i64, u64) {
+    fn draw_clock(&mut self) -> (Clocks, u64) {
         let (offset, drift) = (self.options.offset, self.options.drift);
-        let ahead = self.rng.below(2 * offset + 1) as i64 - offset as i64;
-        (ahead, self.rng.below(drift + 1))
+        let ahead = self.world.rng.below(2 * offset + 1) as i64 - offset as i64;
+        (Clocks::ahead_by(ahead), self.world.rng.below(drift + 1))
     }
 
     pub(super) fn members(&self) -> Members {
@@ -170,25 +149,22 @@ impl ByzantineGroup {
         !self.liars.contains_key(&self.processes[process].slot)
     }
 
-    pub(super) fn log(&mut self, line: impl FnOnce() -> String) {
-        if let Some(story) = &mut self.story {
-            let _ = writeln!(story, "{:>12.3} {}", self.now as f64 / 1_000.0, line());
-        }
-    }
-
     /// Ends the run and returns its result.
     pub(super) fn report(self, seed: u64, broken: Option<Broken>) -> Report {
-        let Self { events, hash, marks, options, story, .. } = self;
-        let span = self.now - SECOND;
+        let Self {
+            world: World { now, events, hash, event_log: story, .. }, marks, options, ..
+        } = self;
+        let span = now - SECOND;
         Report { seed, events, hash, marks, options, broken, story, span }
     }
 
     /// The time on the clocks of a process.
     pub(super) fn time_of(&self, process: usize) -> Now {
         let process = &self.processes[process];
-        let mono = self.now + self.now / 1_000 * process.drift / 1_000;
-        let wall = (EPOCH + self.now).saturating_add_signed(process.ahead);
-        Now::both(Instant::from_micros(mono), Wall::from_micros(wall))
+        Now {
+            mono: Instant::from_micros(drifted(self.world.now, process.drift)),
+            ..process.clocks.show(self.world.now)
+        }
     }
 
     /// The simulated time at which the clock of a process reaches its deadline.
@@ -196,9 +172,9 @@ impl ByzantineGroup {
         let it = &self.processes[process];
         let at = it.peer.as_ref()?.deadline()?.as_micros();
         let guess = (at / (1_000_000 + it.drift)) * 1_000_000;
-        let mut guess = guess.max(self.now).max(it.paused_until);
-        while guess + guess / 1_000 * it.drift / 1_000 < at {
-            guess += (at - (guess + guess / 1_000 * it.drift / 1_000)).div_ceil(2).max(1);
+        let mut guess = guess.max(self.world.now).max(it.paused_until);
+        while drifted(guess, it.drift) < at {
+            guess += (at - drifted(guess, it.drift)).div_ceil(2).max(1);
         }
         Some(guess)
     }
@@ -215,19 +191,19 @@ impl ByzantineGroup {
         process.disk = disk.records;
         (process.checked, process.received) = (0, Received::default());
         let slot = process.slot;
-        self.log(|| format!("n{slot} starts (process {at})"));
+        self.world.log(|| format!("n{slot} starts (process {at})"));
     }
 
     /// Crashes a process. Some of its first pending writes may still become durable.
     pub(super) fn crash(&mut self, at: usize) {
-        let keep = self.rng.below(self.processes[at].pending.len() as u64 + 1) as usize;
+        let keep = self.world.rng.below(self.processes[at].pending.len() as u64 + 1) as usize;
         let process = &mut self.processes[at];
         if process.peer.take().is_none() {
             return;
         }
         let is_lossy = keep < process.pending.len();
         process.pending.truncate(keep);
-        while let Some((_, _, records, replaces)) = process.pending.pop_front() {
+        while let Some((_, (_, records, replaces))) = process.pending.pop_front() {
             store(&mut process.disk, records, replaces);
         }
         (process.crashes_after, process.pending) = (None, VecDeque::new());
@@ -238,7 +214,7 @@ impl ByzantineGroup {
                 self.marks.hit(Mark::LostWrites);
             }
         }
-        self.log(|| format!("n{slot} crashes (process {at})"));
+        self.world.log(|| format!("n{slot} crashes (process {at})"));
     }
 
     /// Stops all processes of a member for good.
@@ -256,53 +232,39 @@ impl ByzantineGroup {
 
     /// Makes a process crash in the middle of its next step that has effects.
     pub(super) fn crash_in_next_step(&mut self, at: usize) {
-        self.processes[at].crashes_after = Some(self.rng.below(4) as usize);
+        self.processes[at].crashes_after = Some(self.world.rng.below(4) as usize);
     }
 
     /// Pauses a process. Packets that arrive meanwhile are delivered when it continues.
     pub(super) fn pause(&mut self, at: usize, micros: u64) {
         self.marks.hit(Mark::Pause);
-        self.processes[at].paused_until = self.now + micros;
+        self.processes[at].paused_until = self.world.now + micros;
     }
 
     /// Compacts the log of a process: replaces its records by an image of its state.
     pub(super) fn compact(&mut self, at: usize) {
         let Some(records) = self.processes[at].peer.as_ref().map(Peer::image) else { return };
         self.marks.hit(Mark::Image);
-        self.write(at, None, records, true);
-    }
-
-    pub(super) fn write(
-        &mut self,
-        at: usize,
-        kept: Option<Kept>,
-        records: Vec<Record>,
-        replaces: bool,
-    ) {
-        let latency = self.options.disk / 2 + self.rng.below(self.options.disk);
-        let pending = &mut self.processes[at].pending;
-        let due = (self.now + latency).max(pending.back().map_or(0, |it| it.0));
-        pending.push_back((due, kept, records, replaces));
+        self.world.begin_write(&mut self.processes[at].pending, (None, records, true));
     }
 
     /// Partitions the network: separates these members from the others.
     pub(super) fn partition(&mut self, island: Members) {
         self.marks.hit(Mark::Part);
-        self.island = island;
-        self.log(|| format!("the network separates {island:?} from the others"));
+        self.world.splits.separate(island.iter());
+        self.world.log(|| format!("the network separates {island:?} from the others"));
     }
 
     /// Cuts the links from a member to these, but not the links back.
     pub(super) fn cut_link(&mut self, from: Slot, to: Members) {
         self.marks.hit(Mark::Cut);
-        self.cuts.extend(to.iter().map(|to| (from, to)));
-        self.log(|| format!("the link from n{from} to {to:?} is cut"));
+        self.world.splits.cuts.extend(to.iter().map(|to| (from, to)));
+        self.world.log(|| format!("the link from n{from} to {to:?} is cut"));
     }
 
     pub(super) fn heal(&mut self) {
-        self.cuts.clear();
-        self.island = self.members();
-        self.log(|| "the network is whole".to_owned());
+        self.world.splits.heal();
+        self.world.log(|| "the network is whole".to_owned());
     }
 
     /// Draws anew which members each twin exchanges packets with.
@@ -310,7 +272,7 @@ impl ByzantineGroup {
         for at in 0..self.processes.len() {
             let slot = self.processes[at].slot;
             if self.liars.get(&slot).is_some_and(|it| it.tells(Lie::Twins)) {
-                self.processes[at].reachable = Members::from_bits(self.rng.draw() as u32);
+                self.processes[at].reachable = Members::from_bits(self.world.rng.draw() as u32);
             }
         }
     }
@@ -319,19 +281,15 @@ impl ByzantineGroup {
     /// short.
     pub(super) fn end_faults(&mut self) {
         self.heal();
-        self.is_calm = true;
-        (self.options.lost, self.options.doubled, self.options.late) = (0, 0, 0);
-        self.options.disk = self.options.disk.min(10_000);
-        (self.options.latency, self.options.jitter) = (self.options.distance, 2_000);
+        self.options.calm();
+        self.options.doubled = 0;
+        (self.world.network, self.world.disk) = self.options.delays();
         for at in 0..self.processes.len() {
             (self.processes[at].crashes_after, self.processes[at].paused_until) = (None, 0);
             self.start(at);
         }
-        let latest = self.now + SECOND;
-        let flights = std::mem::take(&mut self.flights);
-        self.flights =
-            flights.into_iter().map(|(key, it)| ((key.0.min(latest), key.1), it)).collect();
-        self.log(|| "faults end".to_owned());
+        self.world.queue.hasten(self.world.now + SECOND);
+        self.world.log(|| "faults end".to_owned());
     }
 
     /// Sends a client's request to these members. `repeat_requests` repeats it later if it is lost.
@@ -357,33 +315,31 @@ impl ByzantineGroup {
 
     /// Advances the simulated time and runs everything that becomes due.
     pub(super) fn run(&mut self, micros: u64) -> Verdict {
-        let end = self.now + micros;
-        loop {
-            let flight = self.flights.keys().next().map(|(at, _)| (*at, 0, 0));
-            let all = 0..self.processes.len();
-            let disk = all.clone().filter_map(|at| {
-                let process = &self.processes[at];
-                Some((process.pending.front()?.0.max(process.paused_until), 1, at))
-            });
-            let tick = all.filter_map(|at| Some((self.due(at)?, 2, at)));
-            let next = flight.into_iter().chain(disk.min()).chain(tick.min()).min();
-            let Some((at, kind, process)) = next.filter(|it| it.0 <= end) else { break };
-            self.now = self.now.max(at);
-            match kind {
-                0 => self.arrive()?,
-                1 => self.sync(process)?,
-                _ => self.step(process, Stimulus::Tick)?,
+        let end = self.world.now + micros;
+        while let Some(next) = self.world.advance(end, self.first_timer()) {
+            match next {
+                Next::Event(flight) => self.arrive(flight)?,
+                Next::Timer(Timer::Disk { member, .. }) => self.sync(member)?,
+                Next::Timer(Timer::Client(_)) => {}
+                Next::Timer(Timer::Member(at)) => self.step(at, Stimulus::Tick)?,
             }
         }
-        self.now = end;
         Ok(())
+    }
+
+    fn first_timer(&self) -> Option<(u64, Timer)> {
+        let all = self.processes.iter().enumerate();
+        let disks = all.clone().filter_map(|(at, it)| {
+            Some((it.pending.front()?.0.max(it.paused_until), Timer::disk(at)))
+        });
+        disks.chain(all.filter_map(|(at, _)| Some((self.due(at)?, Timer::Member(at))))).min()
     }
 
     fn sync(&mut self, at: usize) -> Verdict {
         let process = &mut self.processes[at];
         let mut newest = None;
-        while process.pending.front().is_some_and(|it| it.0 <= self.now) {
-            let Some((_, kept, records, replaces)) = process.pending.pop_front() else { break };
+        while process.pending.front().is_some_and(|it| it.0 <= self.world.now) {
+            let Some((_, (kept, records, replaces))) = process.pending.pop_front() else { break };
             store(&mut process.disk, records, replaces);
             newest = kept.or(newest);
         }
@@ -395,13 +351,18 @@ impl ByzantineGroup {
 
     /// The time stamp that a correct primary would propose now.
     pub(super) fn stamp(&self) -> Stamp {
-        Stamp::at_millis((EPOCH + self.now) / 1_000)
+        Stamp::at_millis(Clocks::civil(self.world.now) / 1_000)
     }
 
     /// Draws a number below `bound`.
     pub(super) fn below(&mut self, bound: usize) -> usize {
-        self.rng.below(bound as u64) as usize
+        self.world.rng.below(bound as u64) as usize
     }
+}
+
+/// The time on a monotonic clock that is fast by `drift` millionths.
+const fn drifted(at: u64, drift: u64) -> u64 {
+    at + at / 1_000 * drift / 1_000
 }
 
 fn store(disk: &mut Vec<Record>, records: Vec<Record>, replaces: bool) {

@@ -144,15 +144,15 @@ impl ByzantineGroup {
     /// Lets each liar act once.
     pub(super) fn let_liars_act(&mut self) -> Verdict {
         if self.below(8) == 0 {
-            self.fooled = Members::from_bits(self.rng.draw() as u32);
+            self.fooled = Members::from_bits(self.world.rng.draw() as u32);
         }
         for at in 0..self.processes.len() {
             let slot = self.processes[at].slot;
             let Some(liar) = self.liars.get_mut(&slot).filter(|_| self.dead != Some(slot)) else {
                 continue;
             };
-            if self.rng.below(8) == 0 {
-                liar.redraw_silence(&mut self.rng);
+            if self.world.rng.below(8) == 0 {
+                liar.redraw_silence(&mut self.world.rng);
             }
             let lies = liar.lies.clone();
             for lie in lies {
@@ -197,7 +197,7 @@ impl ByzantineGroup {
     }
 
     fn any_members(&mut self) -> Members {
-        Members::from_bits(self.rng.draw() as u32).shared(self.members())
+        Members::from_bits(self.world.rng.draw() as u32).shared(self.members())
     }
 
     fn any_member(&mut self) -> Slot {
@@ -213,7 +213,7 @@ impl ByzantineGroup {
 
     fn any_payload(&mut self) -> Digest {
         let index = self.below(self.asked.len() + 2);
-        let unasked = payload(u64::MAX - self.rng.below(4));
+        let unasked = payload(u64::MAX - self.world.rng.below(4));
         if index == 0 {
             Digest::NULL
         } else {
@@ -231,16 +231,16 @@ impl ByzantineGroup {
         let (view, index) = self.position(at);
         let phase = if self.below(2) == 0 { Phase::Prepare } else { Phase::Commit };
         let view = match self.below(8) {
-            0 => View::new(view.number() + 1 + self.rng.below(5)),
-            1 => View::new(u64::MAX - self.rng.below(2)),
+            0 => View::new(view.number() + 1 + self.world.rng.below(5)),
+            1 => View::new(u64::MAX - self.world.rng.below(2)),
             2 => View::new(view.number().saturating_sub(1)),
             _ => view,
         };
         let slots = u64::from(self.options.slots);
         let index = match self.below(8) {
-            0 => Index::new(u64::MAX - self.rng.below(2)),
-            1 => Index::new(index.number().saturating_sub(self.rng.below(4))),
-            _ => index.plus(1 + self.rng.below(slots)),
+            0 => Index::new(u64::MAX - self.world.rng.below(2)),
+            1 => Index::new(index.number().saturating_sub(self.world.rng.below(4))),
+            _ => index.plus(1 + self.world.rng.below(slots)),
         };
         Vote { phase, view, index, value: self.any_value() }
     }
@@ -249,11 +249,11 @@ impl ByzantineGroup {
         let interval = u64::from(self.options.interval);
         let near = self.position(at).1.number() / interval * interval;
         let index = match self.below(4) {
-            0 => self.rng.draw(),
+            0 => self.world.rng.draw(),
             ahead => near + interval * ahead as u64,
         };
         let stamp = self.stamp();
-        Checkpoint { index: Index::new(index), state: payload(self.rng.below(3)), stamp }
+        Checkpoint { index: Index::new(index), state: payload(self.world.rng.below(3)), stamp }
     }
 
     fn spam(&mut self, at: usize) -> Verdict {
@@ -267,7 +267,7 @@ impl ByzantineGroup {
             3 => What::Message(Message::Checkpoint(self.any_checkpoint(at)), false),
             4 => {
                 let status = Status {
-                    view: View::new(self.rng.below(view.number() + 3)),
+                    view: View::new(self.world.rng.below(view.number() + 3)),
                     is_active: self.below(2) == 0,
                     changes: Members::NONE,
                     stable: Index::ZERO,
@@ -279,7 +279,8 @@ impl ByzantineGroup {
             5 => What::Request(self.any_payload()),
             6 => What::Need(self.any_payload()),
             7 => {
-                let views = [view.number() + 1, view.number() + 2 + self.rng.below(9), 1 << 60];
+                let views =
+                    [view.number() + 1, view.number() + 2 + self.world.rng.below(9), 1 << 60];
                 let view = View::new(views[self.below(3)]);
                 let machine = self.processes[at].peer.as_ref().map(|it| it.machine.stable());
                 let Some(stable) = machine else { return Ok(()) };

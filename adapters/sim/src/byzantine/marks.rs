@@ -1,101 +1,52 @@
-//! Counters of situations that should occur in some run. A counter of 0 over many runs means that
-//! the simulator does not test that situation.
+//! The situations that should occur in some run of a PBFT group, and their counters.
 
+use crate::world::{counters, coverage_lines, situations};
 use quorate::Event;
 use quorate::event::ViewLeft;
 use quorate::pbft::{Evidence, Output};
 
-/// A situation.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[expect(missing_docs, reason = "`WORDS` describes each")]
-pub enum Mark {
-    Crash,
-    LostWrites,
-    TornStep,
-    Image,
-    Part,
-    Cut,
-    Death,
-    Committed,
-    Null,
-    Again,
-    Stable,
-    ViewEntered,
-    Relayed,
-    Overdue,
-    Fruitless,
-    Overtaken,
-    Equivocation,
-    TurnOver,
-    TwoVotes,
-    TwoStates,
-    TwoChanges,
-    TwoNewViews,
-    Fetch,
-    Want,
-    Forward,
-    Overslept,
-    StampTooEarly,
-    Pause,
-    Forged,
-    TwoBeginnings,
-    Carried,
-    Lied,
-    Healed,
-}
-
-const WORDS: [&str; 33] = [
-    "crashes of correct members",
-    "crashes that lost writes",
-    "crashes in the middle of a step",
-    "logs replaced by an image",
-    "partitions",
-    "links cut in one direction",
-    "liars that stopped for good",
-    "values committed",
-    "null values executed",
-    "requests committed twice and executed once",
-    "checkpoints that became stable",
-    "views entered by correct members",
-    "new-view messages relayed by other members",
-    "views left because a request was not executed in time",
-    "views left because no new-view message arrived in time",
-    "views left because other members had left them",
-    "views left because the primary contradicted itself",
-    "views left because the turn of the primary was over",
-    "accusations of contradicting votes",
-    "accusations of contradicting checkpoints",
-    "accusations of contradicting view-change messages",
-    "accusations of contradicting new-view messages",
-    "states fetched",
-    "payloads requested from other members",
-    "requests forwarded",
-    "deadlines that a member noticed much too late",
-    "proposals with a time stamp too far ahead of a member's clock",
-    "pauses of members",
-    "forged packets rejected",
-    "views that their primary began in two ways",
-    "members that entered a view with values committed before",
-    "packets that liars changed or invented",
-    "runs in which everything was executed in the end",
-];
-
-/// How often each situation occurred.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Marks([u64; WORDS.len()]);
-
-impl Default for Marks {
-    fn default() -> Self {
-        Self([0; WORDS.len()])
+situations! {
+    /// A situation.
+    pub enum Mark {
+        Crash = "crashes of correct members",
+        LostWrites = "crashes that lost writes",
+        TornStep = "crashes in the middle of a step",
+        Image = "logs replaced by an image",
+        Part = "partitions",
+        Cut = "links cut in one direction",
+        Death = "liars that stopped for good",
+        Committed = "values committed",
+        Null = "null values executed",
+        Again = "requests committed twice and executed once",
+        Stable = "checkpoints that became stable",
+        ViewEntered = "views entered by correct members",
+        Relayed = "new-view messages relayed by other members",
+        Overdue = "views left because a request was not executed in time",
+        Fruitless = "views left because no new-view message arrived in time",
+        Overtaken = "views left because other members had left them",
+        Equivocation = "views left because the primary contradicted itself",
+        TurnOver = "views left because the turn of the primary was over",
+        TwoVotes = "accusations of contradicting votes",
+        TwoStates = "accusations of contradicting checkpoints",
+        TwoChanges = "accusations of contradicting view-change messages",
+        TwoNewViews = "accusations of contradicting new-view messages",
+        Fetch = "states fetched",
+        Want = "payloads requested from other members",
+        Forward = "requests forwarded",
+        Overslept = "deadlines that a member noticed much too late",
+        StampTooEarly = "proposals with a time stamp too far ahead of a member's clock",
+        Pause = "pauses of members",
+        Forged = "forged packets rejected",
+        TwoBeginnings = "views that their primary began in two ways",
+        Carried = "members that entered a view with values committed before",
+        Lied = "packets that liars changed or invented",
+        Healed = "runs in which everything was executed in the end",
     }
 }
+
+counters!(Mark);
 
 impl Marks {
-    /// Counts a situation.
-    pub fn hit(&mut self, mark: Mark) {
-        self.0[mark as usize] += 1;
-    }
-
     /// Counts an event of a correct member.
     pub fn happened(&mut self, event: &Event) {
         self.hit(match event {
@@ -134,22 +85,9 @@ impl Marks {
         });
     }
 
-    /// How often a situation occurred.
-    pub fn count(&self, mark: Mark) -> u64 {
-        self.0[mark as usize]
-    }
-
-    /// Adds the counts of another run.
-    pub fn add(&mut self, other: &Self) {
-        self.0.iter_mut().zip(other.0).for_each(|(all, of)| *all += of);
-    }
-
     /// One line for each situation, except those in `never`.
     pub fn lines(&self, never: &[Mark]) -> String {
-        let can_be = |at: usize| never.iter().all(|it| *it as usize != at);
-        let all = WORDS.iter().zip(self.0).enumerate().filter(|it| can_be(it.0));
-        let (count, hit) = (all.clone().count(), all.clone().filter(|it| it.1.1 > 0).count());
-        let lines = all.map(|(_, (words, count))| format!("\n  {count:>10}  {words}"));
-        format!("marks       {hit} hit of {count}{}", lines.collect::<String>())
+        let never: Vec<_> = never.iter().map(|it| *it as usize).collect();
+        coverage_lines(&[Mark::WORDS], &self.0, &never)
     }
 }

@@ -35,14 +35,13 @@ mod tests;
 pub mod twins;
 mod unscripted;
 
+use crate::world::SECOND;
 use group::ByzantineGroup;
 use marks::{Mark, Marks};
 use options::Options;
 use oracle::{Broken, Verdict, broken};
 use quorate::id::Members;
 use quorate::rng::Rng;
-
-const SECOND: u64 = 1_000_000;
 
 /// After the last fault, all requests must be executed within this time. It is enough for some
 /// views with the longest timeout, a minute, each of which first forwards a request.
@@ -81,17 +80,17 @@ pub fn run(seed: u64, liars: Option<usize>, with_story: bool) -> Report {
 /// The first phase: sends requests and injects faults.
 fn inject_faults(group: &mut ByzantineGroup, seed: u64) -> Verdict {
     let mut rng = Rng::new(seed ^ 0x00d1_5712);
-    let end = group.now + group.options.span;
-    let death = group.now + rng.below(group.options.span);
-    let (mut number, mut next) = (0, group.now);
-    while group.now < end {
-        if let Some(mortal) = group.options.mortal.filter(|_| group.now >= death) {
+    let end = group.world.now + group.options.span;
+    let death = group.world.now + rng.below(group.options.span);
+    let (mut number, mut next) = (0, group.world.now);
+    while group.world.now < end {
+        if let Some(mortal) = group.options.mortal.filter(|_| group.world.now >= death) {
             group.kill(mortal);
         }
-        if group.now >= next {
+        if group.world.now >= next {
             number += 1;
             request(group, number, &mut rng);
-            next = group.now + rng.below(2 * group.options.load);
+            next = group.world.now + rng.below(2 * group.options.load);
         }
         group.let_liars_act()?;
         let at = rng.below(group.processes.len() as u64) as usize;
@@ -144,7 +143,7 @@ fn request(group: &mut ByzantineGroup, number: u64, rng: &mut Rng) {
 /// The second phase: ends all faults except the liars, and checks that all requests are executed.
 fn require_progress(group: &mut ByzantineGroup) -> Verdict {
     group.end_faults();
-    let (start, enough) = (group.now, u64::from(group.options.interval) + 1);
+    let (start, enough) = (group.world.now, u64::from(group.options.interval) + 1);
     (0..enough).for_each(|it| group.request((1 << 40) + it, group.members()));
     let mut turn = 0_u64;
     loop {
@@ -159,7 +158,7 @@ fn require_progress(group: &mut ByzantineGroup) -> Verdict {
             group.request((1 << 41) + turn, group.members());
         }
         let Some(missing) = group.missing() else { break };
-        if group.now > start + PROGRESS_LIMIT {
+        if group.world.now > start + PROGRESS_LIMIT {
             return broken("V5", missing);
         }
     }

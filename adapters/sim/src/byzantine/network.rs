@@ -1,10 +1,10 @@
-//! The network: delivers, delays or loses packets, and changes the packets of liars.
+//! Sends packets to the processes of their receivers, and changes the packets of liars.
 
-use super::SECOND;
 use super::group::{ByzantineGroup, Flight, Process};
 use super::marks::Mark;
 use super::options::Lie;
 use super::oracle::Verdict;
+use crate::overheard::add_to_sample;
 use crate::pbft::{Packet, What};
 use quorate::id::{Members, Slot};
 use quorate::pbft::Message;
@@ -16,12 +16,7 @@ const MEMORY: usize = 512;
 
 impl ByzantineGroup {
     pub(super) fn remember(&mut self, packet: &Rc<Packet>) {
-        if self.sent_packets.len() < MEMORY {
-            self.sent_packets.push(packet.clone());
-        } else {
-            let index = self.rng.below(MEMORY as u64) as usize;
-            self.sent_packets[index] = packet.clone();
-        }
+        add_to_sample(&mut self.sent_packets, MEMORY, Rc::clone(packet), &mut self.world.rng);
     }
 
     /// Signs a packet of a liar with the liar's key and sends it. A packet in the name of another
@@ -66,7 +61,7 @@ impl ByzantineGroup {
             // Liars know each other, and send each other the first version.
             let is_fooled = self.fooled.contains(to) && !self.liars.contains_key(&to);
             let Some(liar) = self.liars.get(&slot) else { continue };
-            let changed = liar.change_packet(packet, to, is_fooled, &mut self.rng);
+            let changed = liar.change_packet(packet, to, is_fooled, &mut self.world.rng);
             if changed.as_ref().is_none_or(|it| it.0 > 0 || it.1 != *packet) {
                 self.marks.hit(Mark::Lied);
             }
@@ -94,25 +89,19 @@ impl ByzantineGroup {
                 continue;
             }
             let is_own = slot == from;
-            let is_side = |slot: Slot| self.island.contains(slot);
-            let is_cut = from != CLIENT
-                && (is_side(from) != is_side(slot) || self.cuts.contains(&(from, slot)));
-            let is_reachable = from == CLIENT || reachable.contains(from);
-            if !is_own && (is_cut || !is_reachable || self.rng.below(1_000) < self.options.lost) {
+            // Clients have their own connections, which partitions do not cut.
+            let is_lost = match from {
+                _ if is_own => false,
+                CLIENT => self.world.network.loses(&mut self.world.rng),
+                _ => !reachable.contains(from) || self.world.loses(from, slot),
+            };
+            if is_lost {
                 continue;
             }
             let is_hidden = matches!(packet.what, What::Request(_)) && !self.is_correct(at);
             let habits = self.habits.filter(|_| is_hidden);
-            let delay = delay + habits.map_or(0, |it| it.hide_request(&mut self.rng));
-            let copies = if self.rng.below(1_000) < self.options.doubled { 2 } else { 1 };
-            for _ in 0..copies {
-                let late = if self.rng.below(1_000) < self.options.late { 3 * SECOND } else { 0 };
-                let latency = self.options.latency + self.rng.below(self.options.jitter) + late;
-                let arrives = self.now + delay + if is_own { 1 } else { latency };
-                self.sent += 1;
-                let flight = Flight { from, to: at, packet: packet.clone() };
-                self.flights.insert((arrives, self.sent), flight);
-            }
+            let delay = delay + habits.map_or(0, |it| it.hide_request(&mut self.world.rng));
+            self.world.send(is_own, delay, Flight { from, to: at, packet: Rc::clone(packet) });
         }
     }
 }

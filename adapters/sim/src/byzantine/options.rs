@@ -1,6 +1,6 @@
 //! The settings of a run and the faults in it, drawn from the seed.
 
-use super::SECOND;
+use crate::world::{Delay, Network, SECOND};
 use quorate::id::{Members, Slot};
 use quorate::quorum;
 use quorate::rng::Rng;
@@ -168,6 +168,24 @@ impl Options {
     /// The liars.
     pub fn liars(&self) -> Members {
         self.liars.iter().map(|it| it.0).collect()
+    }
+
+    /// The network and the latency of disks.
+    pub(super) const fn delays(&self) -> (Network, Delay) {
+        let network = Network {
+            latency: Delay { least: self.latency, spread: self.jitter },
+            lost: self.lost,
+            repeated: Some(self.doubled),
+            late: Some((self.late, 3 * SECOND)),
+            loopback: Some(1),
+        };
+        (network, Delay { least: self.disk / 2, spread: self.disk })
+    }
+
+    /// Ends the loss and the long delays of packets and writes.
+    pub(super) fn calm(&mut self) {
+        (self.lost, self.late, self.disk) = (0, 0, self.disk.min(10_000));
+        (self.latency, self.jitter) = (self.distance, 2_000);
     }
 }
 

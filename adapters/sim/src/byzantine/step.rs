@@ -13,11 +13,10 @@ use quorate::time::Instant;
 use std::rc::Rc;
 
 impl ByzantineGroup {
-    pub(super) fn arrive(&mut self) -> Verdict {
-        let Some((key, flight)) = self.flights.pop_first() else { return Ok(()) };
+    pub(super) fn arrive(&mut self, flight: Flight) -> Verdict {
         let paused_until = self.processes[flight.to].paused_until;
-        if paused_until > self.now {
-            self.flights.insert((paused_until, key.1), flight);
+        if paused_until > self.world.now {
+            self.world.queue.postpone(paused_until, flight);
             return Ok(());
         }
         let Flight { from, to, packet } = flight;
@@ -25,7 +24,7 @@ impl ByzantineGroup {
         if self.processes[to].peer.is_none() {
             return Ok(());
         }
-        self.log(|| format!("n{slot} receives from n{from} (n{}) {packet}", packet.by));
+        self.world.log(|| format!("n{slot} receives from n{from} (n{}) {packet}", packet.by));
         let is_signed =
             !self.is_outsider(packet.by) && self.book.bears_out_what(packet.by, &packet.what);
         if !self.is_correct(to) {
@@ -64,7 +63,7 @@ impl ByzantineGroup {
 
     /// Runs one step of a process and checks all guarantees.
     pub(super) fn step(&mut self, at: usize, input: Stimulus<Peer>) -> Verdict {
-        self.events += 1;
+        self.world.events += 1;
         let now = self.time_of(at);
         let is_correct = self.is_correct(at);
         let process = &mut self.processes[at];
@@ -124,12 +123,13 @@ impl ByzantineGroup {
         match effect {
             Effect::Persist { receipt, record, rebase } => {
                 if let Record::Write(write, beside) = &record {
-                    self.log(|| format!("n{slot} writes {write:?}"));
+                    self.world.log(|| format!("n{slot} writes {write:?}"));
                     if is_correct {
                         self.check_write(slot, write, beside.as_ref())?;
                     }
                 }
-                self.write(at, Some(receipt), vec![record], rebase);
+                let write = (Some(receipt), vec![record], rebase);
+                self.world.begin_write(&mut self.processes[at].pending, write);
             }
             Effect::Send(to, packet) if is_correct => {
                 if packet.by == slot {
@@ -149,8 +149,8 @@ impl ByzantineGroup {
             Effect::Send(to, packet) => self.send_as_liar(at, to, &packet)?,
             Effect::Store(..) => {}
             Effect::Tell(output) => {
-                self.hash = fold(self.hash, &(self.now, slot, &output));
-                self.log(|| format!("n{slot} outputs {output:?}"));
+                self.world.hash = fold(self.world.hash, &(self.world.now, slot, &output));
+                self.world.log(|| format!("n{slot} outputs {output:?}"));
                 if is_correct {
                     self.check_output(slot, &output)?;
                 }

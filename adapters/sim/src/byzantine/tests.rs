@@ -58,10 +58,10 @@ fn executed_with_a_slow_primary(turn: Option<u64>) -> u64 {
         ..calm
     };
     let mut group = ByzantineGroup::new(0, options, false);
-    let (end, all, mut served) = (group.now + 60 * SECOND, group.members(), 0);
-    while group.now < end {
+    let (end, all, mut served) = (group.world.now + 60 * SECOND, group.members(), 0);
+    while group.world.now < end {
         group.request(served, all);
-        while group.now < end && !group.oracle.is_executed(payload(served)) {
+        while group.world.now < end && !group.oracle.is_executed(payload(served)) {
             group.run(1_000).expect("no violation");
         }
         served += 1;

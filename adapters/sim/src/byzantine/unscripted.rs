@@ -42,7 +42,7 @@ impl ByzantineGroup {
     /// The liars learn of a packet that a member sends to anyone.
     pub(super) fn overhear(&mut self, packet: &Rc<Packet>) {
         if self.habits.is_some() {
-            self.overheard.add(kind_of(&packet.what), packet, &mut self.rng);
+            self.overheard.add(kind_of(&packet.what), packet, &mut self.world.rng);
         }
     }
 
@@ -54,12 +54,12 @@ impl ByzantineGroup {
         packet: &Packet,
     ) -> Result<Members, Broken> {
         let Some(habits) = self.habits else { return Ok(to) };
-        let (lie, delay) = match habits.treat(&mut self.rng) {
+        let (lie, delay) = match habits.treat(&mut self.world.rng) {
             Treatment::True => return Ok(to),
             Treatment::Changed => (self.falsified(at, packet), 0),
             Treatment::Late(delay) => (Some(packet.clone()), delay),
         };
-        let some = receivers(to.without(self.processes[at].slot), &mut self.rng);
+        let some = receivers(to.without(self.processes[at].slot), &mut self.world.rng);
         self.marks.hit(Mark::Lied);
         lie.map_or(Ok(()), |it| self.sign_and_send(at, some, it, delay))?;
         Ok(to.minus(some))
@@ -67,11 +67,12 @@ impl ByzantineGroup {
 
     /// A liar sends packets that it has overheard, most often with changes.
     pub(super) fn invent(&mut self, at: usize) -> Verdict {
-        for _ in 0..self.habits.map_or(0, |it| it.inventions(&mut self.rng)) {
-            let Some(packet) = self.overheard.any(None, &mut self.rng) else { break };
-            let is_replay = self.rng.below(8) == 0;
+        for _ in 0..self.habits.map_or(0, |it| it.inventions(&mut self.world.rng)) {
+            let Some(packet) = self.overheard.any(None, &mut self.world.rng) else { break };
+            let is_replay = self.world.rng.below(8) == 0;
             let lie = if is_replay { Some((*packet).clone()) } else { self.falsified(at, &packet) };
-            let to = receivers(self.members().without(self.processes[at].slot), &mut self.rng);
+            let to =
+                receivers(self.members().without(self.processes[at].slot), &mut self.world.rng);
             self.marks.hit(Mark::Lied);
             lie.map_or(Ok(()), |it| self.sign_and_send(at, to, it, 0))?;
         }
@@ -81,9 +82,9 @@ impl ByzantineGroup {
     /// The packet with changes, most often in the name of the liar.
     fn falsified(&mut self, at: usize, packet: &Packet) -> Option<Packet> {
         let me = self.processes[at].slot;
-        let other = self.overheard.any(Some(kind_of(&packet.what)), &mut self.rng);
+        let other = self.overheard.any(Some(kind_of(&packet.what)), &mut self.world.rng);
         let other = Claim(other.as_deref().unwrap_or(packet).what.clone());
-        let Claim(what) = mutated(&Claim(packet.what.clone()), &other, &mut self.rng)?;
+        let Claim(what) = mutated(&Claim(packet.what.clone()), &other, &mut self.world.rng)?;
         match &what {
             What::Stable(stable) => self.sign_share(me, stable),
             What::ViewChange(change) => self.sign_change(me, change),
@@ -92,7 +93,7 @@ impl ByzantineGroup {
             }
             _ => {}
         }
-        Some(Packet { by: if self.rng.below(16) == 0 { packet.by } else { me }, what })
+        Some(Packet { by: if self.world.rng.below(16) == 0 { packet.by } else { me }, what })
     }
 
     /// A liar signs a view-change message, and its own share of each certificate in it.

@@ -126,7 +126,7 @@ impl Clients {
 impl Site {
     /// Lets a client send its request again, or the next one.
     pub(super) fn call(&mut self, client: usize) -> Verdict {
-        let (now, session) = (self.now, self.clients.session(client));
+        let (now, session) = (self.world.now, self.clients.session(client));
         let Some(caller) = self.clients.normal.get_mut(client) else { return Ok(()) };
         if caller.waits && now < caller.sent_at + PATIENCE {
             return Ok(());
@@ -142,7 +142,7 @@ impl Site {
             process.is_some_and(|it| it.group.replica().raft().leads())
         };
         let leaders: Vec<_> = (0..self.all.len()).filter(leaders).collect();
-        let nth = self.rng.below(leaders.len().max(1) as u64) as usize;
+        let nth = self.world.rng.below(leaders.len().max(1) as u64) as usize;
         let Some(at) = leaders.get(nth).copied() else { return Ok(()) };
         let open = replica::Request::Open { client: session };
         let request = replica::Request::Command { client: session, sequence, command };
@@ -160,7 +160,7 @@ impl Site {
             caller.command = CRITICAL + self.clients.count;
             (caller.waits, caller.answered) = (true, Members::NONE);
         }
-        self.oracle.is_sent(caller.command, self.now);
+        self.oracle.is_sent(caller.command, self.world.now);
         let work = Work::Command(Decree::Critical(caller.command));
         let request = Request { client: Clients::key(client), sequence: caller.sequence, work };
         let packet = Rc::new(Packet::Request(request));
@@ -176,9 +176,9 @@ impl Site {
         self.clients.count += 2;
         let sequence = self.clients.count;
         for to in self.members.iter() {
-            let command = CRITICAL + sequence - self.rng.below(2);
-            if self.rng.below(2) == 0 {
-                self.oracle.is_sent(command, self.now);
+            let command = CRITICAL + sequence - self.world.rng.below(2);
+            if self.world.rng.below(2) == 0 {
+                self.oracle.is_sent(command, self.world.now);
                 let work = Work::Command(Decree::Critical(command));
                 self.send(
                     to,
@@ -197,7 +197,7 @@ impl Site {
                 continue;
             }
             for nth in 0..48 {
-                let client = ClientId::new(50_000 + self.rng.below(50));
+                let client = ClientId::new(50_000 + self.world.rng.below(50));
                 let requests = vec![replica::Request::Open { client }; 1 + nth % 3];
                 let input = Input::Replica(replica::Input::Submit { requests: &requests });
                 if self.step_group(at, input)?.is_err() {

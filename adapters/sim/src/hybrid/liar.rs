@@ -4,11 +4,12 @@
 use super::ledger::FORGED;
 use super::marks::Mark;
 use super::member::{Packet, Request};
-use super::site::{EPOCH, Site};
+use super::site::Site;
 use super::step::digest_of;
 use crate::choices::Choices;
 use crate::overheard::Overheard;
 use crate::swarm::oracle::Verdict;
+use crate::world::Clocks;
 use quorate::council;
 use quorate::group::{Point, Report};
 use quorate::hlc::Stamp;
@@ -72,13 +73,13 @@ impl Site {
         if self.is_correct(at) || self.lies.are_over || requests.is_empty() {
             return;
         }
-        if self.now >= self.lies.pauses_until && self.rng.below(8) == 0 {
-            self.lies.pauses_until = self.now + self.rng.below(1_000_000);
+        if self.world.now >= self.lies.pauses_until && self.world.rng.below(8) == 0 {
+            self.lies.pauses_until = self.world.now + self.world.rng.below(1_000_000);
         }
         for last in 1..requests.len() {
-            requests.swap(last, self.rng.below(last as u64 + 1) as usize);
+            requests.swap(last, self.world.rng.below(last as u64 + 1) as usize);
         }
-        if self.lies.is_silent || self.now < self.lies.pauses_until {
+        if self.lies.is_silent || self.world.now < self.lies.pauses_until {
             requests.clear();
         }
     }
@@ -108,11 +109,11 @@ impl Site {
             }
             return;
         }
-        let is_honest = !self.lies.are_constant && self.rng.below(3) > 0;
+        let is_honest = !self.lies.are_constant && self.world.rng.below(3) > 0;
         let is_true = self.lies.are_over || from == to || is_honest;
         let mut lie = match &*packet {
             _ if is_true => return self.send(from, to, packet),
-            _ if self.rng.below(3) == 0 => {
+            _ if self.world.rng.below(3) == 0 => {
                 let lie = self.falsified(from, &packet);
                 return lie.into_iter().for_each(|it| self.send(from, to, Rc::new(it)));
             }
@@ -125,7 +126,7 @@ impl Site {
                     // One entry of a term that cannot follow.
                     (segment.term, segment.count) = (Term::ZERO, 1);
                     entries.truncate(1);
-                } else if self.rng.below(2) == 0 {
+                } else if self.world.rng.below(2) == 0 {
                     segment.term = segment.term.next().unwrap_or(segment.term);
                 }
                 entries.iter_mut().for_each(|it| it.body = Body::Barrier);
@@ -144,7 +145,10 @@ impl Site {
         let Some(process) = &self.all[at].process else { return Ok(()) };
         let primary = process.council.pbft().primary();
         let can_lie = !self.lies.are_over && !self.members.shared(self.liars).is_empty();
-        if can_lie && !self.liars.contains(primary) && self.is_correct(at) && self.rng.below(4) == 0
+        if can_lie
+            && !self.liars.contains(primary)
+            && self.is_correct(at)
+            && self.world.rng.below(4) == 0
         {
             self.step_council(at, council::Input::Suspect(primary))?;
         }
@@ -168,7 +172,7 @@ impl Site {
             let second = self.second_payload(digest)?;
             self.lies.equivocations.insert(digest, second);
             self.marks.hit(Mark::Equivocated);
-            self.log(|| format!("n{slot} proposes two values at {}", vote.index));
+            self.world.log(|| format!("n{slot} proposes two values at {}", vote.index));
         }
         let second = *self.lies.equivocations.get(&digest)?;
         let payload = payload.as_ref().and_then(|_| self.payloads.get(&second)).cloned();
@@ -181,7 +185,7 @@ impl Site {
     fn second_payload(&mut self, first: Digest) -> Option<Digest> {
         let mut requests = self.payloads.get(&first)?.clone();
         if requests.len() == 1 {
-            let nth = self.rng.below(self.requests.len() as u64) as usize;
+            let nth = self.world.rng.below(self.requests.len() as u64) as usize;
             requests.extend(self.requests.values().nth(nth).cloned());
         }
         requests.reverse();
@@ -196,41 +200,45 @@ impl Site {
         if count == 0 || self.lies.are_over {
             return;
         }
-        (0..self.rng.below(8)).for_each(|_| self.invent());
-        let nth = self.rng.below(count) as usize;
-        let to = self.rng.below(self.all.len() as u64) as usize;
+        (0..self.world.rng.below(8)).for_each(|_| self.invent());
+        let nth = self.world.rng.below(count) as usize;
+        let to = self.world.rng.below(self.all.len() as u64) as usize;
         let process = self.all[to].process.as_ref().filter(|_| self.is_correct(to));
         let (Some(from), Some(process)) = (self.liars.iter().nth(nth), process) else { return };
         let replica = process.group.replica();
         let (log, now) = (replica.raft().log(), replica.raft().term());
         let last = log.last().index.number();
-        let term = if self.rng.below(3) == 0 { now.next().unwrap_or(now) } else { now };
-        let at = Index::new(last - self.rng.below(6).min(last));
+        let term = if self.world.rng.below(3) == 0 { now.next().unwrap_or(now) } else { now };
+        let at = Index::new(last - self.world.rng.below(6).min(last));
         let prev = log.term_at(at).map_or(EntryId::ZERO, |term| EntryId::new(term, at));
         let before = replica.entries(at, at).next().map_or(Stamp::ZERO, |it| it.stamp);
         self.lies.count += 1;
         let command = FORGED + self.lies.count;
         // Sessions of normal clients, of critical ones, and new ones.
-        let client = [100 + self.rng.below(3), 0xffff_ffff << 32 | 1, 100_000 + self.rng.below(3)]
-            [self.rng.below(3) as usize];
+        let client = [
+            100 + self.world.rng.below(3),
+            0xffff_ffff << 32 | 1,
+            100_000 + self.world.rng.below(3),
+        ][self.world.rng.below(3) as usize];
         let client = quorate::id::ClientId::new(client);
-        let sequence = 1 + self.rng.below(1 << 40);
-        let body = match self.rng.below(6) {
+        let sequence = 1 + self.world.rng.below(1 << 40);
+        let body = match self.world.rng.below(6) {
             0 => Body::Barrier,
             1 => Body::Request(replica::Request::Open { client }),
             _ => Body::Request(replica::Request::Command { client, sequence, command }),
         };
-        let commit = at.plus(self.rng.below(3));
+        let commit = at.plus(self.world.rng.below(3));
         let last = EntryId::new(now, log.last().index.next());
-        let of = if self.rng.below(8) == 0 { Term::of_epoch(now.epoch()) } else { term };
+        let of = if self.world.rng.below(8) == 0 { Term::of_epoch(now.epoch()) } else { term };
         let council = Term::of_epoch(now.epoch());
-        let count = if self.rng.below(16) == 0 { self.rng.below(400) as u32 } else { 1 };
-        let message = match self.rng.below(14) {
+        let count =
+            if self.world.rng.below(16) == 0 { self.world.rng.below(400) as u32 } else { 1 };
+        let message = match self.world.rng.below(14) {
             0 => Message::VoteReply { term, granted: true },
             1 => Message::Vote { term: now.next().unwrap_or(now), last, asked_to: true },
-            2 => Message::Matched { term, matched: last.index, round: self.rng.below(50) },
+            2 => Message::Matched { term, matched: last.index, round: self.world.rng.below(50) },
             3 => Message::Campaign { term: council, last: log.last() },
-            4 if self.rng.below(20) == 0 => {
+            4 if self.world.rng.below(20) == 0 => {
                 Message::Stale { term: Term::new(council.number() | 0xffff_ffff) }
             }
             5 => {
@@ -241,10 +249,11 @@ impl Site {
         };
         let count = if let Message::Append { count, .. } = message { count } else { 0 };
         // Some stamps are centuries ahead, and some a little ahead of the civil clocks.
-        let stamp = match self.rng.below(8) {
+        let stamp = match self.world.rng.below(8) {
             0 => before.after(Span::millis(1 << 36)),
             1..4 => Stamp::at_millis(
-                (EPOCH + self.now + self.set_forward) / 1_000 + self.rng.below(200),
+                Clocks::civil(self.world.now + self.set_forward) / 1_000
+                    + self.world.rng.below(200),
             ),
             _ => before.plus(1),
         };
@@ -254,7 +263,7 @@ impl Site {
         let header = Header { message, early: false, bare: false };
         self.marks.hit(Mark::Lied);
         let lie = Packet::Raft(header, entries);
-        if self.rng.below(2) == 0 {
+        if self.world.rng.below(2) == 0 {
             return self.spread(from, &lie);
         }
         self.send(from, Slot::new(to as u8), Rc::new(lie));

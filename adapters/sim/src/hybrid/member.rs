@@ -2,6 +2,7 @@
 
 use super::ledger::Ledger;
 use super::oracle::Moment;
+use crate::world::Clocks;
 use quorate::council::{self, Council};
 use quorate::group::{CertifiedState, Charter, Decree, Fetch, Group, Segment, council_interval};
 use quorate::hlc;
@@ -214,8 +215,7 @@ pub(super) struct Member {
     /// The writes under way, with the time at which each is done.
     pub(super) pending: VecDeque<(u64, Task)>,
     pub(super) boot: u64,
-    /// How far its civil clock is off, in microseconds.
-    pub(super) offset: i64,
+    pub(super) clocks: Clocks,
     /// It crashes before this output of its next step.
     pub(super) crashes_before: Option<usize>,
     /// The last epoch for which it has sent a report. It may not speak in that epoch again.

@@ -22,6 +22,7 @@ mod tests;
 mod unscripted;
 
 use crate::swarm::oracle::{Verdict, Violation, ensure};
+use crate::world::{Delay, World};
 use marks::{Mark, Marks};
 use member::Member;
 use quorate::group::{Group, Mode};
@@ -84,7 +85,7 @@ pub fn run_among(seed: u64, members: u8, liars: Option<usize>, with_story: bool)
         .and_then(|()| inject_faults(&mut site))
         .and_then(|()| require_progress(&mut site))
         .err();
-    let Site { now: span, events, hash, marks, story, .. } = site;
+    let Site { world: World { now: span, events, hash, event_log: story, .. }, marks, .. } = site;
     Report { seed, members: members.into(), liars, events, hash, span, marks, violation, story }
 }
 
@@ -94,37 +95,40 @@ fn begin(site: &mut Site) -> Verdict {
         site.start(at)?;
     }
     // Some groups are idle at first, so that their last timestamp is old.
-    let is_idle = !site.liars.is_empty() && site.rng.below(8) == 0;
-    let span = site.rng.below(1_000_000) + if is_idle { 11_000_000 } else { 0 };
+    let is_idle = !site.liars.is_empty() && site.world.rng.below(8) == 0;
+    let span = site.world.rng.below(1_000_000) + if is_idle { 11_000_000 } else { 0 };
     site.run(span)
 }
 
 fn inject_faults(site: &mut Site) -> Verdict {
     // Each run has some of the faults, and some of them often.
-    let rates: Vec<u64> = (0..8).map(|_| site.rng.below(3) * site.rng.below(12)).collect();
-    let critical = 1 + site.rng.below(20);
+    let rates: Vec<u64> =
+        (0..8).map(|_| site.world.rng.below(3) * site.world.rng.below(12)).collect();
+    let critical = 1 + site.world.rng.below(20);
     // A node that joins after the clocks were set forward knows only civil time.
-    let (sets_clocks, inflates) = (site.rng.below(4) == 0, site.rng.below(4) == 0);
-    let changes = site.rng.below(2) * site.rng.below(5) * u64::from(!sets_clocks);
-    site.lies.is_silent = site.rng.below(3) == 0;
-    site.lies.are_constant = site.rng.below(4) == 0;
-    site.lies.withhold = site.rng.below(5) == 0;
-    site.lies.are_slow = site.rng.below(3) == 0;
-    if site.rng.below(4) == 0 {
-        (site.delays.packet, site.delays.jitter) = (5, 20);
+    let (sets_clocks, inflates) = (site.world.rng.below(4) == 0, site.world.rng.below(4) == 0);
+    let changes = site.world.rng.below(2) * site.world.rng.below(5) * u64::from(!sets_clocks);
+    site.lies.is_silent = site.world.rng.below(3) == 0;
+    site.lies.are_constant = site.world.rng.below(4) == 0;
+    site.lies.withhold = site.world.rng.below(5) == 0;
+    site.lies.are_slow = site.world.rng.below(3) == 0;
+    if site.world.rng.below(4) == 0 {
+        site.world.network.latency = Delay::with_jitter(5, 20);
     }
     // In some runs one member is away from some time on.
-    let (absent, leaves) = (site.rng.below(site.all.len() as u64) as usize, site.rng.below(800));
+    let (absent, leaves) =
+        (site.world.rng.below(site.all.len() as u64) as usize, site.world.rng.below(800));
     for round in 0..400 {
-        if site.rng.is_spent() {
+        if site.world.rng.is_spent() {
             break;
         }
         if round >= leaves && site.is_correct(absent) {
             site.crash(absent);
         }
-        let any = site.rng.below(site.all.len() as u64) as usize;
-        let [one, other] = [(); 2].map(|()| Slot::new(site.rng.below(site.all.len() as u64) as u8));
-        let mut roll = site.rng.below(200);
+        let any = site.world.rng.below(site.all.len() as u64) as usize;
+        let [one, other] =
+            [(); 2].map(|()| Slot::new(site.world.rng.below(site.all.len() as u64) as u8));
+        let mut roll = site.world.rng.below(200);
         let mut happens = |rate: u64| {
             let is_meant = roll < rate;
             roll = roll.saturating_sub(rate);
@@ -133,24 +137,25 @@ fn inject_faults(site: &mut Site) -> Verdict {
         if site.is_correct(any) && happens(rates[0]) {
             site.crash(any);
         } else if site.is_correct(any) && happens(rates[1]) {
-            let cut = site.rng.below(12) as usize;
+            let cut = site.world.rng.below(12) as usize;
             site.all[any].crashes_before = Some(cut);
         } else if happens(rates[2]) {
             site.marks.hit(Mark::Parted);
-            site.cuts.insert((one, other));
+            site.world.splits.cuts.insert((one, other));
         } else if happens(rates[3]) {
-            site.delays.lost = [0, 0, 50, 200][site.rng.below(4) as usize];
+            site.world.network.lost = site.world.rng.pick([0, 0, 50, 200]);
         } else if happens(rates[4]) {
-            site.delays.disk = 1 << site.rng.below(17);
+            site.world.disk = Delay::around(1 << site.world.rng.below(17));
         } else if happens(rates[5]) {
-            site.delays.jitter = 1 << site.rng.below(17);
+            let least = site.world.network.latency.least;
+            site.world.network.latency = Delay::with_jitter(least, 1 << site.world.rng.below(17));
         } else if happens(rates[6]) {
             site.adjust_clock(any);
         } else if happens(critical) {
-            let client = site.rng.below(2) as usize;
+            let client = site.world.rng.below(2) as usize;
             site.call_critical(client);
         } else if happens(20) {
-            site.cuts.clear();
+            site.world.splits.heal();
             for at in (0..site.all.len()).filter(|it| *it != absent || round < leaves) {
                 site.start(at)?;
             }
@@ -169,10 +174,10 @@ fn inject_faults(site: &mut Site) -> Verdict {
         } else if happens(60) {
             site.lie();
         } else {
-            let client = site.rng.below(3) as usize;
+            let client = site.world.rng.below(3) as usize;
             site.call(client)?;
         }
-        let span = site.rng.below(20_000);
+        let span = site.world.rng.below(20_000);
         site.run(span)?;
     }
     Ok(())
@@ -180,19 +185,19 @@ fn inject_faults(site: &mut Site) -> Verdict {
 
 /// The second phase.
 fn require_progress(site: &mut Site) -> Verdict {
-    site.log(|| "the faults end".to_owned());
-    site.cuts.clear();
-    site.delays = site::Delays { packet: 500, jitter: 1_000, disk: 1_000, snapshot: 0, lost: 0 };
+    site.world.log(|| "the faults end".to_owned());
+    site.world.splits.heal();
+    site.calm();
     for at in 0..site.all.len() {
         site.all[at].crashes_before = None;
         site.start(at)?;
     }
     wait(site, "the members are not changed", |site| !site.waits_for_change())?;
     site.change = None;
-    if site.liars.is_empty() && site.rng.below(2) == 0 {
+    if site.liars.is_empty() && site.world.rng.below(2) == 0 {
         // As many members as may lie never come back.
         let members: Vec<_> = site.members.iter().collect();
-        let first = site.rng.below(members.len() as u64) as usize;
+        let first = site.world.rng.below(members.len() as u64) as usize;
         for nth in 0..quorum::liars(members.len()) {
             site.lose(members[(first + nth) % members.len()].position());
         }
@@ -240,12 +245,12 @@ fn wait_within(
     missing: &str,
     is_done: impl Fn(&Site) -> bool,
 ) -> Verdict {
-    let start = site.now;
+    let start = site.world.now;
     let mut kept_up_at = vec![start; site.all.len()];
     while !is_done(site) {
         site.run(20_000)?;
         // Lies are costly to make, and a long wait is one for timeouts.
-        if site.now - start < 3_000_000 || site.rng.below(25) == 0 {
+        if site.world.now - start < 3_000_000 || site.world.rng.below(25) == 0 {
             site.lie();
         }
         let mode = |member: &Member| {
@@ -258,16 +263,16 @@ fn wait_within(
         let is_offered = site.all.iter().any(|it| mode(it).is_some_and(|it| it != Mode::Behind));
         for (member, at) in site.all.iter().zip(&mut kept_up_at) {
             if !is_offered || mode(member) != Some(Mode::Behind) {
-                *at = site.now;
+                *at = site.world.now;
             }
-            ensure(site.now < *at + FETCH_LIMIT * site.members.len() as u64, "G4", || {
+            ensure(site.world.now < *at + FETCH_LIMIT * site.members.len() as u64, "G4", || {
                 format!("n{} does not catch up", member.slot)
             })?;
         }
         for client in 0..3 {
             site.call(client)?;
         }
-        if (site.now - start) % 500_000 < 20_000 {
+        if (site.world.now - start) % 500_000 < 20_000 {
             site.ask_for_change();
             (0..2)
                 .filter(|it| site.clients.is_waiting(*it))
@@ -275,7 +280,7 @@ fn wait_within(
                 .into_iter()
                 .for_each(|it| site.call_critical(it));
         }
-        ensure(site.now < start + limit, "G4", || {
+        ensure(site.world.now < start + limit, "G4", || {
             let members = site.all.iter().map(|it| {
                 let state = it.process.as_ref().map(|it| {
                     let (group, charter) = (&it.group, it.council.state());

@@ -16,8 +16,8 @@
 
 use super::ledger::{CRITICAL, LEASE, Ledger};
 use super::member::{Machine, Member, Packet, Rules};
-use super::site::EPOCH;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
+use crate::world::Clocks;
 use quorate::group::{Mode, Opening};
 use quorate::id::{ClientId, EntryId, Index, Members, Slot};
 use quorate::lease::holder;
@@ -179,7 +179,8 @@ impl Oracle {
                     what: format!("n{slot} applies {command}, which no client has sent"),
                 });
             };
-            let early = ((EPOCH + sent - SLOWEST) / 1_000).saturating_sub(applied.stamp.millis());
+            let early =
+                ((Clocks::civil(*sent) - SLOWEST) / 1_000).saturating_sub(applied.stamp.millis());
             ensure(early == 0, "G7", || {
                 format!("n{slot} applies {command} with a timestamp that is {early} ms too early")
             })?;

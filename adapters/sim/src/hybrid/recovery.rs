@@ -1,11 +1,10 @@
 //! Recoveries that random runs reach rarely.
 
 use super::member::Member;
-use super::site::{Delays, Site};
+use super::site::Site;
+use crate::world::Delay;
 use quorate::group::Mode;
 use quorate::id::{EntryId, Slot};
-
-const LAN: Delays = Delays { packet: 500, jitter: 1_000, disk: 1_000, snapshot: 0, lost: 0 };
 
 fn started(seed: u64, liars: usize) -> Site {
     let mut site = Site::new(seed, 4, liars, false);
@@ -23,7 +22,7 @@ const CUT: usize = 2;
 fn cut_off(site: &mut Site) {
     let cut = Slot::new(CUT as u8);
     for other in site.members.without(cut).iter() {
-        site.cuts.extend([(cut, other), (other, cut)]);
+        site.world.splits.cuts.extend([(cut, other), (other, cut)]);
     }
 }
 
@@ -72,7 +71,7 @@ fn a_liar_cannot_keep_a_member_from_fetching_entries() {
         assert!(answers_critical(&mut site));
     }
     (site.lies.are_over, site.lies.are_constant) = (false, true);
-    site.cuts.clear();
+    site.world.splits.heal();
     assert!(answers_critical(&mut site), "n{CUT} is {:?}", mode(&site, CUT));
 }
 
@@ -86,10 +85,11 @@ fn a_member_with_a_slow_disk_continues_from_a_fetched_state() {
             work(&mut site, 20);
             assert!(answers_critical(&mut site));
         }
-        site.cuts.clear();
-        site.delays = Delays { jitter: 100_000, disk: 200_000, ..LAN };
+        site.world.splits.heal();
+        site.world.network.latency = Delay::with_jitter(500, 100_000);
+        site.world.disk = Delay::around(200_000);
         site.run(2_000_000).unwrap();
-        site.delays = LAN;
+        site.calm();
         site.run(30_000_000).unwrap();
         assert_eq!(mode(&site, CUT), Some(Mode::Open), "seed {seed}");
     }
@@ -117,7 +117,7 @@ fn a_group_survives_a_power_failure_just_after_a_state_was_certified() {
     }
     // One member, which the group tolerates, never comes back.
     site.lose(3);
-    site.cuts.clear();
+    site.world.splits.heal();
     (0..2).for_each(|at| site.start(at).unwrap());
     assert!(answers_critical(&mut site), "n{CUT} is {:?}", mode(&site, CUT));
 }
@@ -134,7 +134,7 @@ fn a_group_survives_a_power_failure_while_its_members_store_states_slowly() {
         assert!(answers_critical(&mut site));
     }
     // The states of the next epochs are not on any disk when the power fails, if the members do not wait for them.
-    site.delays.snapshot = 20_000_000;
+    site.snapshot_delay = 20_000_000;
     for _ in 0..6 {
         work(&mut site, 20);
         assert!(answers_critical(&mut site));
@@ -155,5 +155,5 @@ fn a_member_that_is_alone_in_a_later_view_does_not_stop_the_group() {
     site.run(100_000).unwrap();
     site.lies.withhold = true;
     assert!((0..3).all(|_| answers_critical(&mut site)), "n{CUT} is {:?}", mode(&site, CUT));
-    assert!(site.now < 15_000_000, "the group has waited for the end of the primary's turn");
+    assert!(site.world.now < 15_000_000, "the group has waited for the end of the primary's turn");
 }

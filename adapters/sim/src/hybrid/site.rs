@@ -7,26 +7,21 @@ use super::marks::{Mark, Marks};
 use super::member::{Disk, Effect, Founding, Member, Packet, Process, Request, Task};
 use super::oracle::Oracle;
 use crate::choices::Choices;
-use crate::swarm::oracle::{Verdict, Violation};
+use crate::swarm::oracle::{Verdict, ensure};
+use crate::world::{Clocks, Delay, Network, Next, Timer, World};
 use quorate::id::{Digest, Members, Slot, View};
 use quorate::pbft::ViewChange;
 use quorate::rules::RulesNumber;
-use quorate::time::{Instant, Now, Span, Wall};
+use quorate::time::{Now, Span};
 use quorate::{Event, Machine, Outbox};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fmt::Write as _;
+use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
-
-/// The civil time when a run begins: an arbitrary day in 2026.
-pub(super) const EPOCH: u64 = 1_790_000_000_000_000;
-/// The most ticks of one member at one moment. A machine whose deadline does not move would use more.
-const MOST_TICKS: u32 = 1_000;
 
 /// How many members may join during a run.
 const SPARES: usize = 2;
 
 /// A packet under way.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Flight {
     pub(super) from: Slot,
     pub(super) to: Slot,
@@ -35,21 +30,9 @@ pub(super) struct Flight {
     pub(super) packet: Rc<Packet>,
 }
 
-/// How long packets and writes take, in microseconds, and how many of a thousand packets are lost. If
-/// `snapshot` is not 0, snapshots take that much longer than other writes and do not delay them.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Delays {
-    pub(super) packet: u64,
-    pub(super) jitter: u64,
-    pub(super) disk: u64,
-    pub(super) snapshot: u64,
-    pub(super) lost: u64,
-}
-
 #[derive(Debug)]
 pub(super) struct Site {
-    pub(super) now: u64,
-    pub(super) rng: Choices,
+    pub(super) world: World<Slot, Flight>,
     /// The newest members that were decided.
     pub(super) members: Members,
     /// All members there have been, and those that may still join.
@@ -58,10 +41,8 @@ pub(super) struct Site {
     pub(super) change: Option<Request>,
     pub(super) liars: Members,
     pub(super) lies: Lies,
-    pub(super) flights: BTreeMap<(u64, u64), Flight>,
-    pub(super) sent: u64,
-    pub(super) delays: Delays,
-    pub(super) cuts: BTreeSet<(Slot, Slot)>,
+    /// If it is not 0, snapshots take that much longer than other writes and do not delay them.
+    pub(super) snapshot_delay: u64,
     /// How many bytes the state of the log may have.
     pub(super) largest_state: usize,
     pub(super) rules: RulesNumber,
@@ -75,9 +56,6 @@ pub(super) struct Site {
     pub(super) clients: Clients,
     pub(super) oracle: Oracle,
     pub(super) marks: Marks,
-    pub(super) events: u64,
-    pub(super) hash: u64,
-    pub(super) story: Option<String>,
 }
 
 /// Collects the outputs and the events of a step.
@@ -113,17 +91,13 @@ impl Site {
         let members = Members::first(members.into());
         let correct = members.len() - liars;
         let mut site = Self {
-            now: 1_000_000,
-            rng: Choices::new(seed),
+            world: World::new(Choices::new(seed), with_story),
             members,
             all: Vec::new(),
             change: None,
             liars: members.iter().skip(correct).collect(),
             lies: Lies::default(),
-            flights: BTreeMap::new(),
-            sent: 0,
-            delays: Delays { packet: 500, jitter: 1_000, disk: 1_000, snapshot: 0, lost: 0 },
-            cuts: BTreeSet::new(),
+            snapshot_delay: 0,
             largest_state: LARGEST,
             rules: RulesNumber::NEWEST,
             set_forward: 0,
@@ -134,13 +108,11 @@ impl Site {
             clients: Clients::default(),
             oracle: Oracle::new(liars > 0),
             marks: Marks::default(),
-            events: 0,
-            hash: 0,
-            story: with_story.then(String::new),
         };
+        site.calm();
         let founding = Founding { generation: 0, members, floor: None };
         for slot in Members::first(members.len() + SPARES).iter() {
-            let offset = site.rng.below(100_000) as i64 - 50_000;
+            let offset = site.world.rng.below(100_000) as i64 - 50_000;
             let founding = members.contains(slot).then_some(founding);
             site.all.push(Member {
                 slot,
@@ -148,7 +120,7 @@ impl Site {
                 disk: Disk { founding, ..Disk::default() },
                 pending: VecDeque::new(),
                 boot: 0,
-                offset,
+                clocks: Clocks::ahead_by(offset),
                 crashes_before: None,
                 reported: None,
                 is_dead: false,
@@ -157,10 +129,11 @@ impl Site {
         site
     }
 
-    pub(super) fn log(&mut self, line: impl FnOnce() -> String) {
-        if let Some(story) = &mut self.story {
-            let _ = writeln!(story, "{:>12.3} {}", self.now as f64 / 1_000.0, line());
-        }
+    /// Gives the network and the disks the latencies of a local network, without loss.
+    pub(super) const fn calm(&mut self) {
+        self.world.network =
+            Network { latency: Delay::with_jitter(500, 1_000), ..Network::INSTANT };
+        (self.world.disk, self.snapshot_delay) = (Delay::around(1_000), 0);
     }
 
     pub(super) fn is_correct(&self, at: usize) -> bool {
@@ -173,37 +146,43 @@ impl Site {
     }
 
     pub(super) fn time_of(&self, at: usize) -> Now {
-        let wall = (EPOCH + self.now + self.set_forward).saturating_add_signed(self.all[at].offset);
-        Now::both(Instant::from_micros(self.now), Wall::from_micros(wall))
+        self.all[at].clocks.show(self.world.now)
     }
 
     /// Sets one civil clock to another time near the true one. A stopped member that holds the time back cannot notice that, and
     /// then counts among the faulty ones. So it happens only to the first member, and only if nobody lies.
     pub(super) fn adjust_clock(&mut self, at: usize) {
-        let offset = self.rng.below(100_000) as i64 - 50_000;
+        let ahead = (self.set_forward + self.world.rng.below(100_000)) as i64 - 50_000;
         let member = &mut self.all[at];
         let is_misled = member.process.is_none() && member.disk.held_back > Span::ZERO;
         if is_misled && (at > 0 || !self.liars.is_empty()) {
             return;
         }
-        let (slot, by) = (member.slot, offset - member.offset);
-        member.offset = offset;
-        self.log(|| format!("the clock of n{slot} is set by {by} microseconds"));
+        let (slot, by) = (member.slot, ahead - member.clocks.ahead);
+        member.clocks.ahead = ahead;
+        self.world.log(|| format!("the clock of n{slot} is set by {by} microseconds"));
     }
 
     /// Sets all civil clocks forward by five seconds or an hour, unless more members would take that for the time than may be faulty: those that
     /// are down, or have appended nothing since they started.
     pub(super) fn set_clocks_forward(&mut self) {
-        self.set_forward = [5_000_000, 3_600_000_000][self.rng.below(2) as usize];
+        let by = self.world.rng.pick([5_000_000, 3_600_000_000]);
+        self.set_all_forward(by);
         let notices = |slot: &Slot| {
             let (at, is_correct) = (slot.position(), !self.liars.contains(*slot));
             let process = self.all[at].process.as_ref().filter(|_| is_correct);
             process.is_some_and(|it| it.group.replica().held_back(self.time_of(at)) > Span::ZERO)
         };
         if self.members.iter().filter(|it| !notices(it)).count() >= self.weak() {
-            self.set_forward = 0;
+            self.set_all_forward(0);
         }
-        self.log(|| "the clocks may have been set forward".to_owned());
+        self.world.log(|| "the clocks may have been set forward".to_owned());
+    }
+
+    /// Sets all civil clocks this far ahead of the true time. Each keeps its own error.
+    fn set_all_forward(&mut self, by: u64) {
+        let step = by as i64 - std::mem::replace(&mut self.set_forward, by) as i64;
+        self.all.iter_mut().for_each(|it| it.clocks.ahead += step);
     }
 
     /// Starts a member from its disk.
@@ -221,13 +200,13 @@ impl Site {
         process.group = process.group.with_time_held_back(now, disk.held_back);
         member.process = Some(process);
         let slot = member.slot;
-        self.log(|| format!("n{slot} starts"));
+        self.world.log(|| format!("n{slot} starts"));
         self.resume_council(at)
     }
 
     /// A member's process ends. Some of its first pending writes may still become durable.
     pub(super) fn crash(&mut self, at: usize) {
-        let kept = self.rng.below(self.all[at].pending.len() as u64 + 1) as usize;
+        let kept = self.world.rng.below(self.all[at].pending.len() as u64 + 1) as usize;
         let now = self.time_of(at);
         let member = &mut self.all[at];
         let Some(process) = member.process.take() else { return };
@@ -238,7 +217,7 @@ impl Site {
         member.crashes_before = None;
         let slot = member.slot;
         self.marks.hit(Mark::Crash);
-        self.log(|| format!("n{slot} crashes"));
+        self.world.log(|| format!("n{slot} crashes"));
     }
 
     /// A member stops for good.
@@ -248,7 +227,7 @@ impl Site {
         member.pending.clear();
         member.is_dead = true;
         let slot = member.slot;
-        self.log(|| format!("n{slot} stops for good"));
+        self.world.log(|| format!("n{slot} stops for good"));
     }
 
     pub(super) fn send(&mut self, from: Slot, to: Slot, packet: Rc<Packet>) {
@@ -257,9 +236,8 @@ impl Site {
 
     /// Sends a packet that arrives after this time, whatever the network does.
     pub(super) fn send_late(&mut self, from: Slot, to: Slot, delay: u64, packet: Rc<Packet>) {
-        self.sent += 1;
         let flight = Flight { from, to, generation: self.generation_of(from), packet };
-        self.flights.insert((self.now + delay, self.sent), flight);
+        self.world.after(delay, flight);
     }
 
     fn generation_of(&self, member: Slot) -> u32 {
@@ -268,42 +246,22 @@ impl Site {
 
     /// Sends a packet of a certain generation of the council.
     pub(super) fn send_as(&mut self, from: Slot, to: Slot, generation: u32, packet: Rc<Packet>) {
-        let is_lost = from != to
-            && (self.cuts.contains(&(from, to)) || self.rng.below(1_000) < self.delays.lost);
-        if !is_lost {
-            let delay = if from == to {
-                0
-            } else {
-                self.delays.packet + self.rng.below(self.delays.jitter + 1)
-            };
-            for late in self.rng.copies(from != to) {
-                self.sent += 1;
-                let flight = Flight { from, to, generation, packet: Rc::clone(&packet) };
-                self.flights.insert((self.now + delay + late, self.sent), flight);
-            }
+        let flight = Flight { from, to, generation, packet };
+        if from == to {
+            self.world.after(0, flight);
+        } else if !self.world.loses(from, to) {
+            self.world.send(false, 0, flight);
         }
     }
 
     /// Performs the outputs of a step in any order, except that writes keep theirs. The member may crash in between.
     pub(super) fn perform(&mut self, at: usize, mut effects: Vec<Effect>) -> Verdict {
-        for last in (1..effects.len()).rev() {
-            let other = self.rng.below(last as u64 + 1) as usize;
-            let writes = effects[other..=last].iter().filter(|it| matches!(it, Effect::Disk(_)));
-            if writes.count() <= 1 {
-                effects.swap(other, last);
-            }
-        }
-        let slot = self.all[at].slot;
-        let cut = match self.all[at].crashes_before {
-            Some(cut) if !effects.is_empty() => Some(cut % effects.len()),
-            _ => None,
-        };
-        for effect in effects.into_iter().take(cut.unwrap_or(usize::MAX)) {
+        let Member { slot, crashes_before, .. } = self.all[at];
+        let is_write = |it: &Effect| matches!(it, Effect::Disk(_));
+        let crashes = self.world.reorder_outputs(&mut effects, is_write, crashes_before);
+        for effect in effects {
             match effect {
-                Effect::Disk(task) => {
-                    let latency = self.delays.disk / 2 + self.rng.below(self.delays.disk + 1);
-                    self.begin_write(at, task, latency);
-                }
+                Effect::Disk(task) => self.begin_write(at, task),
                 Effect::Send(to, packet) if !self.is_correct(at) => self.send_lie(at, to, packet),
                 Effect::Send(to, packet) => {
                     self.oracle.sends(&self.all[at], &packet)?;
@@ -325,64 +283,61 @@ impl Site {
                             self.oracle.answered.push(command);
                             // With rules 1, a normal release frees every lease.
                             if response.1 && self.rules > RulesNumber::FIRST {
-                                self.oracle.holds(client, command, self.now)?;
+                                self.oracle.holds(client, command, self.world.now)?;
                             }
                         }
                     }
                 }
             }
         }
-        if cut.is_some() {
+        if crashes {
             self.marks.hit(Mark::CrashBetween);
             self.crash(at);
         }
         Ok(())
     }
 
-    /// Lets a write be done after this time. Writes keep their order, except that snapshots may be slow.
-    fn begin_write(&mut self, at: usize, task: Task, latency: u64) {
-        let (extra, pending) = (self.delays.snapshot, &mut self.all[at].pending);
+    /// Lets a write begin. Writes keep their order, except that snapshots may be slow.
+    fn begin_write(&mut self, at: usize, task: Task) {
+        let latency = self.world.disk.draw(&mut self.world.rng);
+        let (extra, pending) = (self.snapshot_delay, &mut self.all[at].pending);
         let is_slow = |it: &Task| extra > 0 && matches!(it, Task::Snapshot(..));
         let before = pending.iter().rfind(|it| !is_slow(&it.1)).map_or(0, |it| it.0);
-        let done = (self.now + latency).max(before) + if is_slow(&task) { extra } else { 0 };
+        let done = (self.world.now + latency).max(before) + if is_slow(&task) { extra } else { 0 };
         pending.insert(pending.partition_point(|it| it.0 <= done), (done, task));
     }
 
     /// Lets the time pass, with everything that becomes due.
     pub(super) fn run(&mut self, micros: u64) -> Verdict {
-        let end = self.now + micros;
-        let mut ticks = 0;
-        loop {
-            let flight = self.flights.keys().next().map(|(at, _)| (*at, 0, 0));
-            let disk = self.all.iter().enumerate();
-            let disk = disk.filter_map(|(nth, it)| Some((it.pending.front()?.0, 1, nth))).min();
-            let tick = self.all.iter().enumerate();
-            let tick = tick.filter_map(|(nth, it)| {
-                let process = it.process.as_ref()?;
-                let due = [process.group.deadline(), process.council.deadline()];
-                Some((due.into_iter().flatten().min()?.as_micros(), 2, nth))
-            });
-            let next = flight.into_iter().chain(disk).chain(tick.min()).min();
-            let Some((at, kind, nth)) = next.filter(|it| it.0 <= end) else { break };
-            ticks = if at > self.now || kind != 2 { 0 } else { ticks + 1 };
-            if ticks > MOST_TICKS {
-                let deadline = self.all[nth].process.as_ref().map(|it| it.group.deadline());
-                let what = format!("n{nth} gets ticks without end: {deadline:?}");
-                return Err(Violation { oracle: "Q1", what });
-            }
-            self.now = self.now.max(at);
-            self.events += 1;
-            match kind {
-                0 => {
-                    let Some((_, flight)) = self.flights.pop_first() else { break };
-                    self.deliver(flight)?;
+        let end = self.world.now + micros;
+        while let Some(next) = self.world.advance(end, self.first_timer()) {
+            self.world.events += 1;
+            match next {
+                Next::Event(flight) => self.deliver(flight)?,
+                Next::Timer(Timer::Disk { member, .. }) => self.write(member)?,
+                Next::Timer(Timer::Client(_)) => {}
+                Next::Timer(Timer::Member(at)) => {
+                    ensure(!self.world.is_stuck(), "Q1", || {
+                        let deadline = self.all[at].process.as_ref().map(|it| it.group.deadline());
+                        format!("n{at} gets ticks without end: {deadline:?}")
+                    })?;
+                    self.tick(at)?;
                 }
-                1 => self.write(nth)?,
-                _ => self.tick(nth)?,
             }
         }
-        self.now = end;
         Ok(())
+    }
+
+    fn first_timer(&self) -> Option<(u64, Timer)> {
+        let all = self.all.iter().enumerate();
+        let disks =
+            all.clone().filter_map(|(at, it)| Some((it.pending.front()?.0, Timer::disk(at))));
+        let ticks = all.filter_map(|(at, it)| {
+            let process = it.process.as_ref()?;
+            let due = [process.group.deadline(), process.council.deadline()];
+            Some((due.into_iter().flatten().min()?.as_micros(), Timer::Member(at)))
+        });
+        disks.chain(ticks).min()
     }
 
     /// A member's next write is done.

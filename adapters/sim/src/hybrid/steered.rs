@@ -15,12 +15,12 @@ pub fn group(input: Input<'_>) -> Outcome {
     if choices.below(4) == 3 {
         site.rules = RulesNumber::FIRST;
     }
-    site.rng = choices;
+    site.world.rng = choices;
     site.clients.add(3, 2);
     let violation = (0..site.all.len())
         .try_for_each(|at| site.start(at))
         .and_then(|()| inject_faults(&mut site))
         .and_then(|()| require_progress(&mut site))
         .err();
-    Outcome { hash: site.hash, violation, story: site.story }
+    Outcome { hash: site.world.hash, violation, story: site.world.event_log }
 }

@@ -27,7 +27,7 @@ impl Site {
     pub(super) fn tick(&mut self, at: usize) -> Verdict {
         let Some(process) = &self.all[at].process else { return Ok(()) };
         let is_due = |deadline: Option<quorate::time::Instant>| {
-            deadline.is_some_and(|it| it.as_micros() <= self.now)
+            deadline.is_some_and(|it| it.as_micros() <= self.world.now)
         };
         let (group, council) =
             (is_due(process.group.deadline()), is_due(process.council.deadline()));
@@ -159,7 +159,7 @@ impl Site {
     /// Records the packets that are about openings.
     fn log_packet(&mut self, from: Slot, to: Slot, packet: &Packet) {
         let what = match packet {
-            _ if self.story.is_none() => return,
+            _ if self.world.event_log.is_none() => return,
             Packet::Fetch(it) => format!("{it:?}"),
             Packet::Segment(it, _) => format!("{it:?}"),
             Packet::StateWanted(it) => format!("asks for the state at {}", it.at.entry),
@@ -167,7 +167,7 @@ impl Site {
             Packet::Request(it) => format!("request {} of {:?}", it.sequence, it.client),
             _ => return,
         };
-        self.log(|| format!("n{to} receives from n{from}: {what}"));
+        self.world.log(|| format!("n{to} receives from n{from}: {what}"));
     }
 
     /// Gives the group an input, and performs its outputs.
@@ -193,7 +193,7 @@ impl Site {
         let mut out = Outputs::default();
         let most = process.group.max_outputs();
         let result = process.group.step(now, input, &mut out);
-        self.hash = fold(self.hash, &(slot, now.mono, &out.outputs));
+        self.world.hash = fold(self.world.hash, &(slot, now.mono, &out.outputs));
         ensure(out.outputs.len() <= most, "Q2", || format!("n{slot} makes too many outputs"))?;
         if let Some(why) = process.group.replica().raft().stopped().filter(|_| is_correct) {
             let what = format!("n{slot} has stopped: {why:?}");
@@ -230,7 +230,7 @@ impl Site {
             Event::Elected { .. } => self.marks.hit(Mark::Elected),
             _ => {}
         }
-        self.log(|| format!("n{slot} {event:?}"));
+        self.world.log(|| format!("n{slot} {event:?}"));
         Ok(())
     }
 
@@ -328,8 +328,8 @@ impl Site {
                     | Decree::EarlyReport { report, .. } = &mut decree
                     {
                         self.marks.hit(Mark::Reported);
-                        if is_liar && self.rng.below(4) > 0 {
-                            false_report(report, &mut self.rng);
+                        if is_liar && self.world.rng.below(4) > 0 {
+                            false_report(report, &mut self.world.rng);
                         }
                         let epoch = group.opening().epoch;
                         self.all[at].reported = Some(epoch);
@@ -352,7 +352,7 @@ impl Site {
                 Output::State(checkpoint) => {
                     let charter = process.council.state();
                     let others = charter.members().and(charter.former()).without(slot);
-                    let nth = self.rng.below(others.len() as u64) as usize;
+                    let nth = self.world.rng.below(others.len() as u64) as usize;
                     let packet = Rc::new(Packet::StateWanted(checkpoint));
                     effects.extend(others.iter().nth(nth).map(|to| Effect::Send(to, packet)));
                 }
@@ -416,11 +416,11 @@ impl Site {
         let before = process.council.executed();
         let mut out = Outputs::default();
         if let Err(refused) = process.council.step(now, input, &mut out) {
-            self.log(|| format!("n{at} refuses an input for its council: {refused}"));
+            self.world.log(|| format!("n{at} refuses an input for its council: {refused}"));
             return Ok(());
         }
         for event in std::mem::take(&mut out.events) {
-            self.log(|| format!("n{at} council {event:?}"));
+            self.world.log(|| format!("n{at} council {event:?}"));
         }
         let Some(process) = &self.all[at].process else { return Ok(()) };
         let has_executed = process.council.executed() != before;

@@ -23,14 +23,14 @@ impl Site {
             of.iter().nth(rng.below(of.len().max(1) as u64) as usize)
         };
         let mut members = self.members;
-        let kind = self.rng.below(3);
+        let kind = self.world.rng.below(3);
         if kind != 0
-            && let Some(new) = pick(&mut self.rng, all.minus(self.members))
+            && let Some(new) = pick(&mut self.world.rng, all.minus(self.members))
         {
             members = members.with(new);
         }
         if kind != 1
-            && let Some(old) = pick(&mut self.rng, self.members)
+            && let Some(old) = pick(&mut self.world.rng, self.members)
         {
             members = members.without(old);
         }
@@ -40,7 +40,7 @@ impl Site {
         }
         let sequence = self.change.as_ref().map_or(1, |it| it.sequence + 1);
         let work = Work::Command(Decree::Change { members });
-        self.log(|| format!("the operator wants the members {members:?}"));
+        self.world.log(|| format!("the operator wants the members {members:?}"));
         self.change = Some(Request { client: OPERATOR, sequence, work });
         self.ask_for_change();
     }
@@ -99,9 +99,9 @@ impl Site {
     /// Lets a member take part in a council.
     fn found(&mut self, at: usize, founding: Founding) -> Verdict {
         let slot = self.all[at].slot;
-        self.log(|| format!("n{slot} enters {founding:?}"));
+        self.world.log(|| format!("n{slot} enters {founding:?}"));
         self.marks.hit(Mark::Succeeded);
-        let (now, pending) = (self.now, &mut self.all[at].pending);
+        let (now, pending) = (self.world.now, &mut self.all[at].pending);
         let done = pending.back().map_or(now, |it| it.0.max(now));
         pending.push_back((done, Task::Founding(founding)));
         let mut disk = super::member::Disk::default();

@@ -1,5 +1,5 @@
 use super::member::Request;
-use super::site::{Delays, Site};
+use super::site::Site;
 use super::*;
 use crate::swarm::oracle::Verdict;
 use quorate::council::Work;
@@ -18,7 +18,7 @@ const DELAY: u64 = 1_000;
 /// A calm group of four that has committed some commands.
 fn calm(seed: u64) -> Result<Site, Violation> {
     let mut site = Site::new(seed, 4, 0, false);
-    site.delays = Delays { packet: DELAY, jitter: 0, disk: 0, snapshot: 0, lost: 0 };
+    (site.world.network.latency, site.world.disk) = (Delay::with_jitter(DELAY, 0), Delay::NONE);
     site.clients.add(1, 1);
     for at in 0..4 {
         site.start(at)?;
@@ -33,13 +33,13 @@ fn calm(seed: u64) -> Result<Site, Violation> {
 
 /// How many message delays pass from a client's critical request until `f + 1` members have answered it.
 fn delays(site: &mut Site) -> Result<u64, Violation> {
-    let start = site.now;
+    let start = site.world.now;
     site.call_critical(0);
     while site.clients.waits_for_critical() {
         site.run(DELAY)?;
     }
     // The members' answers take one more.
-    Ok((site.now - start) / DELAY + 1)
+    Ok((site.world.now - start) / DELAY + 1)
 }
 
 #[test]

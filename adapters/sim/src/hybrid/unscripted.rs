@@ -91,20 +91,20 @@ impl Site {
             return;
         }
         self.lies.signed.extend(signed_parts(packet, self.liars));
-        self.lies.overheard.add(kind_of(packet), packet, &mut self.rng);
+        self.lies.overheard.add(kind_of(packet), packet, &mut self.world.rng);
     }
 
     /// A packet that the liars remember: most often the newest of its kind.
     fn remembered(&mut self, kind: Option<u64>) -> Option<Rc<Packet>> {
-        self.lies.overheard.any(kind, &mut self.rng)
+        self.lies.overheard.any(kind, &mut self.world.rng)
     }
 
     /// The packet in the name of a liar, most often with changes.
     pub(super) fn falsified(&mut self, by: Slot, packet: &Packet) -> Option<Packet> {
         let mut claim = Claim::of(packet)?;
-        if self.rng.below(8) > 0 {
+        if self.world.rng.below(8) > 0 {
             let other = self.remembered(Some(kind_of(packet))).and_then(|it| Claim::of(&it));
-            claim = mutated(&claim, other.as_ref().unwrap_or(&claim), &mut self.rng)?;
+            claim = mutated(&claim, other.as_ref().unwrap_or(&claim), &mut self.world.rng)?;
         }
         self.marks.hit(Mark::Lied);
         let lie = match claim {
@@ -143,7 +143,7 @@ impl Site {
 
     /// A liar sends something that it has overheard.
     pub(super) fn invent(&mut self) {
-        let nth = self.rng.below(self.liars.len().max(1) as u64) as usize;
+        let nth = self.world.rng.below(self.liars.len().max(1) as u64) as usize;
         let Some(from) = self.liars.iter().nth(nth).filter(|_| !self.lies.are_over) else { return };
         if let Some(packet) = self.remembered(None) {
             self.spread(from, &packet);
@@ -154,7 +154,7 @@ impl Site {
     pub(super) fn spread(&mut self, from: Slot, packet: &Packet) {
         let Some(lie) = self.falsified(from, packet).map(Rc::new) else { return };
         let others = self.members.without(from);
-        let only = self.rng.below(2 * others.len() as u64) as usize;
+        let only = self.world.rng.below(2 * others.len() as u64) as usize;
         for (nth, to) in others.iter().enumerate() {
             if nth == only || only >= others.len() {
                 self.send(from, to, Rc::clone(&lie));

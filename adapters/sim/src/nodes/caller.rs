@@ -66,8 +66,8 @@ impl Callers {
 impl Site {
     /// A client begins a random operation.
     pub(super) fn call_at_random(&mut self, caller: usize) -> Verdict {
-        let (key, value) = (self.rng.below(3) as u8, self.rng.draw());
-        let call = match self.rng.below(10) {
+        let (key, value) = (self.world.rng.below(3) as u8, self.world.rng.draw());
+        let call = match self.world.rng.below(10) {
             0 | 1 => Call::Write(key, value),
             2 => Call::Append(key, value),
             3 => Call::Cas(key, value),
@@ -76,12 +76,12 @@ impl Site {
             8 => Call::Ask(key % 2),
             _ => Call::Release,
         };
-        let came = self.callers.all[caller].process.call(self.now, call);
+        let came = self.callers.all[caller].process.call(self.world.now, call);
         self.came(caller, came)
     }
 
     pub(super) fn tick_caller(&mut self, caller: usize) -> Verdict {
-        let now = self.now;
+        let now = self.world.now;
         let came = self.callers.all[caller].process.tick(now);
         self.came(caller, came)
     }
@@ -89,7 +89,7 @@ impl Site {
     pub(super) fn unreachable(&mut self, caller: usize, at: usize) -> Verdict {
         let client = &mut self.callers.all[caller];
         let Some(place) = client.nodes.iter().position(|it| *it == at) else { return Ok(()) };
-        let came = client.process.unreachable(self.now, place as u8);
+        let came = client.process.unreachable(self.world.now, place as u8);
         self.came(caller, came)
     }
 
@@ -98,21 +98,21 @@ impl Site {
         let (place, number) =
             (client.nodes.iter().position(|it| *it == at), read_lease::unmarked(reply.number));
         let Some((place, reply)) = place.zip(translate(reply)) else { return Ok(()) };
-        let came = client.process.hear(self.now, place as u8, number, reply);
+        let came = client.process.hear(self.world.now, place as u8, number, reply);
         self.came(caller, came)
     }
 
     /// Sends the request of a client, and checks the lease that it received.
     fn came(&mut self, caller: usize, came: Came) -> Verdict {
-        self.events += 1;
-        self.callers.find_next(self.now);
+        self.world.events += 1;
+        self.callers.find_next(self.world.now);
         if let Some(outcome) = &came.outcome {
             self.ended_request(caller, outcome)?;
         }
         if let Some((scope, until, _)) = came.held {
-            self.log(|| format!("client {caller} holds {scope} until {until:?}"));
+            self.world.log(|| format!("client {caller} holds {scope} until {until:?}"));
             let history = self.callers.all[caller].history;
-            let now = self.now;
+            let now = self.world.now;
             let other = self.callers.all.iter().enumerate().position(|(place, it)| {
                 place != caller && it.history == history && it.process.believes(now, scope)
             });
@@ -143,7 +143,7 @@ impl Site {
     }
 
     fn ended_request(&mut self, caller: usize, outcome: &Outcome<Answer>) -> Verdict {
-        self.log(|| format!("client {caller} receives {outcome:?}"));
+        self.world.log(|| format!("client {caller} receives {outcome:?}"));
         let Outcome::Done(answer) = outcome else {
             self.marks.hit(Mark::Unanswered);
             return Ok(());

@@ -45,7 +45,9 @@ fn name() -> Name {
 impl Site {
     /// The nodes of the first group, which has the counter.
     fn any_counting_node(&mut self) -> usize {
-        self.rng.below(self.nodes.iter().filter(|it| it.group == 0 && !it.is_copy).count() as u64)
+        self.world
+            .rng
+            .below(self.nodes.iter().filter(|it| it.group == 0 && !it.is_copy).count() as u64)
             as usize
     }
 
@@ -56,10 +58,10 @@ impl Site {
         }
         let at = self.any_counting_node();
         let Some(raft) = self.nodes[at].raft() else { return };
-        if self.rng.below(if raft.leader().is_none() { 12 } else { 60 }) > 0 {
+        if self.world.rng.below(if raft.leader().is_none() { 12 } else { 60 }) > 0 {
             return;
         }
-        let (nth, client) = (self.counter.sent, ClientId::new(self.rng.draw() >> 2));
+        let (nth, client) = (self.counter.sent, ClientId::new(self.world.rng.draw() >> 2));
         self.counter.sent += 1;
         let command = Second(data::Command::Add { name: name(), amount: 1 << (2 * nth) });
         let open = replica::Request::Open { client };
@@ -85,7 +87,7 @@ impl Site {
             ReplyBody::Done(Second(data::Response::Count(_))) => {
                 let (nth, is_alone) =
                     (reply.number as u32, degraded::age_in(reply.number).is_some());
-                self.log(|| {
+                self.world.log(|| {
                     format!("{} has taken change {nth} (alone: {is_alone})", self_name(at))
                 });
                 self.marks.note_times(ServerMark::ChangedAlone, is_alone.into());

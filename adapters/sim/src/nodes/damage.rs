@@ -22,12 +22,12 @@ impl Site {
     /// Makes a copy of the data folder of a node that runs.
     pub(super) fn back_up(&mut self, at: usize) {
         // Members that may lie cannot vouch for a copy, so their safety rests on the platform.
-        let is_noticed = self.settings.kind.is_signed() || self.rng.below(3) == 0;
+        let is_noticed = self.settings.kind.is_signed() || self.world.rng.below(3) == 0;
         let node = &mut self.nodes[at];
         if node.process.is_some() {
             node.backed_up = node.raft().map_or(Index::ZERO, |it| it.log().last().index);
             node.backup = Some(node.data.copy(is_noticed));
-            self.log(|| format!("{} is backed up (noticed: {is_noticed})", self_name(at)));
+            self.world.log(|| format!("{} is backed up (noticed: {is_noticed})", self_name(at)));
         }
     }
 
@@ -46,7 +46,7 @@ impl Site {
         let has_room = !(0..self.nodes.len()).any(|it| self.keeps_idler(it));
         let is_refused = has_room && (is_whole || self.follows_a_leader(at));
         let backup = self.nodes[at].backup.take_if(|it| is_refused || it.is_copy());
-        if backup.is_none() && self.rng.below(8) > 0 {
+        if backup.is_none() && self.world.rng.below(8) > 0 {
             // An older copy is harder to refuse than an empty folder, so most damage waits for one.
             if self.nodes[at].backup.is_none() {
                 self.back_up(at);
@@ -54,7 +54,7 @@ impl Site {
             return Ok(());
         }
         let mut is_known = false;
-        let damage = match (self.rng.below(4), backup) {
+        let damage = match (self.world.rng.below(4), backup) {
             (0, Some(_)) if kind == Kind::Raft => Damage::Copied,
             (choice, Some(backup)) => {
                 if !backup.is_copy() && (choice > 1 || kind == Kind::Cluster) {
@@ -75,7 +75,7 @@ impl Site {
         };
         self.nodes[at].damage = Some(damage);
         self.counter.forget_changes_of(at);
-        self.log(|| format!("the data folder of {} is damaged: {damage:?}", self_name(at)));
+        self.world.log(|| format!("the data folder of {} is damaged: {damage:?}", self_name(at)));
         self.marks.hit(match damage {
             Damage::RolledBack => Mark::RolledBack,
             Damage::Copied => Mark::Copied,
@@ -129,7 +129,7 @@ impl Site {
     /// sees a node that has restarted, and must let it vote, or the group would not survive the loss of another member. So the platform
     /// misses a copy only if both `can_meet` the others, and then one of the two must end.
     fn run_copy(&mut self, at: usize, can_meet: bool) -> Verdict {
-        let (address, is_noticed) = (self.new_address(), self.rng.below(3) == 0 || !can_meet);
+        let (address, is_noticed) = (self.new_address(), self.world.rng.below(3) == 0 || !can_meet);
         let node = &self.nodes[at];
         let mut copy = Node::new(node.group, node.id, address, node.file.clone());
         copy.file.of_raft().into_iter().for_each(|it| it.node.listen = address.to_string());
@@ -139,9 +139,9 @@ impl Site {
         let copy = self.nodes.len() - 1;
         self.correct(copy);
         self.start(copy)?;
-        let (is_noticed, until) = (self.nodes[copy].data.is_copy(), self.now + MEETING);
+        let (is_noticed, until) = (self.nodes[copy].data.is_copy(), self.world.now + MEETING);
         while !is_noticed && [at, copy].iter().all(|it| self.nodes[*it].process.is_some()) {
-            ensure(self.now < until, "N4", || {
+            ensure(self.world.now < until, "N4", || {
                 format!("{} and its copy both go on, although they meet the others", self_name(at))
             })?;
             self.run(REFUSAL)?;
@@ -176,11 +176,12 @@ impl Site {
             let leads = raft.is_some_and(|raft| {
                 Some(raft.commit()) == self.commit_of(it.group) && raft.leads()
             });
-            leads && it.is_prompt(self.now) && it.group == node.group && it.id != node.id
+            leads && it.is_prompt(self.world.now) && it.group == node.group && it.id != node.id
         };
         let leader = self.nodes.iter().find(is_leader);
         leader.is_some_and(|leader| {
-            last(node) == last(leader) && self.are_connected(node.address.ip(), leader.address.ip())
+            last(node) == last(leader)
+                && self.world.splits.connects(node.address.ip(), leader.address.ip())
         })
     }
 
@@ -226,8 +227,10 @@ impl Site {
                             .as_ref()
                             .and_then(super::runtime::Process::roster)
                             .is_none_or(|it| it.members().count() == count)
-                        && node.is_prompt(self.now);
-                has_all && node.damage.is_none() && !self.cut_off.contains(&node.address.ip())
+                        && node.is_prompt(self.world.now);
+                has_all
+                    && node.damage.is_none()
+                    && !self.world.splits.isolated.contains(&node.address.ip())
             })
     }
 

@@ -63,8 +63,8 @@ impl Site {
     /// Sends the first command that waits to any node. It has the same session each time, so it takes effect once.
     pub(super) fn change_directory(&mut self) {
         let Directory { waiting, done, send_at, .. } = &mut self.directory;
-        let Some(&command) = waiting.front().filter(|_| self.now >= *send_at) else { return };
-        *send_at = self.now + PAUSE;
+        let Some(&command) = waiting.front().filter(|_| self.world.now >= *send_at) else { return };
+        *send_at = self.world.now + PAUSE;
         let (number, client) = (*done + 1, ClientId::new(*done + 1));
         let at = self.any_node();
         for it in [
@@ -101,7 +101,7 @@ impl Site {
     fn finish_change(&mut self) -> Verdict {
         let command = self.directory.waiting.pop_front();
         self.directory.done += 1;
-        self.log(|| format!("the directory has performed {command:?}"));
+        self.world.log(|| format!("the directory has performed {command:?}"));
         self.marks.note(ServerMark::DirectoryChanged);
         let (Some(Command::Replace(_)), Some(at)) = (command, self.directory.replaced) else {
             return Ok(());

@@ -5,9 +5,8 @@ use super::files::GROUP;
 use super::marks::{Mark, ServerMark};
 use super::site::{Site, self_name};
 use crate::swarm::oracle::Verdict;
+use crate::world::SECOND;
 
-/// In microseconds, as all times of a run.
-const SECOND: u64 = 1_000_000;
 /// How far a civil clock may be wrong, in microseconds. Two of them then differ by less than the group tolerates.
 const CLOCK_ERROR: i64 = 100_000;
 
@@ -91,16 +90,22 @@ impl Site {
         let kind = self.settings.kind;
         // Each run has some of the faults, and some of them often.
         let rates = FAULTS.map(|(fault, weight)| {
-            (fault, u64::from(kind.meets(fault)) * weight * self.rng.below(3) * self.rng.below(12))
+            (
+                fault,
+                u64::from(kind.meets(fault))
+                    * weight
+                    * self.world.rng.below(3)
+                    * self.world.rng.below(12),
+            )
         });
         let mut left = kind.span() / parts;
         while left > 0 {
-            let pause = self.rng.below(60_000);
+            let pause = self.world.rng.below(60_000);
             left = left.saturating_sub(pause);
             self.run(pause)?;
             self.act(false)?;
             self.count_at_random();
-            let (at, mut draw) = (self.any_node(), self.rng.below(8_000));
+            let (at, mut draw) = (self.any_node(), self.world.rng.below(8_000));
             let fault = rates.iter().find(|(_, rate)| {
                 let is_it = draw < *rate;
                 draw = draw.saturating_sub(*rate);
@@ -118,7 +123,7 @@ impl Site {
     pub(super) fn disturb(&mut self, at: usize) -> Verdict {
         use Fault::{AskToStop, CutOff, Freeze, HangDisk, Kill, LosePower, Reconnect, Reset};
         let faults = [Kill, LosePower, AskToStop, Freeze, CutOff, Reconnect, Reset, HangDisk];
-        match faults.get(self.rng.below(150) as usize) {
+        match faults.get(self.world.rng.below(150) as usize) {
             Some(fault) => self.fault(*fault, at),
             None => self.repair(at),
         }
@@ -127,12 +132,12 @@ impl Site {
     /// Sometimes puts right what is wrong with a node.
     fn repair(&mut self, at: usize) -> Verdict {
         let node = &self.nodes[at];
-        match self.rng.below(60) {
+        match self.world.rng.below(60) {
             0 if node.is_misconfigured => self.correct(at),
             1..=4 if !node.is_misconfigured => return self.start(at),
             5..=8 if node.data.is_faulty() => {
                 node.data.mend();
-                self.log(|| format!("the disk of {} works again", self_name(at)));
+                self.world.log(|| format!("the disk of {} works again", self_name(at)));
             }
             _ => {}
         }
@@ -140,13 +145,13 @@ impl Site {
     }
 
     fn fault(&mut self, fault: Fault, at: usize) -> Verdict {
-        let span = self.rng.below(7 * SECOND);
+        let span = self.world.rng.below(7 * SECOND);
         self.fault_for(fault, at, span)
     }
 
     /// Lets a fault happen to a node. One that ends by itself lasts so long.
     pub(super) fn fault_for(&mut self, fault: Fault, at: usize, span: u64) -> Verdict {
-        let (name, until) = (self_name(at), self.now + span);
+        let (name, until) = (self_name(at), self.world.now + span);
         match fault {
             Fault::Kill => self.stop(at, false),
             Fault::LosePower => self.stop(at, true),
@@ -155,7 +160,7 @@ impl Site {
             Fault::Freeze => {
                 self.nodes[at].frozen_until = until;
                 self.marks.note(ServerMark::Frozen);
-                self.log(|| format!("{name} takes no step for {} ms", span / 1_000));
+                self.world.log(|| format!("{name} takes no step for {} ms", span / 1_000));
             }
             Fault::StayAway => {
                 self.stop(at, true);
@@ -164,36 +169,36 @@ impl Site {
             }
             Fault::Outage => return self.outage(span * 40_000),
             Fault::CutOff => {
-                self.cut_off.insert(self.nodes[at].address.ip());
+                self.world.splits.isolated.insert(self.nodes[at].address.ip());
                 self.marks.hit(Mark::Parted);
-                self.log(|| format!("{name} is cut off"));
+                self.world.log(|| format!("{name} is cut off"));
             }
-            Fault::Reconnect if self.cut_off.is_empty() => {}
+            Fault::Reconnect if self.world.splits.isolated.is_empty() => {}
             Fault::Reconnect => {
-                self.cut_off.clear();
-                self.log(|| "no node is cut off".to_owned());
+                self.world.splits.isolated.clear();
+                self.world.log(|| "no node is cut off".to_owned());
             }
             Fault::Reset => self.reset_any(),
             Fault::ReadSlowly => self.read_slowly(at, GROUP),
             Fault::Crowd => self.crowd(at, GROUP),
             Fault::HangDisk => {
                 self.nodes[at].hangs_until = self.nodes[at].hangs_until.max(until);
-                self.log(|| format!("the jobs of {name} hang for {} ms", span / 1_000));
+                self.world.log(|| format!("the jobs of {name} hang for {} ms", span / 1_000));
             }
             Fault::FillDisk => {
                 let node = &mut self.nodes[at];
-                node.data.set_room(Some(self.rng.below(4) * self.rng.below(8_000)));
+                node.data.set_room(Some(self.world.rng.below(4) * self.world.rng.below(8_000)));
                 node.process.iter_mut().for_each(|it| it.may_fail = true);
-                self.log(|| format!("the disk of {name} fills up"));
+                self.world.log(|| format!("the disk of {name} fills up"));
             }
             Fault::FailSync => {
                 let node = &mut self.nodes[at];
-                node.data.fail_syncs(&mut self.rng);
+                node.data.fail_syncs(self.world.rng.generator());
                 node.process.iter_mut().for_each(|it| it.may_fail = true);
-                self.log(|| format!("a sync of {name} will fail"));
+                self.world.log(|| format!("a sync of {name} will fail"));
             }
             Fault::SetClock => {
-                let error = self.rng.below(2 * CLOCK_ERROR as u64) as i64 - CLOCK_ERROR;
+                let error = self.world.rng.below(2 * CLOCK_ERROR as u64) as i64 - CLOCK_ERROR;
                 self.nodes[at].clocks.ahead = self.forward + error;
                 self.marks.hit(Mark::ClockOff);
             }
@@ -217,12 +222,12 @@ impl Site {
     fn lose_power_at_start(&mut self, at: usize) {
         let data = self.nodes[at].data.clone();
         if self.nodes[at].process.is_none() && !self.operator.works_on(at) {
-            data.lose_power_during(&mut self.rng);
+            data.lose_power_during(self.world.rng.generator());
             if self.open(at).is_err() {
                 self.marks.note(ServerMark::StartInterrupted);
             }
-            data.lose_power(&mut self.rng);
-            self.log(|| format!("{} loses power while it starts", self_name(at)));
+            data.lose_power(self.world.rng.generator());
+            self.world.log(|| format!("{} loses power while it starts", self_name(at)));
         }
     }
 
@@ -232,15 +237,15 @@ impl Site {
         let running = Vec::from_iter(all.filter(|at| self.nodes[*at].process.is_some()));
         running.iter().for_each(|at| self.stop(*at, true));
         self.marks.note(ServerMark::Outage);
-        self.log(|| format!("all machines are off for {} s", span / SECOND));
+        self.world.log(|| format!("all machines are off for {} s", span / SECOND));
         // The last replies arrive. Then the clients and the network sleep too.
         self.run(SECOND / 10)?;
-        (self.now, self.skipped) = (self.now + span, self.skipped + span);
+        (self.world.now, self.skipped) = (self.world.now + span, self.skipped + span);
         running.into_iter().try_for_each(|at| self.start(at))
     }
 
     fn set_clocks_forward(&mut self) {
-        let by = (SECOND * (1 + self.rng.below(7_200))) as i64;
+        let by = (SECOND * (1 + self.world.rng.below(7_200))) as i64;
         self.forward += by;
         for node in &mut self.nodes {
             node.clocks.ahead += by;
@@ -248,6 +253,6 @@ impl Site {
             node.process.iter_mut().for_each(|it| it.is_misled |= last == Some(it.first));
         }
         self.marks.hit(Mark::ClocksForward);
-        self.log(|| format!("all civil clocks are set forward by {} s", by / 1_000_000));
+        self.world.log(|| format!("all civil clocks are set forward by {} s", by / 1_000_000));
     }
 }

@@ -17,7 +17,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 impl Site {
     /// An address that no node has used.
     pub(super) fn new_address(&mut self) -> SocketAddr {
-        let [.., high, middle, low] = self.number().to_be_bytes();
+        let [.., high, middle, low] = self.world.queue.number().to_be_bytes();
         SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, high, middle, low)), self.settings.kind.port())
     }
 
@@ -34,11 +34,11 @@ impl Site {
     /// Creates the groups and their clients, and starts most of the nodes.
     pub(super) fn set_up(&mut self) -> Verdict {
         let settings = self.settings;
-        self.log(|| format!("{settings:?}"));
-        let usual = 3 + 2 * u64::from(self.rng.below(4) == 0);
+        self.world.log(|| format!("{settings:?}"));
+        let usual = 3 + 2 * u64::from(self.world.rng.below(4) == 0);
         let sizes = match settings.kind {
             // Two groups that were set up apart.
-            Kind::Raft => vec![usual, 1 + self.rng.below(3)],
+            Kind::Raft => vec![usual, 1 + self.world.rng.below(3)],
             Kind::Hybrid | Kind::Council => vec![4],
             Kind::Cluster => vec![usual],
         };
@@ -55,27 +55,32 @@ impl Site {
                 }
             };
             for (history, id) in clients {
-                self.callers.add(history, id, (first..self.nodes.len()).collect(), self.rng.draw());
+                self.callers.add(
+                    history,
+                    id,
+                    (first..self.nodes.len()).collect(),
+                    self.world.rng.draw(),
+                );
             }
         }
         let at = self.any_node();
         if let Some(config) = self.nodes[at].file.council() {
-            (0..SIGNED).for_each(|_| self.signers.add(config, self.rng.draw()));
-            self.liar =
-                (self.rng.below(2) == 0).then(|| Liar::new::<AnyCommand>(config, self.rng.draw()));
+            (0..SIGNED).for_each(|_| self.signers.add(config, self.world.rng.draw()));
+            self.liar = (self.world.rng.below(2) == 0)
+                .then(|| Liar::new::<AnyCommand>(config, self.world.rng.draw()));
         }
         if self.liar.is_some() {
             self.nodes[at].lies = true;
-            self.log(|| format!("{} lies", self_name(at)));
+            self.world.log(|| format!("{} lies", self_name(at)));
         }
         for at in 0..self.nodes.len() {
-            if self.rng.below(6) == 0 {
+            if self.world.rng.below(6) == 0 {
                 self.misconfigure(at);
             }
-            if self.rng.below(6) > 0 {
+            if self.world.rng.below(6) > 0 {
                 self.start(at)?;
             }
-            let pause = self.rng.below(300_000);
+            let pause = self.world.rng.below(300_000);
             self.run(pause)?;
         }
         Ok(())
@@ -91,11 +96,11 @@ impl Site {
             return;
         };
         let count = config.members.len() as u64;
-        let other = 1 + (own + self.rng.below(count - 1)) % count;
+        let other = 1 + (own + self.world.rng.below(count - 1)) % count;
         config.members.retain(|it| it.id != other || it.id == own);
         node.is_misconfigured = config.members.len() as u64 != count;
         self.marks.hit(Mark::Misconfigured);
-        self.log(|| format!("the file of {} lacks member {other}", self_name(at)));
+        self.world.log(|| format!("the file of {} lacks member {other}", self_name(at)));
     }
 
     /// Writes all members and their present addresses into the file of a Raft node. Stops the node if that changes the file.
@@ -108,7 +113,7 @@ impl Site {
         let Some(config) = node.file.of_raft().filter(|it| it.members != members) else { return };
         (config.members, node.is_misconfigured) = (members, false);
         self.stop(at, false);
-        self.log(|| format!("the file of {} is corrected", self_name(at)));
+        self.world.log(|| format!("the file of {} is corrected", self_name(at)));
     }
 
     /// Moves a Raft node to another address, which only its own file has. A node of the other group may take over the
@@ -122,7 +127,7 @@ impl Site {
         let mut others = (0..self.nodes.len()).filter(|it| self.nodes[*it].group != group);
         // Founders cannot tell a founder of another group from one of their own, so both groups must exist.
         let exists = |group| self.commit_of(group).is_some();
-        let is_free = self.is_whole(group) && exists(1 - group) && self.rng.below(2) == 0;
+        let is_free = self.is_whole(group) && exists(1 - group) && self.world.rng.below(2) == 0;
         if let Some(other) = others.next_back().filter(|_| is_free) {
             self.settle_at(at, address)?;
             self.marks.hit(Mark::TookAddress);
@@ -142,7 +147,7 @@ impl Site {
             let own = config.members.iter_mut().filter(|it| it.id == node.id);
             own.for_each(|it| it.address = self.settings.written(address));
         }
-        self.log(|| format!("{} moves to {address}", self_name(at)));
+        self.world.log(|| format!("{} moves to {address}", self_name(at)));
         if runs { self.start(at) } else { Ok(()) }
     }
 }

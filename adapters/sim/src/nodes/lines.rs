@@ -95,7 +95,7 @@ impl Site {
         {
             if line.is_greeted
                 || !matches!(who, Who::Signer(_))
-                || self.now < line.opened + PATIENCE
+                || self.world.now < line.opened + PATIENCE
             {
                 return number;
             }
@@ -115,7 +115,7 @@ impl Site {
         let first = if who == Who::Inquirer { FirstFrame::Inquiry } else { FirstFrame::Client };
         let is_silent = is_signed || matches!(who, Who::Stranger(_));
         let unsent = if is_silent { Vec::new() } else { encoded(Kind::Hello, group, &first) };
-        let (opened, unread) = (self.now, Vec::new());
+        let (opened, unread) = (self.world.now, Vec::new());
         self.lines
             .insert(number, Line { who, at, group, opened, is_greeted: false, unsent, unread });
         number

@@ -45,6 +45,7 @@ mod state;
 mod tcp;
 
 use crate::swarm::oracle::{Verdict, Violation};
+use crate::world::World;
 use marks::{Mark, Marks};
 use site::Site;
 use std::fmt;
@@ -145,7 +146,8 @@ pub fn run_with_read_lease(seed: u64, with_story: bool) -> Report {
 pub fn run_with_database(seed: u64, with_story: bool) -> Report {
     let kind = if seed.is_multiple_of(2) { Kind::Raft } else { Kind::Cluster };
     let mut site = Site::new(seed, kind, with_story);
-    let each = [0, 0, 1_000, 1_000, 10_000, 10_000, 50_000, 400_000][site.rng.below(8) as usize];
+    let each =
+        [0, 0, 1_000, 1_000, 10_000, 10_000, 50_000, 400_000][site.world.rng.below(8) as usize];
     (site.databases, site.opener) = (Some((database::Databases::default(), each)), database::open);
     // A database takes no changes without a quorum, and its timestamps follow the civil clock.
     (site.settings.merges, site.is_wild) = (false, true);
@@ -154,7 +156,8 @@ pub fn run_with_database(seed: u64, with_story: bool) -> Report {
 
 fn report(seed: u64, mut site: Site) -> Report {
     let (kind, violation) = (site.settings.kind, phases(&mut site).err());
-    let Site { now, skipped, events, hash, marks, story, .. } = site;
+    let Site { world, skipped, marks, .. } = site;
+    let World { now, events, hash, event_log: story, .. } = world;
     Report { seed, kind, events, hash, span: now - skipped, marks, violation, story }
 }
 
@@ -162,7 +165,8 @@ fn phases(site: &mut Site) -> Verdict {
     site.set_up()?;
     site.inject_faults(1)?;
     site.require_progress()?;
-    if site.settings.kind == Kind::Raft && site.databases.is_none() && site.rng.below(3) == 0 {
+    if site.settings.kind == Kind::Raft && site.databases.is_none() && site.world.rng.below(3) == 0
+    {
         site.restore()?;
         site.require_progress()?;
         site.inject_faults(4)?;

@@ -4,7 +4,7 @@ use super::files::File;
 use super::platform::DataFolder;
 use super::runtime::Process;
 use super::state::State;
-use crate::swarm::clock::Clocks;
+use crate::world::Clocks;
 use quorate::id::Index;
 use quorate::membership::roster::MemberId;
 use quorate::raft::Raft;

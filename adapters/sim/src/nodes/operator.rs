@@ -69,7 +69,7 @@ impl Site {
     /// Begins to replace a node. Its data folder is moved away first.
     pub(super) fn replace(&mut self, at: usize) {
         self.stop(at, false);
-        self.log(|| format!("the operator replaces {}", self_name(at)));
+        self.world.log(|| format!("the operator replaces {}", self_name(at)));
         let (group, id) = (self.nodes[at].group, self.nodes[at].id);
         for other in 0..self.nodes.len() {
             let Node { is_copy, .. } = self.nodes[other];
@@ -81,7 +81,7 @@ impl Site {
         if self.settings.kind == Kind::Cluster {
             return self.replace_in_directory(at);
         }
-        let began = self.now;
+        let began = self.world.now;
         let request = admin::members(&self.addresses_beside(at), PATIENCE);
         self.operator.answer = None;
         self.operator.task = Some(Task { at, began, request, sent: None, joining: None });
@@ -104,7 +104,7 @@ impl Site {
             let answer = match self.operator.answer.take() {
                 Some(Some(reply)) => Ok(reply.body),
                 Some(None) => Err(silence()),
-                None if elapsed(sent, self.now) < Duration::from_secs(1) => {
+                None if elapsed(sent, self.world.now) < Duration::from_secs(1) => {
                     self.operator.task = Some(task);
                     return Ok(());
                 }
@@ -115,11 +115,11 @@ impl Site {
             self.hang_up_all(Who::Operator);
             self.hang_up_all(Who::Inquirer);
         }
-        match task.request.next(elapsed(task.began, self.now)) {
+        match task.request.next(elapsed(task.began, self.world.now)) {
             Next::Wait(_) => self.operator.task = Some(task),
             Next::Ask { address, ask, .. } => {
                 let is_change = task.request.is_change();
-                task.sent = Some(self.now);
+                task.sent = Some(self.world.now);
                 self.operator.task = Some(task);
                 match self.nodes.iter().position(|it| Some(it.address) == resolved(&address)) {
                     None => self.operator.hear_nothing(),
@@ -132,7 +132,7 @@ impl Site {
             }
             Next::Done(Ok(answer)) => self.answered(task, answer)?,
             Next::Done(Err(failure)) => {
-                self.log(|| {
+                self.world.log(|| {
                     format!("the operator has not replaced {}: {failure}", self_name(task.at))
                 });
                 self.marks.hit(Mark::NotReplaced);
@@ -158,7 +158,8 @@ impl Site {
         let node = &mut self.nodes[task.at];
         if let Some(joining) = task.joining {
             if let Err(why) = joining.settle(answer) {
-                self.log(|| format!("the operator has not replaced {}: {why}", self_name(task.at)));
+                self.world
+                    .log(|| format!("the operator has not replaced {}: {why}", self_name(task.at)));
                 return Ok(());
             }
             (node.damage, node.backup) = (None, None);
@@ -182,7 +183,7 @@ impl Site {
         let Some(mut joining) = joining.flatten() else { return Ok(()) };
         if lost.is_none_or(|it| joining.replace(Incarnation::new(it)).is_ok()) {
             task.request = joining.request(&self.addresses_beside(task.at), PATIENCE);
-            (task.began, task.joining) = (self.now, Some(joining));
+            (task.began, task.joining) = (self.world.now, Some(joining));
             self.operator.task = Some(task);
         }
         Ok(())

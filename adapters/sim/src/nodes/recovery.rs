@@ -12,7 +12,7 @@ impl Site {
     pub(super) fn require_progress(&mut self) -> Verdict {
         self.end_faults();
         let before: Vec<_> = self.callers.all.iter().map(|client| client.answered).collect();
-        let start = self.now;
+        let start = self.world.now;
         loop {
             // A node that has ended for a reason that is over starts again. N4 allows no other end.
             for at in 0..self.nodes.len() {
@@ -25,7 +25,7 @@ impl Site {
             self.replace_damaged();
             self.read_counter();
             let Some(violation) = self.missing(&before) else { break };
-            if self.now >= start + PROGRESS_LIMIT {
+            if self.world.now >= start + PROGRESS_LIMIT {
                 self.log_nodes();
                 return Err(violation);
             }
@@ -45,10 +45,9 @@ impl Site {
     /// Ends all faults, and writes the present addresses into all configuration files. Copies of data folders are removed; the
     /// operator replaces their originals later. A node whose file stays as it is goes on running, so that no restart hides its state.
     pub(super) fn end_faults(&mut self) {
-        self.log(|| "the faults end".to_owned());
+        self.world.log(|| "the faults end".to_owned());
         self.databases.iter_mut().for_each(|it| it.1 = 0);
-        self.cut_off.clear();
-        self.apart.clear();
+        self.world.splits.heal();
         self.marks.note_times(ServerMark::Lied, self.liar.as_ref().map_or(0, |it| it.end()));
         self.signers.answered.clear();
         self.signers.executing.clear();

@@ -34,22 +34,22 @@ impl Site {
         let is_of_group = |it: &usize| self.nodes[*it].group == 0 && !self.nodes[*it].is_gone;
         let all = Vec::from_iter((0..self.nodes.len()).filter(is_of_group));
         let restored = self.lose_group(&all)?;
-        let is_calm = self.rng.below(2) == 0;
+        let is_calm = self.world.rng.below(2) == 0;
         let mut waiting = restored.clone();
-        let end = self.now + STARTS;
-        while self.now < end {
+        let end = self.world.now + STARTS;
+        while self.world.now < end {
             self.pause()?;
-            if !waiting.is_empty() && self.rng.below(20) == 0 {
+            if !waiting.is_empty() && self.world.rng.below(20) == 0 {
                 // Some start within a round trip of each other.
-                for _ in 0..=self.rng.below(waiting.len() as u64) {
-                    let nth = self.rng.below(waiting.len() as u64) as usize;
+                for _ in 0..=self.world.rng.below(waiting.len() as u64) {
+                    let nth = self.world.rng.below(waiting.len() as u64) as usize;
                     self.start(waiting.swap_remove(nth))?;
-                    let pause = self.rng.below(2) * self.about(self.settings.network);
+                    let pause = self.world.rng.below(2) * self.about(self.settings.network);
                     self.run(pause)?;
                 }
             }
             if !is_calm {
-                let at = restored[self.rng.below(restored.len() as u64) as usize];
+                let at = restored[self.world.rng.below(restored.len() as u64) as usize];
                 self.disturb(at)?;
             }
         }
@@ -72,11 +72,12 @@ impl Site {
         let backup = backup.expect("the group has just worked");
         let mut may_keep = if self.is_whole(0) { (all.len() - 1) / 2 } else { 0 };
         all.iter().for_each(|at| self.stop(*at, true));
-        let (first, mut restored) = (all[self.rng.below(all.len() as u64) as usize], Vec::new());
+        let (first, mut restored) =
+            (all[self.world.rng.below(all.len() as u64) as usize], Vec::new());
         for &at in all {
             self.pause()?;
             (self.nodes[at].damage, self.nodes[at].backup) = (Some(Damage::OfLostGroup), None);
-            match self.rng.below(5) {
+            match self.world.rng.below(5) {
                 0 if at != first => self.nodes[at].data = DataFolder::default(),
                 1 if at != first && may_keep > 0 => {
                     may_keep -= 1;
@@ -95,7 +96,7 @@ impl Site {
         self.nodes[at].data = DataFolder::default();
         let computer = self.computer(at);
         let node = &mut self.nodes[at];
-        let now = node.clocks.show(self.now);
+        let now = node.clocks.show(self.world.now);
         let config = node.file.of_raft().expect("only Raft nodes are restored");
         restore_on(&computer, config, backup, state::empty(), now).map_err(|error| Violation {
             oracle: "N9",
@@ -103,13 +104,13 @@ impl Site {
         })?;
         node.damage = Some(Damage::Restored);
         self.marks.note(ServerMark::Restored);
-        self.log(|| format!("{} is restored", self_name(at)));
+        self.world.log(|| format!("{} is restored", self_name(at)));
         Ok(())
     }
 
     /// Starts all these nodes, as a supervisor does, until one leads and the others have given way.
     fn await_survivor(&mut self, restored: &[usize]) -> Result<usize, Violation> {
-        let end = self.now + SETTLED;
+        let end = self.world.now + SETTLED;
         loop {
             restored.iter().try_for_each(|at| self.start(*at))?;
             (0..30).try_for_each(|_| self.pause())?;
@@ -119,7 +120,7 @@ impl Site {
             let left = restored.iter().copied().filter(|at| !has_given_way(&self.nodes[*at]));
             match Vec::from_iter(left)[..] {
                 [at] if self.nodes[at].raft().is_some_and(|it| it.leads()) => return Ok(at),
-                ref left => ensure(!left.is_empty() && self.now < end, "N9", || {
+                ref left => ensure(!left.is_empty() && self.world.now < end, "N9", || {
                     format!("of the restored nodes {restored:?}, {left:?} have not given way")
                 })?,
             }
@@ -128,7 +129,7 @@ impl Site {
 
     /// Lets a moment pass, in which the clients go on.
     fn pause(&mut self) -> Verdict {
-        let pause = self.rng.below(60_000);
+        let pause = self.world.rng.below(60_000);
         self.run(pause)?;
         self.act(false)
     }

@@ -7,9 +7,9 @@ use super::platform::{Computer, resolved};
 use super::site::{Due, Site, self_name};
 use super::state::State;
 use super::tcp::{End, Owner};
-use crate::swarm::clock::Clocks;
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
+use crate::world::Clocks;
 use quorate::id::{EntryId, Incarnation, NodeId};
 use quorate::membership::roster::MemberId;
 use quorate::replica::Replica;
@@ -67,8 +67,8 @@ impl Site {
     /// The platform for the next process of a node.
     pub(super) fn computer(&mut self, at: usize) -> Computer {
         let node = &self.nodes[at];
-        let incarnation = node.clocks.show(self.now).wall.map_or(0, |wall| wall.as_micros());
-        let rng = Arc::new(Mutex::new(Rng::new(self.rng.draw())));
+        let incarnation = node.clocks.show(self.world.now).wall.map_or(0, |wall| wall.as_micros());
+        let rng = Arc::new(Mutex::new(Rng::new(self.world.rng.draw())));
         Computer {
             data: node.data.clone(),
             kind: self.settings.kind,
@@ -84,10 +84,10 @@ impl Site {
         let computer = self.computer(at);
         let node = &mut self.nodes[at];
         let mut clocks = Clocks::starting_at(1);
-        clocks.reset(self.now, 1);
+        clocks.reset(self.world.now, 1);
         clocks.ahead = node.clocks.ahead;
         node.clocks = clocks;
-        let now = node.clocks.show(self.now);
+        let now = node.clocks.show(self.world.now);
         self.stepping = at;
         let opened =
             (self.opener)(&node.file, &computer, now, self.settings.merges, self.liar.as_ref())?;
@@ -104,12 +104,12 @@ impl Site {
     /// Starts a node, unless it runs or must not.
     pub(super) fn start(&mut self, at: usize) -> Verdict {
         let node = &self.nodes[at];
-        let is_away = node.is_gone || self.now < node.absent_until;
+        let is_away = node.is_gone || self.world.now < node.absent_until;
         // `quorate replace` keeps the data folder locked.
         if node.process.is_some() || is_away || self.operator.works_on(at) {
             return Ok(());
         }
-        let (number, may_fail) = (self.number(), self.nodes[at].data.is_faulty());
+        let (number, may_fail) = (self.world.queue.number(), self.nodes[at].data.is_faulty());
         let opened = self.open(at);
         self.compare_replicas(at)?;
         let (server, listeners) = match opened {
@@ -126,7 +126,7 @@ impl Site {
             ready: BTreeSet::new(),
             inputs: Vec::new(),
             jobs: BTreeMap::new(),
-            step_at: self.now,
+            step_at: self.world.now,
             spins: 0,
             must_stop: false,
             may_fail,
@@ -134,7 +134,7 @@ impl Site {
             has_fetched: false,
         });
         (node.ended, node.frozen_until) = (None, 0);
-        self.log(|| format!("{} starts (process {number})", self_name(at)));
+        self.world.log(|| format!("{} starts (process {number})", self_name(at)));
         Ok(())
     }
 
@@ -143,14 +143,14 @@ impl Site {
         let Some(process) = self.nodes[at].process.take() else { return };
         let data = self.nodes[at].data.clone();
         if loses_power {
-            data.lose_power_during(&mut self.rng);
+            data.lose_power_during(self.world.rng.generator());
         }
         self.release(at, process, loses_power);
         if loses_power {
-            data.lose_power(&mut self.rng);
+            data.lose_power(self.world.rng.generator());
         }
         self.marks.hit(if loses_power { Mark::LostPower } else { Mark::Killed });
-        self.log(|| format!("{} is stopped (power lost: {loses_power})", self_name(at)));
+        self.world.log(|| format!("{} is stopped (power lost: {loses_power})", self_name(at)));
     }
 
     /// Frees what a process has had. Some of its jobs have done their work.
@@ -158,7 +158,11 @@ impl Site {
         if let Some(roster) = process.roster() {
             self.nodes[at].knew = roster.members().map(|it| it.1.life).collect();
         }
-        process.jobs.into_values().filter(|_| self.rng.below(2) == 0).for_each(|it| drop(it.run()));
+        process
+            .jobs
+            .into_values()
+            .filter(|_| self.world.rng.below(2) == 0)
+            .for_each(|it| drop(it.run()));
         if let Some((all, _)) = &self.databases {
             all.take_applied();
         }
@@ -169,14 +173,14 @@ impl Site {
     pub(super) fn ask_to_stop(&mut self, at: usize) {
         let Some(process) = &mut self.nodes[at].process else { return };
         process.inputs.push(Input::stop());
-        (process.must_stop, process.step_at) = (true, self.now);
-        self.log(|| format!("{} is asked to stop", self_name(at)));
+        (process.must_stop, process.step_at) = (true, self.world.now);
+        self.world.log(|| format!("{} is asked to stop", self_name(at)));
     }
 
     /// A node has ended by itself, or has not started.
     fn ended(&mut self, at: usize, why: String, may_fail: bool) -> Verdict {
         let name = self_name(at);
-        self.log(|| format!("{name} ends: {why}"));
+        self.world.log(|| format!("{name} ends: {why}"));
         let node = &mut self.nodes[at];
         node.ended = Some(why.clone());
         ensure(!why.contains("panicked"), "N4", || format!("{name} ends: {why}"))?;
@@ -209,7 +213,7 @@ impl Site {
 
     /// The process with this number, which takes a step soon. What happens until then shares that step.
     fn woken(&mut self, number: u64) -> Option<&mut Process> {
-        let at = self.now + self.about(self.settings.step);
+        let at = self.world.now + self.about(self.settings.step);
         let mut all = self.nodes.iter_mut().filter_map(|it| it.process.as_mut());
         let process = all.find(|it| it.number == number)?;
         process.step_at = process.step_at.min(at);
@@ -254,11 +258,11 @@ impl Site {
     /// Runs a job of a process. While the disk hangs, most jobs wait, and others overtake them.
     pub(super) fn run_job(&mut self, process: u64, job: u64) {
         let Some(at) = self.node_of(process) else { return };
-        let left = self.nodes[at].hangs_until.saturating_sub(self.now);
-        if left > 0 && self.rng.below(4) > 0 {
+        let left = self.nodes[at].hangs_until.saturating_sub(self.world.now);
+        if left > 0 && self.world.rng.below(4) > 0 {
             self.marks.note(ServerMark::JobHung);
             let delay = left + self.about(self.settings.disk);
-            return self.after(delay, Due::Job { process, job });
+            return self.world.after(delay, Due::Job { process, job });
         }
         let (extends, databases) = (job.is_multiple_of(2), self.databases.clone());
         if let Some(Process { server, jobs, inputs, .. }) = self.woken(process)
@@ -273,7 +277,7 @@ impl Site {
                 0 => inputs.push(result),
                 took => {
                     let delay = self.about(took);
-                    self.after(delay, Due::Result(process, Box::new(result)));
+                    self.world.after(delay, Due::Result(process, Box::new(result)));
                 }
             }
         }
@@ -302,13 +306,13 @@ impl Site {
     /// One turn of a node's event loop.
     pub(super) fn turn(&mut self, at: usize) -> Verdict {
         let Some(mut process) = self.nodes[at].process.take() else { return Ok(()) };
-        let (now, mut outputs) = (self.nodes[at].clocks.show(self.now), Vec::new());
-        self.events += 1;
+        let (now, mut outputs) = (self.nodes[at].clocks.show(self.world.now), Vec::new());
+        self.world.events += 1;
         self.exchange(&mut process);
         self.stepping = at;
         process.server.step(now, process.inputs.drain(..), &mut outputs);
         self.compare_replicas(at)?;
-        self.hash = fold(self.hash, &(at, now.mono, outputs.len()));
+        self.world.hash = fold(self.world.hash, &(at, now.mono, outputs.len()));
         self.watch(at, &mut process);
         // A node that starts again by itself says so only in its log.
         let has_moved =
@@ -325,7 +329,7 @@ impl Site {
             return match how {
                 Ok(()) if must_stop => {
                     self.marks.note(ServerMark::StoppedInOrder);
-                    self.log(|| format!("{} has stopped", self_name(at)));
+                    self.world.log(|| format!("{} has stopped", self_name(at)));
                     Ok(())
                 }
                 Ok(()) => self.ended(at, "it has left the group".to_owned(), false),
@@ -335,10 +339,10 @@ impl Site {
         let deadline = process.server.deadline();
         process.spins =
             if deadline.is_some_and(|it| it <= now.mono) { process.spins + 1 } else { 0 };
-        let due = deadline.and_then(|it| self.nodes[at].clocks.when(it, self.now));
-        process.step_at = due.unwrap_or(u64::MAX).max(self.now + 1);
+        let due = deadline.and_then(|it| self.nodes[at].clocks.when(it, self.world.now));
+        process.step_at = due.unwrap_or(u64::MAX).max(self.world.now + 1);
         if !process.inputs.is_empty() || !process.ready.is_empty() {
-            process.step_at = process.step_at.min(self.now + self.about(self.settings.step));
+            process.step_at = process.step_at.min(self.world.now + self.about(self.settings.step));
         }
         let spins = process.spins;
         self.nodes[at].process = Some(process);
@@ -356,7 +360,7 @@ impl Site {
             self.restores.leaders.insert(at);
             self.is_wild |= self.restores.have_forked();
         }
-        self.hash = fold(self.hash, &(raft.term(), raft.commit(), raft.log().last()));
+        self.world.hash = fold(self.world.hash, &(raft.term(), raft.commit(), raft.log().last()));
         // Its own snapshots lie within the log that it has had.
         if !process.has_fetched && raft.log().start() == raft.log().last() {
             process.has_fetched = raft.log().last().index > process.first.index.plus(64);
@@ -386,10 +390,11 @@ impl Site {
                 process.ready.insert(id);
             }
             Output::Run(work) => {
-                let (job, slowness) = (self.number(), if self.rng.below(64) == 0 { 8 } else { 1 });
+                let (job, slowness) =
+                    (self.world.queue.number(), if self.world.rng.below(64) == 0 { 8 } else { 1 });
                 process.jobs.insert(job, work);
                 let delay = self.about(slowness * self.settings.disk);
-                self.after(delay, Due::Job { process: process.number, job });
+                self.world.after(delay, Due::Job { process: process.number, job });
             }
             Output::Log(line) => self.read_line(at, &line.text)?,
             Output::Stopped(how) => return Ok(Some(how)),
@@ -400,7 +405,7 @@ impl Site {
 
     /// Reads a line of a node's log, as an operator would.
     fn read_line(&mut self, at: usize, line: &str) -> Verdict {
-        self.log(|| format!("{}: {line}", self_name(at)));
+        self.world.log(|| format!("{}: {line}", self_name(at)));
         if line.contains("is reached at") {
             self.marks.hit(Mark::FoundElsewhere);
         } else if line.contains("is a copy, and") {

@@ -8,8 +8,8 @@ use super::marks::ServerMark;
 use super::platform::keys_of;
 use super::site::Site;
 use super::state::{AnyCommand, AnyResponse, Command, Found, Notes, Query, Response, State};
-use crate::swarm::clock::Clocks;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
+use crate::world::Clocks;
 use quorate::client::broadcast::{self, Outcome};
 use quorate::group::Decree;
 use quorate::id::{ClientId, Slot};
@@ -104,11 +104,11 @@ impl Site {
         let is_council = self.settings.kind == Kind::Council;
         for signer in 0..self.signers.all.len() {
             let is_needed = is_eager && !self.signers.answered.contains(&signer);
-            let begins = is_needed || self.rng.below(if is_council { 24 } else { 144 }) == 0;
+            let begins = is_needed || self.world.rng.below(if is_council { 24 } else { 144 }) == 0;
             if !begins || self.signers.all[signer].asked.is_some() {
                 continue;
             }
-            let reads = is_council && self.rng.below(4) == 0;
+            let reads = is_council && self.world.rng.below(4) == 0;
             self.signers.sent += u64::from(!reads);
             let note = self.signers.sent;
             let command: AnyCommand = First(Command::Note(note));
@@ -133,12 +133,12 @@ impl Site {
         bytes: &[u8],
     ) -> Result<bool, Violation> {
         let (caller, mut calls) = (&mut self.signers.all[signer].caller, Vec::new());
-        let has_begun = caller.ask(CLOCKS.show(self.now), kind, bytes, &mut calls);
+        let has_begun = caller.ask(CLOCKS.show(self.world.now), kind, bytes, &mut calls);
         self.perform_calls(signer, calls).map(|()| has_begun)
     }
 
     pub(super) fn tick_signers(&mut self) -> Verdict {
-        let now = CLOCKS.show(self.now);
+        let now = CLOCKS.show(self.world.now);
         for signer in 0..self.signers.all.len() {
             let (caller, mut calls) = (&mut self.signers.all[signer].caller, Vec::new());
             if caller.deadline().is_some_and(|it| it <= now.mono) {
@@ -158,15 +158,15 @@ impl Site {
             (true, Kind::Council) => Caller::hear::<Hosted<Watched>>,
             (true, _) => Caller::hear::<Rules<Hosted<Watched>>>,
         };
-        hear(caller, CLOCKS.show(self.now), reply, &mut calls);
+        hear(caller, CLOCKS.show(self.world.now), reply, &mut calls);
         self.perform_calls(signer, calls)
     }
 
     fn perform_calls(&mut self, signer: usize, calls: Vec<Call>) -> Verdict {
-        self.events += 1;
+        self.world.events += 1;
         let deadlines = self.signers.all.iter().filter_map(|it| it.caller.deadline());
-        let next = deadlines.min().and_then(|it| CLOCKS.when(it, self.now));
-        self.signers.tick_at = next.unwrap_or(u64::MAX).max(self.now + 1);
+        let next = deadlines.min().and_then(|it| CLOCKS.when(it, self.world.now));
+        self.signers.tick_at = next.unwrap_or(u64::MAX).max(self.world.now + 1);
         for call in calls {
             match call {
                 Call::Send(to, request) => to.iter().for_each(|slot| {
@@ -185,7 +185,7 @@ impl Site {
     fn finish_signed(&mut self, signer: usize, outcome: Outcome<Vec<u8>>) -> Verdict {
         let asked = self.signers.all[signer].asked.take();
         let (Some(asked), Outcome::Done(done)) = (asked, outcome) else {
-            self.log(|| format!("signed client {signer} gives up {asked:?}"));
+            self.world.log(|| format!("signed client {signer} gives up {asked:?}"));
             return Ok(());
         };
         let answer = match self.settings.kind {
@@ -195,7 +195,7 @@ impl Site {
                 _ => None,
             },
         };
-        self.log(|| format!("signed client {signer} receives {answer:?} to {asked:?}"));
+        self.world.log(|| format!("signed client {signer} receives {answer:?} to {asked:?}"));
         let (Some(Answered::Done(First(Response::Noted(notes))))
         | Some(Answered::Read(Found::Notes(notes)))) = answer
         else {

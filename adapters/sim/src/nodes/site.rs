@@ -16,11 +16,13 @@ use super::platform::name_of;
 use super::restores::Restores;
 use super::signed::Signers;
 use super::tcp::{Connections, End, Packet};
+use crate::choices::Choices;
 use crate::swarm::oracle::Verdict;
-use quorate::rng::Rng;
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
+use crate::world::{Delay, Next, Timer, World};
 use std::net::{IpAddr, SocketAddr};
+
+/// The number of the one timer of all clients that sign.
+const SIGNERS: usize = usize::MAX;
 
 /// Something that will happen.
 pub(super) enum Due {
@@ -53,7 +55,7 @@ pub(super) struct Settings {
 }
 
 impl Settings {
-    fn draw(kind: Kind, rng: &mut Rng) -> Self {
+    fn draw(kind: Kind, rng: &mut Choices) -> Self {
         Self {
             kind,
             network: 100 + rng.below(20_000),
@@ -73,10 +75,10 @@ impl Settings {
 }
 
 pub(super) struct Site {
-    pub(super) now: u64,
-    /// How much of that time has passed while all machines were off.
+    /// TCP hides lost and repeated packets, so only the splits of its network count. Its queue also numbers processes, jobs and connections.
+    pub(super) world: World<IpAddr, Due>,
+    /// How much of the time has passed while all machines were off.
     pub(super) skipped: u64,
-    pub(super) rng: Rng,
     pub(super) settings: Settings,
     pub(super) nodes: Vec<Node>,
     pub(super) connections: Connections,
@@ -106,27 +108,17 @@ pub(super) struct Site {
     /// Whether leases may overlap, because a leader could not notice that all civil clocks were set forward, or two
     /// restored groups could not reach each other.
     pub(super) is_wild: bool,
-    /// The machines that are cut off from all others.
-    pub(super) cut_off: BTreeSet<IpAddr>,
-    /// The machines that reach only each other.
-    pub(super) apart: BTreeSet<IpAddr>,
-    due: BTreeMap<(u64, u64), Due>,
-    /// The last number that was given to an event, a process, a job or a connection.
-    last: u64,
-    pub(super) events: u64,
-    pub(super) hash: u64,
     pub(super) marks: Marks,
-    pub(super) story: Option<String>,
 }
 
 impl Site {
     pub(super) fn new(seed: u64, kind: Kind, with_story: bool) -> Self {
-        let mut rng = Rng::new(seed ^ 0x6e6f_6465);
+        let mut world = World::new(Choices::new(seed ^ 0x6e6f_6465), with_story);
+        (world.now, world.hash) = (0, seed);
         Self {
-            now: 0,
             skipped: 0,
-            settings: Settings::draw(kind, &mut rng),
-            rng,
+            settings: Settings::draw(kind, &mut world.rng),
+            world,
             nodes: Vec::new(),
             connections: Connections::new(),
             lines: Lines::new(),
@@ -147,41 +139,18 @@ impl Site {
             is_exact: false,
             forward: 0,
             is_wild: false,
-            cut_off: BTreeSet::new(),
-            apart: BTreeSet::new(),
-            due: BTreeMap::new(),
-            last: 0,
-            events: 0,
-            hash: seed,
             marks: Marks::default(),
-            story: with_story.then(String::new),
         }
-    }
-
-    pub(super) fn log(&mut self, line: impl FnOnce() -> String) {
-        if let Some(story) = &mut self.story {
-            let _ = writeln!(story, "{:>12.3} {}", self.now as f64 / 1_000.0, line());
-        }
-    }
-
-    pub(super) fn number(&mut self) -> u64 {
-        self.last += 1;
-        self.last
-    }
-
-    pub(super) fn after(&mut self, delay: u64, due: Due) {
-        let number = self.number();
-        self.due.insert((self.now + delay, number), due);
     }
 
     /// A random delay around this one.
     pub(super) fn about(&mut self, delay: u64) -> u64 {
-        1 + if self.is_exact { delay } else { delay / 2 + self.rng.below(delay + 1) }
+        1 + if self.is_exact { delay } else { Delay::around(delay).draw(&mut self.world.rng) }
     }
 
     /// The place of any node.
     pub(super) fn any_node(&mut self) -> usize {
-        self.rng.below(self.nodes.len() as u64) as usize
+        self.world.rng.below(self.nodes.len() as u64) as usize
     }
 
     /// The node with this process.
@@ -190,46 +159,31 @@ impl Site {
         self.nodes.iter().position(runs)
     }
 
-    pub(super) fn are_connected(&self, one: IpAddr, other: IpAddr) -> bool {
-        let is_cut = self.cut_off.contains(&one) || self.cut_off.contains(&other);
-        one == other || !is_cut && self.apart.contains(&one) == self.apart.contains(&other)
-    }
-
     /// Runs everything that happens until then.
     pub(super) fn run(&mut self, span: u64) -> Verdict {
-        let end = self.now + span;
-        loop {
-            let next = self.due.first_key_value().map_or(u64::MAX, |(key, _)| key.0);
-            let (mut node, mut step_at) = (0, u64::MAX);
-            for (at, it) in self.nodes.iter().enumerate() {
-                let own =
-                    it.process.as_ref().map_or(u64::MAX, |it| it.step_at).max(it.frozen_until);
-                if own < step_at {
-                    (node, step_at) = (at, own);
-                }
-            }
-            let (caller, tick_at) = self.callers.next;
-            let first = next.min(step_at).min(tick_at).min(self.signers.tick_at);
-            if first > end {
-                self.now = end;
-                return Ok(());
-            }
-            self.now = self.now.max(first);
-            if first == next {
-                match self.due.pop_first() {
-                    Some((_, Due::Packet(end, packet))) => self.deliver(end, packet)?,
-                    Some((_, Due::Job { process, job })) => self.run_job(process, job),
-                    Some((_, Due::Result(process, result))) => self.end_job(process, *result),
-                    None => {}
-                }
-            } else if first == step_at {
-                self.turn(node)?;
-            } else if first == tick_at {
-                self.tick_caller(caller)?;
-            } else {
-                self.tick_signers()?;
+        let end = self.world.now + span;
+        while let Some(next) = self.world.advance(end, self.first_timer()) {
+            match next {
+                Next::Event(Due::Packet(end, packet)) => self.deliver(end, packet)?,
+                Next::Event(Due::Job { process, job }) => self.run_job(process, job),
+                Next::Event(Due::Result(process, result)) => self.end_job(process, *result),
+                Next::Timer(Timer::Disk { .. }) => {}
+                Next::Timer(Timer::Member(at)) => self.turn(at)?,
+                Next::Timer(Timer::Client(SIGNERS)) => self.tick_signers()?,
+                Next::Timer(Timer::Client(caller)) => self.tick_caller(caller)?,
             }
         }
+        Ok(())
+    }
+
+    fn first_timer(&self) -> Option<(u64, Timer)> {
+        let steps = self.nodes.iter().enumerate().filter_map(|(at, it)| {
+            Some((it.process.as_ref()?.step_at.max(it.frozen_until), Timer::Member(at)))
+        });
+        let (caller, tick_at) = self.callers.next;
+        let clients =
+            [(tick_at, Timer::Client(caller)), (self.signers.tick_at, Timer::Client(SIGNERS))];
+        steps.chain(clients).min()
     }
 
     /// Lets the operator and the clients go on. Call this every few milliseconds. Unless `is_eager`, clients make pauses.
@@ -238,7 +192,9 @@ impl Site {
         self.change_directory();
         self.watch_idlers();
         for caller in 0..self.callers.all.len() {
-            if self.callers.all[caller].process.is_idle() && (is_eager || self.rng.below(3) > 0) {
+            if self.callers.all[caller].process.is_idle()
+                && (is_eager || self.world.rng.below(3) > 0)
+            {
                 self.call_at_random(caller)?;
             }
         }
@@ -258,7 +214,7 @@ impl Site {
                 raft.commit(),
                 raft.configuration(),
             );
-            self.log(|| line);
+            self.world.log(|| line);
         }
     }
 

@@ -168,7 +168,7 @@ impl Site {
         only: Option<usize>,
         window: usize,
     ) -> End {
-        let end = End::dialing(self.number());
+        let end = End::dialing(self.world.queue.number());
         let sides = [Side { owner: Some(owner), ..Side::default() }, Side::default()];
         self.connections.insert(end.connection, Connection { sides, from, to, only, window });
         self.send(end, Packet::Knock);
@@ -177,7 +177,7 @@ impl Site {
 
     fn send(&mut self, end: End, packet: Packet) {
         let delay = self.about(self.settings.network);
-        self.after(delay, Due::Packet(end, packet));
+        self.world.after(delay, Due::Packet(end, packet));
     }
 
     /// Lets the owner of a socket read and write, and sends what it has written.
@@ -191,7 +191,7 @@ impl Site {
         let (own, other) = connection.both(end);
         let (unread, was_blocked) = (own.received.len(), own.is_blocked);
         let room = window.saturating_sub(own.flying.len() + other.received.len());
-        let result = act(&mut Socket { own, room, hash: &mut self.hash });
+        let result = act(&mut Socket { own, room, hash: &mut self.world.hash });
         let has_made_room = own.received.len() < unread && std::mem::take(&mut other.is_blocked);
         let (before, written) = (std::mem::replace(&mut own.sent, own.written), own.written);
         if own.is_blocked && !was_blocked {
@@ -201,8 +201,8 @@ impl Site {
             self.send(end.other(), Packet::Room);
         }
         if written > before {
-            if self.rng.below(8) == 0 {
-                let piece = self.rng.below(written - before);
+            if self.world.rng.below(8) == 0 {
+                let piece = self.world.rng.below(written - before);
                 self.send(end, Packet::Bytes(before + piece));
             }
             self.send(end, Packet::Bytes(written));
@@ -224,7 +224,8 @@ impl Site {
             own.flying.clear();
             self.send(end.other(), Packet::Room);
             if asks {
-                self.after(SILENCE, Due::Packet(end.other(), Packet::Break(ErrorKind::TimedOut)));
+                self.world
+                    .after(SILENCE, Due::Packet(end.other(), Packet::Break(ErrorKind::TimedOut)));
             }
         } else {
             self.send(end, Packet::Bytes(last));
@@ -233,7 +234,7 @@ impl Site {
 
     /// Resets one of the connections, as a router may.
     pub(super) fn reset_any(&mut self) {
-        let nth = self.rng.below(self.connections.len() as u64) as usize;
+        let nth = self.world.rng.below(self.connections.len() as u64) as usize;
         let Some(end) = self.connections.keys().nth(nth).copied().map(End::dialing) else { return };
         self.marks.note(ServerMark::Reset);
         self.send(end, Packet::Break(ErrorKind::ConnectionReset));
@@ -280,8 +281,10 @@ impl Site {
         };
         let machine = self.nodes.iter().position(|it| it.address.ip() == to.ip());
         // Where no machine is, a router may say so.
-        if !self.are_connected(from, to.ip()) || machine.is_none() && self.rng.below(4) == 0 {
-            return self.after(KNOCK, Due::Packet(end, Packet::Knock));
+        if !self.world.splits.connects(from, to.ip())
+            || machine.is_none() && self.world.rng.below(4) == 0
+        {
+            return self.world.after(KNOCK, Due::Packet(end, Packet::Knock));
         }
         let machine = machine.filter(|at| only.is_none_or(|it| it == *at));
         let owner = machine.and_then(|at| self.accept(at, to, remote, end.other()));
@@ -295,7 +298,7 @@ impl Site {
         let Some(&Connection { from, to, .. }) = self.connections.get(&end.connection) else {
             return Ok(());
         };
-        let (now, is_cut) = (self.now, !self.are_connected(from, to.ip()));
+        let (now, is_cut) = (self.world.now, !self.world.splits.connects(from, to.ip()));
         let Some(connection) = self.connections.get_mut(&end.connection) else { return Ok(()) };
         let (own, other) = connection.both(end);
         if own.error.is_some() {
@@ -309,7 +312,7 @@ impl Site {
             }
             if !std::mem::replace(&mut own.resends, true) {
                 let pause = (silence / 2).clamp(RESEND.0, RESEND.1);
-                self.after(pause, Due::Packet(end, Packet::Resend));
+                self.world.after(pause, Due::Packet(end, Packet::Resend));
             }
             return Ok(());
         }

@@ -49,21 +49,21 @@ impl Site {
     pub(super) fn call(&mut self, nth: usize, has_new: bool) -> Verdict {
         let members = self.all.len() as u64;
         let client = &mut self.clients.all[nth];
-        if client.waits_for.is_some() && self.now < client.sent_at + PATIENCE {
+        if client.waits_for.is_some() && self.world.now < client.sent_at + PATIENCE {
             return Ok(());
         }
-        client.sent_at = self.now;
-        if client.waits_for.is_some() && self.rng.below(8) == 0 {
+        client.sent_at = self.world.now;
+        if client.waits_for.is_some() && self.world.rng.below(8) == 0 {
             client.waits_for = None;
         }
         if client.waits_for.is_none() {
             if !has_new {
                 return Ok(());
             }
-            if self.rng.below(40) == 0 {
-                client.home = self.rng.below(members) as usize;
+            if self.world.rng.below(40) == 0 {
+                client.home = self.world.rng.below(members) as usize;
             }
-            client.waits_for = Some(workload::change(&mut self.rng, self.settings));
+            client.waits_for = Some(workload::change(&mut self.world.rng, self.settings));
             client.sequence += 1;
         } else {
             self.oracle.marks.hit(Mark::Repeated);
@@ -81,7 +81,7 @@ impl Site {
         let taker = Taker::Alone { at: home, boot: self.all[home].boot };
         let is_known = self.oracle.has_applied((client, sequence), taker);
         let leader = process.replica.raft().leader().map(|it| it.position());
-        let leader = leader.filter(|it| self.are_linked(*it, home));
+        let leader = leader.filter(|it| self.world.splits.connects(*it, home));
         if let Some(at) = leader.filter(|_| !is_known) {
             let command = replica::Request::Command { client, sequence, command };
             let input = Input::Submit { requests: &[replica::Request::Open { client }, command] };
@@ -95,7 +95,7 @@ impl Site {
                 }
                 Oracle::repeats(home, result)
             }
-            Ok(()) => self.oracle.accepts(home, self.now, &command),
+            Ok(()) => self.oracle.accepts(home, self.world.now, &command),
             Err(why) => {
                 if why == Refused::Diverged {
                     self.oracle.marks.hit(Mark::Full);
@@ -126,8 +126,8 @@ impl Site {
 
     /// The side with a quorum makes some changes.
     pub(super) fn keep_busy(&mut self) -> Verdict {
-        let count = 1 + self.rng.below(4);
-        let commands = (0..count).map(|_| workload::change(&mut self.rng, self.settings));
+        let count = 1 + self.world.rng.below(4);
+        let commands = (0..count).map(|_| workload::change(&mut self.world.rng, self.settings));
         let commands: Vec<_> = commands.collect();
         self.submit(&commands)
     }
@@ -135,7 +135,7 @@ impl Site {
     /// A client submits a merge command with the highest timestamp, in the name of this member, of a stranger or of the log.
     pub(super) fn forge(&mut self, at: usize) -> Verdict {
         let stranger = Actor::new(Slot::new(20), Index::ZERO);
-        let (actor, stamp) = self.rng.pick([
+        let (actor, stamp) = self.world.rng.pick([
             (self.all[at].actor(), HIGHEST),
             (Actor::LOG, HIGHEST),
             (stranger, HIGHEST),
@@ -149,7 +149,8 @@ impl Site {
     /// Asks a member to apply a command alone that needs a quorum.
     pub(super) fn ask_for_too_much(&mut self, at: usize) -> Verdict {
         let command = &workload::forged_merge(self.settings, self.all[at].actor(), HIGHEST);
-        let happened = Happened::Write { client: ClientId::new(99), sequence: self.now, command };
+        let happened =
+            Happened::Write { client: ClientId::new(99), sequence: self.world.now, command };
         let result = self.step_degraded(at, happened)?;
         if result == Err(Refused::NeedsQuorum) {
             self.oracle.marks.hit(Mark::Refused);
@@ -159,11 +160,11 @@ impl Site {
 
     /// A client is sent an answer, which may be lost.
     pub(super) fn answer(&mut self, request: Request, by: Taker, response: Response) -> Verdict {
-        self.log(|| format!("{by:?} answers {request:?}: {response:?}"));
+        self.world.log(|| format!("{by:?} answers {request:?}: {response:?}"));
         let mark = if by == Taker::Log { Mark::Answered } else { Mark::AnsweredAlone };
         self.oracle.marks.hit(mark);
         let client = &mut self.clients.all[request.0.number() as usize - 1];
-        if client.sequence == request.1 && self.rng.below(1_000) >= self.delays.lost {
+        if client.sequence == request.1 && !self.world.network.loses(&mut self.world.rng) {
             client.waits_for = None;
         }
         self.oracle.answered(request, by, response)

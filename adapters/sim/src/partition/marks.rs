@@ -1,126 +1,64 @@
-//! Counters of situations that should occur in some run. A counter of 0 over many runs means that the simulator does
-//! not test that situation.
+//! The situations that should occur in some run of a group that takes changes without a quorum, and their counters.
 
-/// A situation.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[expect(missing_docs, reason = "`WORDS` describes each")]
-pub enum Mark {
-    Crash,
-    CrashBetween,
-    DiskLost,
-    Joined,
-    Split,
-    ClockSet,
-    Elected,
-    Degraded,
-    Recovered,
-    Answered,
-    AnsweredAlone,
-    Repeated,
-    Full,
-    Refused,
-    Merged,
-    Healed,
-}
+use crate::world::{counters, coverage_lines, situations};
 
-/// A situation at one of the limits. Its words follow those of [`Mark`].
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Limit {
-    ManyParts,
-    CutOffInMerge,
-    LostInMerge,
-    BusyMerge,
-    LossyMerge,
-    Forgotten,
-    Restored,
-    DiskFull,
-    WrongClock,
-    DocumentFull,
-    Forged,
-    RepeatedWithQuorum,
-    Raised,
-    Retired,
-    Overflow,
-    BusyTransfer,
-    LossyTransfer,
-    RestoredTransfer,
-    TwoPeers,
-}
-
-const WORDS: [&str; 35] = [
-    "members crashed",
-    "crashes between two outputs of one step",
-    "disks lost",
-    "members that joined again with an empty disk",
-    "splits of the network",
-    "clocks set to another time",
-    "leaders elected",
-    "members that had no quorum and began to take changes",
-    "members that had a quorum again",
-    "requests answered by the log",
-    "requests answered without a quorum",
-    "requests repeated",
-    "changes refused because a member had taken too many, or for too long",
-    "commands refused because they need a quorum",
-    "merge commands submitted",
-    "runs in which everything was merged in the end",
-    "parts that a leader received, and that were not the last",
-    "members cut off in the middle of a merge",
-    "disks lost in the middle of a merge",
-    "merges after the faults, while the group went on writing",
-    "the same, over links that lose a tenth",
-    "parts from a sender that had forgotten removals",
-    "members that started with changes on their disks",
-    "records that waited because the disk was full",
-    "texts written without a quorum by a clock that was seconds or hours off",
-    "changes refused because the document was full",
-    "merge commands with the highest timestamp",
-    "requests repeated at the same member when the quorum was back",
-    "rules raised while a member had changes that the log lacked",
-    "times that actors retired",
-    "additions refused because the counter would overflow",
-    "transfers of a document from replicas that went on writing",
-    "transfers over links that lose a tenth",
-    "transfers from restored replicas",
-    "transfers from two replicas at once",
-];
-
-/// How often each situation occurred.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Marks([u64; WORDS.len()]);
-
-impl Default for Marks {
-    fn default() -> Self {
-        Self([0; WORDS.len()])
+situations! {
+    /// A situation.
+    pub enum Mark {
+        Crash = "members crashed",
+        CrashBetween = "crashes between two outputs of one step",
+        DiskLost = "disks lost",
+        Joined = "members that joined again with an empty disk",
+        Split = "splits of the network",
+        ClockSet = "clocks set to another time",
+        Elected = "leaders elected",
+        Degraded = "members that had no quorum and began to take changes",
+        Recovered = "members that had a quorum again",
+        Answered = "requests answered by the log",
+        AnsweredAlone = "requests answered without a quorum",
+        Repeated = "requests repeated",
+        Full = "changes refused because a member had taken too many, or for too long",
+        Refused = "commands refused because they need a quorum",
+        Merged = "merge commands submitted",
+        Healed = "runs in which everything was merged in the end",
     }
 }
+
+situations! {
+    /// A situation at one of the limits.
+    pub(super) enum Limit {
+        ManyParts = "parts that a leader received, and that were not the last",
+        CutOffInMerge = "members cut off in the middle of a merge",
+        LostInMerge = "disks lost in the middle of a merge",
+        BusyMerge = "merges after the faults, while the group went on writing",
+        LossyMerge = "the same, over links that lose a tenth",
+        Forgotten = "parts from a sender that had forgotten removals",
+        Restored = "members that started with changes on their disks",
+        DiskFull = "records that waited because the disk was full",
+        WrongClock = "texts written without a quorum by a clock that was seconds or hours off",
+        DocumentFull = "changes refused because the document was full",
+        Forged = "merge commands with the highest timestamp",
+        RepeatedWithQuorum = "requests repeated at the same member when the quorum was back",
+        Raised = "rules raised while a member had changes that the log lacked",
+        Retired = "times that actors retired",
+        Overflow = "additions refused because the counter would overflow",
+        BusyTransfer = "transfers of a document from replicas that went on writing",
+        LossyTransfer = "transfers over links that lose a tenth",
+        RestoredTransfer = "transfers from restored replicas",
+        TwoPeers = "transfers from two replicas at once",
+    }
+}
+
+counters!(Mark, Limit);
 
 impl Marks {
-    /// Counts a situation.
-    pub fn hit(&mut self, mark: Mark) {
-        self.0[mark as usize] += 1;
-    }
-
     /// Counts a situation at a limit.
     pub(super) fn reach(&mut self, limit: Limit) {
-        self.0[Mark::Healed as usize + 1 + limit as usize] += 1;
-    }
-
-    /// How often a situation occurred.
-    pub fn count(&self, mark: Mark) -> u64 {
-        self.0[mark as usize]
-    }
-
-    /// Adds the counts of another run.
-    pub fn add(&mut self, other: &Self) {
-        self.0.iter_mut().zip(other.0).for_each(|(all, of)| *all += of);
+        self.0[Mark::ALL.len() + limit as usize] += 1;
     }
 
     /// One line for each situation.
     pub fn lines(&self) -> String {
-        let hit = self.0.iter().filter(|count| **count > 0).count();
-        let lines = WORDS.iter().zip(self.0);
-        let lines = lines.map(|(words, count)| format!("\n  {count:>10}  {words}"));
-        format!("marks       {hit} hit of {}{}", WORDS.len(), lines.collect::<String>())
+        coverage_lines(&[Mark::WORDS, Limit::WORDS], &self.0, &[])
     }
 }

@@ -4,6 +4,7 @@ use super::oracle::Request;
 use super::settings::Settings;
 use super::step::Task;
 use super::traced::Traced;
+use crate::world::Clocks;
 use quorate::codec::decode_all;
 use quorate::crdt::{Actor, Document};
 use quorate::data::{Command, Data, Place, Text};
@@ -150,8 +151,7 @@ pub(super) struct Member {
     /// The writes under way for the log and for [`Degraded`], with the time at which each is done.
     pub(super) pending: [VecDeque<(u64, Task)>; 2],
     pub(super) boot: u64,
-    /// How far its civil clock is off, in microseconds.
-    pub(super) offset: i64,
+    pub(super) clocks: Clocks,
     /// It crashes before this output of its next step.
     pub(super) crashes_before: Option<usize>,
     /// Until then no record of [`Degraded`] finds room on its disk.

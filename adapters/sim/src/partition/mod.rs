@@ -25,6 +25,7 @@ mod workload;
 use crate::choices::Choices;
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::Violation;
+use crate::world::World;
 use marks::Marks;
 use reconcilers::Replicas;
 use settings::Settings;
@@ -59,7 +60,8 @@ pub fn run(seed: u64, with_story: bool) -> Report {
     let mut rng = Choices::new(seed);
     let mut site = Site::new(Settings::choose(&mut rng), rng, members, with_story);
     let violation = site.inject_faults().and_then(|()| site.require_merge()).err();
-    let Site { now: span, events, hash, oracle, story, rng, .. } = site;
+    let Site { world, oracle, .. } = site;
+    let World { now: span, events, hash, event_log: story, rng, .. } = world;
     let mut marks = oracle.marks;
     if violation.is_some() {
         return Report { seed, members, events, hash, span, marks, violation, story };

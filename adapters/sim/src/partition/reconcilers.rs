@@ -16,6 +16,7 @@ use crate::choices::Choices;
 use crate::fuzz::{Input, Outcome};
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
+use crate::world::World;
 use quorate::Machine;
 use quorate::codec::decode_all;
 use quorate::crdt::Document;
@@ -25,7 +26,6 @@ use quorate::id::{ClientId, Members, Slot};
 use quorate::reconcile::{self, Message, Output, Reconciler};
 use quorate::time::Now;
 use std::collections::VecDeque;
-use std::fmt::Write as _;
 
 const REPLICAS: usize = 3;
 /// The replica that may be away during the faults.
@@ -44,19 +44,13 @@ type Flight = (usize, usize, Vec<u8>);
 
 pub(super) struct Replicas {
     settings: Settings,
-    now: u64,
-    choices: Choices,
+    /// Its queue stays empty, because the choices pick the next message. It loses messages only after the faults.
+    pub(super) world: World<usize, ()>,
     all: Vec<Reconciler<Place, Text>>,
     has_liar: bool,
-    /// Whether no message reaches [`AWAY`], or comes from it.
-    is_away: bool,
-    /// How many of a thousand messages are lost after the faults.
-    pub(super) lost: u64,
     flights: VecDeque<Flight>,
     requests: u64,
     oracle: Oracle,
-    hash: u64,
-    story: Option<String>,
 }
 
 /// Runs replicas that exchange a document.
@@ -81,37 +75,33 @@ impl Replicas {
             settings.names = MANY_NAMES;
         }
         let empty = |at| reconciler(settings, at, settings.first_state().document().clone());
+        let mut world = World::new(choices, false);
+        world.event_log = story;
+        world.splits.isolated.extend((world.rng.below(2) == 0).then_some(AWAY));
+        world.network.lost = world.rng.pick([0, 100]);
         Self {
             settings,
-            now: 1_000_000,
+            world,
             all: (0..REPLICAS).map(empty).collect(),
             has_liar,
-            is_away: choices.below(2) == 0,
-            lost: choices.pick([0, 100]),
-            choices,
             flights: VecDeque::new(),
             requests: 0,
             oracle: Oracle::new(settings),
-            hash: 0,
-            story,
         }
     }
 
     pub(super) fn run(mut self) -> (Outcome, Marks) {
-        self.log(|| "replicas without a group".to_owned());
+        self.world.log(|| "replicas without a group".to_owned());
         let verdict = self.inject_faults().and_then(|()| self.require_transfer());
         let violation = verdict.and_then(|()| self.require_equality()).err();
-        (Outcome { hash: self.hash, violation, story: self.story }, self.oracle.marks)
-    }
-
-    fn log(&mut self, line: impl FnOnce() -> String) {
-        if let Some(story) = &mut self.story {
-            let _ = writeln!(story, "{:>12.3} {}", self.now as f64 / 1_000.0, line());
-        }
+        (
+            Outcome { hash: self.world.hash, violation, story: self.world.event_log },
+            self.oracle.marks,
+        )
     }
 
     fn below(&mut self, bound: usize) -> usize {
-        self.choices.below(bound as u64) as usize
+        self.world.rng.below(bound as u64) as usize
     }
 
     fn interval(&self) -> u64 {
@@ -122,8 +112,8 @@ impl Replicas {
         if self.settings.names == MANY_NAMES {
             (0..3 * MANY_NAMES).try_for_each(|_| self.change(0))?;
         }
-        for _ in 0..if self.choices.is_steered() { usize::MAX } else { CHOICES } {
-            if self.choices.is_spent() {
+        for _ in 0..if self.world.rng.is_steered() { usize::MAX } else { CHOICES } {
+            if self.world.rng.is_spent() {
                 break;
             }
             let kind = self.below(32);
@@ -135,7 +125,7 @@ impl Replicas {
                 18..27 => self.change(any)?,
                 27 => self.restart(any)?,
                 _ => {
-                    self.now += self.choices.below(2 * self.interval());
+                    self.world.now += self.world.rng.below(2 * self.interval());
                     self.step(any, reconcile::Input::Tick)?;
                 }
             }
@@ -145,7 +135,7 @@ impl Replicas {
 
     /// Each replica gets everything that another one has now.
     fn require_transfer(&mut self) -> Verdict {
-        self.log(|| "the faults end".to_owned());
+        self.world.log(|| "the faults end".to_owned());
         let (is_busy, is_restored) = (self.below(2) == 0, self.below(2) == 0);
         if is_restored {
             (0..REPLICAS).try_for_each(|at| self.restart(at))?;
@@ -154,12 +144,13 @@ impl Replicas {
             (true, Limit::TwoPeers),
             (is_busy, Limit::BusyTransfer),
             (is_restored, Limit::RestoredTransfer),
-            (self.lost > 0, Limit::LossyTransfer),
+            (self.world.network.lost > 0, Limit::LossyTransfer),
         ];
-        for (_, limit) in situations.into_iter().filter(|it| it.0 && self.is_away) {
+        let is_away = self.world.splits.isolated.remove(&AWAY);
+        for (_, limit) in situations.into_iter().filter(|it| it.0 && is_away) {
             self.oracle.marks.reach(limit);
         }
-        (self.is_away, self.oracle.traffic) = (false, (0, 0));
+        self.oracle.traffic = (0, 0);
         let wanted: Vec<_> = self.all.iter().map(|it| it.document().seen().clone()).collect();
         self.exchange(is_busy, "a transfer does not end", |it| {
             let mut seen = it.all.iter().map(|it| it.document().seen());
@@ -185,20 +176,20 @@ impl Replicas {
     fn exchange(&mut self, is_busy: bool, what: &str, is_done: impl Fn(&Self) -> bool) -> Verdict {
         let bytes: usize = self.all.iter().map(|it| bytes_of(it.document()).len()).sum();
         let parts = if self.has_liar { 0 } else { (bytes / self.settings.part) as u64 };
-        let end = self.now + (INTERVALS + parts) * self.interval();
-        while self.now < end && (self.has_liar || !is_done(self)) {
-            self.now += LATENCY;
-            if is_busy && self.choices.generator().below(10) == 0 {
+        let end = self.world.now + (INTERVALS + parts) * self.interval();
+        while self.world.now < end && (self.has_liar || !is_done(self)) {
+            self.world.now += LATENCY;
+            if is_busy && self.world.rng.generator().below(10) == 0 {
                 let at = self.below(AWAY);
                 self.change(at)?;
             }
             for flight in std::mem::take(&mut self.flights) {
-                if self.choices.generator().below(1_000) >= self.lost {
+                if self.world.rng.generator().below(1_000) >= self.world.network.lost {
                     self.deliver(flight)?;
                 }
             }
             for at in 0..REPLICAS {
-                if self.all[at].deadline().is_some_and(|it| it.as_micros() <= self.now) {
+                if self.all[at].deadline().is_some_and(|it| it.as_micros() <= self.world.now) {
                     self.step(at, reconcile::Input::Tick)?;
                 }
             }
@@ -216,11 +207,11 @@ impl Replicas {
     /// A replica applies the next request of a client to a copy of its document, and takes over the difference.
     fn change(&mut self, at: usize) -> Verdict {
         let (command, mut state) =
-            (workload::change(&mut self.choices, self.settings), self.state(at));
+            (workload::change(&mut self.world.rng, self.settings), self.state(at));
         // Their clocks differ by seconds.
-        let time = self.now / 1_000 + at as u64 * 1_000;
+        let time = self.world.now / 1_000 + at as u64 * 1_000;
         let made = Made::alone(&mut state, at as u64, time, &command);
-        self.log(|| format!("n{at} applies {made:?}"));
+        self.world.log(|| format!("n{at} applies {made:?}"));
         let mut wanted = self.settings.first_state().document().wanted();
         wanted.seen.clone_from(&made.saw);
         if let Some(part) = state.document().missing(&wanted, usize::MAX) {
@@ -247,7 +238,7 @@ impl Replicas {
 
     /// A replica starts again from its stored document.
     fn restart(&mut self, at: usize) -> Verdict {
-        self.log(|| format!("n{at} restarts"));
+        self.world.log(|| format!("n{at} restarts"));
         let Ok(mut document) = decode_all(&bytes_of(self.all[at].document())) else {
             return Err(Violation { oracle: "P1", what: format!("n{at} cannot restart") });
         };
@@ -257,7 +248,7 @@ impl Replicas {
     }
 
     fn deliver(&mut self, (from, to, mut bytes): Flight) -> Verdict {
-        let is_liar = self.has_liar && from == 0 && !self.choices.is_spent();
+        let is_liar = self.has_liar && from == 0 && !self.world.rng.is_spent();
         for _ in 0..if is_liar { self.below(4) } else { 0 } {
             let nth = self.below(bytes.len());
             bytes[nth] = bytes[nth].wrapping_add(self.below(256) as u8);
@@ -265,24 +256,24 @@ impl Replicas {
         let Ok(message) = decode_all::<Message<Place, Text>>(&bytes) else {
             return ensure(is_liar, "P5", || format!("n{to} cannot decode a message of n{from}"));
         };
-        self.log(|| format!("n{to} receives from n{from}: {message:?}"));
+        self.world.log(|| format!("n{to} receives from n{from}: {message:?}"));
         self.step(to, reconcile::Input::Message { from: Slot::new(from as u8), message: &message })
     }
 
     fn step(&mut self, at: usize, input: reconcile::Input<'_, Place, Text>) -> Verdict {
         let (replica, mut out) = (&mut self.all[at], Vec::new());
         let before = replica.document().seen().clone();
-        let result = replica.step(Now::mono(self.now), input, &mut out);
+        let result = replica.step(Now::mono(self.world.now), input, &mut out);
         ensure(result.is_ok() && out.len() <= replica.max_outputs(), "Q2", || {
             format!("n{at} refuses an input, or makes too many outputs")
         })?;
         ensure(replica.document().seen().includes(&before), "P4", || {
             format!("n{at} shows an older state than before")
         })?;
-        self.hash = fold(self.hash, &(at, &out));
+        self.world.hash = fold(self.world.hash, &(at, &out));
         for output in out {
             let Output::Send { to, message } = output else { continue };
-            if !self.is_away || at != AWAY && to.position() != AWAY {
+            if self.world.splits.connects(at, to.position()) {
                 let bytes = bytes_of(&message);
                 self.oracle.sent(bytes.len());
                 self.flights.push_back((at, to.position(), bytes));

@@ -2,7 +2,7 @@
 
 use super::marks::{Limit, Mark};
 use super::member::{Member, Process, Tenure};
-use super::site::{CALM, Site};
+use super::site::Site;
 use crate::swarm::oracle::{Verdict, ensure};
 use quorate::Machine;
 use quorate::group::Mergeable;
@@ -14,36 +14,37 @@ const MERGE_LIMIT: u64 = 10_000_000;
 
 impl Site {
     pub(super) fn require_merge(&mut self) -> Verdict {
-        self.log(|| "the faults end".to_owned());
-        self.sides.fill(0);
-        (self.delays, self.ambush, self.broken) = (CALM, None, None);
-        self.delays.lost = self.rng.pick([0, 100]);
+        self.world.log(|| "the faults end".to_owned());
+        self.world.splits.heal();
+        self.calm();
+        self.ambush = None;
+        self.world.network.lost = self.world.rng.pick([0, 100]);
         for member in &mut self.all {
-            member.offset = member.offset.clamp(-50_000, 50_000);
+            member.clocks.ahead = member.clocks.ahead.clamp(-50_000, 50_000);
             member.crashes_before = None;
             member.full_until = 0;
         }
         // A disk that stays full must not hold up the changes of the other members.
-        let full = self.rng.below(4 * self.all.len() as u64) as usize;
+        let full = self.world.rng.below(4 * self.all.len() as u64) as usize;
         if let Some(member) = self.all.get_mut(full) {
-            member.full_until = self.now + RECOVERY_LIMIT + MERGE_LIMIT;
+            member.full_until = self.world.now + RECOVERY_LIMIT + MERGE_LIMIT;
         }
         self.oracle.traffic = (0, 0);
-        let last_arrival = self.flights.keys().next_back().map_or(0, |it| it.0);
+        let last_arrival = self.world.queue.last_time().unwrap_or(0);
         // After a clock was ahead, a leader may be unable to append for that long. So it must have committed a new entry.
         let last = self.processes().map(|it| it.replica.raft().log().last().index).max();
         self.wait(RECOVERY_LIMIT, true, "the group does not recover", |it| {
             it.is_whole() && it.processes().map(|it| it.replica.applied().entry.index).max() > last
         })?;
         if !self.is_merged() {
-            let is_lossy = self.delays.lost > 0;
+            let is_lossy = self.world.network.lost > 0;
             self.oracle.marks.reach(if is_lossy { Limit::LossyMerge } else { Limit::BusyMerge });
         }
         self.wait(MERGE_LIMIT, true, "the changes are not merged", Self::is_merged)?;
-        self.delays = CALM;
+        self.calm();
         self.all.iter_mut().for_each(|it| it.full_until = 0);
         // A packet that the faults have delayed is no sign that members go on sending.
-        self.run(last_arrival.saturating_sub(self.now))?;
+        self.run(last_arrival.saturating_sub(self.world.now))?;
         self.require_silence()?;
         self.oracle.marks.hit(Mark::Healed);
         match &self.all[0].process {
@@ -74,7 +75,7 @@ impl Site {
         what: &str,
         is_done: impl Fn(&Self) -> bool,
     ) -> Verdict {
-        let end = self.now + limit;
+        let end = self.world.now + limit;
         while !is_done(self) {
             for at in 0..self.all.len() {
                 self.start(at);
@@ -85,7 +86,7 @@ impl Site {
             }
             self.replace_members()?;
             self.run(40_000)?;
-            ensure(self.now < end, "P5", || {
+            ensure(self.world.now < end, "P5", || {
                 let members = self.all.iter().map(|it| {
                     let state = it.process.as_ref().map(|it| {
                         let raft = it.replica.raft();
@@ -122,7 +123,7 @@ impl Site {
 
     /// Whether no member with room on its disk has changes that its log lacks.
     fn is_merged(&self) -> bool {
-        let members = self.all.iter().filter(|it| it.full_until <= self.now);
+        let members = self.all.iter().filter(|it| it.full_until <= self.world.now);
         members.filter_map(|it| it.process.as_ref()).all(|it| {
             let log = it.replica.state().document().seen();
             it.degraded.document().is_none_or(|copy| !self.oracle.lacks(log, copy.seen()))

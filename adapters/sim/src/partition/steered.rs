@@ -12,8 +12,8 @@ pub fn degraded(input: Input<'_>) -> Outcome {
     let (mut rng, members) = (Choices::new(seed), 3 + choices.below(2) as usize);
     let mut site = Site::new(Settings::choose(&mut rng), rng, members, input.with_story);
     // A short run would seldom lose its quorum, so most runs begin with a split network.
-    site.sides.fill_with(|| choices.below(3));
-    site.rng = choices;
+    site.world.splits.sides = (0..members).map(|at| (at, choices.below(3))).collect();
+    site.world.rng = choices;
     let violation = site.inject_faults().and_then(|()| site.require_merge()).err();
-    Outcome { hash: site.hash, violation, story: site.story }
+    Outcome { hash: site.world.hash, violation, story: site.world.event_log }
 }

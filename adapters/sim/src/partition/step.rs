@@ -70,7 +70,7 @@ pub(super) fn bytes_of(value: &impl Codec) -> Vec<u8> {
 impl Site {
     pub(super) fn tick(&mut self, at: usize) -> Verdict {
         let Some(process) = &self.all[at].process else { return Ok(()) };
-        if process.replica.deadline().is_some_and(|it| it.as_micros() <= self.now) {
+        if process.replica.deadline().is_some_and(|it| it.as_micros() <= self.world.now) {
             self.step_replica(at, replica::Input::Tick, None).map(drop)
         } else {
             self.step_degraded(at, Happened::Nothing).map(drop)
@@ -109,7 +109,7 @@ impl Site {
                     let what = format!("n{to} cannot decode a message of n{from}");
                     return Err(Violation { oracle: "P5", what });
                 };
-                self.log(|| format!("n{to} receives from n{from}: {message:?}"));
+                self.world.log(|| format!("n{to} receives from n{from}: {message:?}"));
                 let happened = Happened::Message { from: self.all[*from].slot, message: &message };
                 self.step_degraded(*to, happened)?.ok();
                 let leads =
@@ -134,20 +134,13 @@ impl Site {
             && part.events().iter().any(|it| (it.0, it.1) == (Actor::LOG, Stamp::ZERO))
     }
 
-    fn send(&mut self, from: usize, to: usize, packet: &Rc<Packet>) {
-        if let Packet::Changes(bytes) = &**packet {
+    fn send(&mut self, from: usize, to: usize, packet: Rc<Packet>) {
+        if let Packet::Changes(bytes) = &*packet {
             self.oracle.sent(bytes.len());
         }
-        if !self.are_linked(from, to) || self.rng.below(1_000) < self.delays.lost {
-            return;
-        }
-        let since = (self.all[from].since, self.all[to].since);
-        let second = (self.rng.below(1_000) < self.delays.doubled).then_some(0);
-        for late in self.rng.copies(true).chain(second) {
-            self.sent += 1;
-            let due = self.now + 500 + late + self.rng.below(self.delays.jitter + 1);
-            let flight = Flight { from, to, since, packet: Rc::clone(packet) };
-            self.flights.insert((due, self.sent), flight);
+        if !self.world.loses(from, to) {
+            let since = (self.all[from].since, self.all[to].since);
+            self.world.send(false, 0, Flight { from, to, since, packet });
         }
     }
 
@@ -162,7 +155,7 @@ impl Site {
         let Some(process) = &mut self.all[at].process else { return Ok(Err(Refused::Stopped)) };
         let mut out = Vec::new();
         let result = process.replica.step(now, input, &mut out);
-        self.hash = fold(self.hash, &(at, now.mono, &out));
+        self.world.hash = fold(self.world.hash, &(at, now.mono, &out));
         ensure(process.replica.raft().stopped().is_none(), "P2", || format!("n{at} has stopped"))?;
         if result.is_err() {
             return Ok(result);
@@ -179,7 +172,7 @@ impl Site {
         for made in self.first.take_journal() {
             let process = self.all[at].process.as_ref().filter(|_| !made.at.is_aside());
             let request = process.and_then(|it| it.request_at(made.at.entry.index));
-            self.log(|| format!("n{at} applies {request:?} {made:?}"));
+            self.world.log(|| format!("n{at} applies {request:?} {made:?}"));
             let member = &self.all[at];
             if let Some(request) = request {
                 let has_copy = |it: &Process| it.degraded.state().is_some();
@@ -191,7 +184,8 @@ impl Site {
                 }
                 self.oracle.made(request, Taker::Log, &made, made.at.stamp.millis())?;
             } else if let Some(request) = alone {
-                if matches!(made.command, Command::Write { .. }) && member.offset.abs() > 1_000_000
+                if matches!(made.command, Command::Write { .. })
+                    && member.clocks.ahead.abs() > 1_000_000
                 {
                     self.oracle.marks.reach(Limit::WrongClock);
                 }
@@ -278,7 +272,7 @@ impl Site {
         let (was_on, mut out) = (process.degraded.is_degraded(), Vec::new());
         let (present, most) = (Present::of(&process.replica), process.degraded.max_outputs());
         let result = process.degraded.step(now, Input { present, happened }, &mut out);
-        self.hash = fold(self.hash, &(at, now.mono, &out));
+        self.world.hash = fold(self.world.hash, &(at, now.mono, &out));
         ensure(out.len() <= most, "Q2", || format!("n{at} makes too many outputs"))?;
         let mut effects = Vec::new();
         for output in out {
@@ -306,11 +300,11 @@ impl Site {
         let is_on = process.degraded.is_degraded();
         self.read_journal(at, request)?;
         if let Some(process) = &self.all[at].process {
-            self.oracle.stepped(at, me, self.now, process)?;
+            self.oracle.stepped(at, me, self.world.now, process)?;
         }
         if is_on != was_on {
             self.oracle.marks.hit(if is_on { Mark::Degraded } else { Mark::Recovered });
-            self.log(|| format!("n{at} is degraded: {is_on}"));
+            self.world.log(|| format!("n{at} is degraded: {is_on}"));
         }
         self.perform(at, effects)?;
         Ok(result)
@@ -321,15 +315,12 @@ impl Site {
             Effect::Disk(task) => {
                 let kind =
                     matches!(task, Task::Document { .. } | Task::Change { .. } | Task::Forget(_));
-                if kind && self.now < self.all[at].full_until {
+                if kind && self.world.now < self.all[at].full_until {
                     self.oracle.marks.reach(Limit::DiskFull);
                 }
-                let latency = self.delays.disk / 2 + self.rng.below(self.delays.disk + 1);
-                let pending = &mut self.all[at].pending[usize::from(kind)];
-                let done = (self.now + latency).max(pending.back().map_or(0, |it| it.0));
-                pending.push_back((done, task));
+                self.world.begin_write(&mut self.all[at].pending[usize::from(kind)], task);
             }
-            Effect::Send(to, packet) => self.send(at, to, &packet),
+            Effect::Send(to, packet) => self.send(at, to, packet),
             Effect::Answer(request, by, response) => self.answer(request, by, response)?,
             Effect::Merge(command) => {
                 let Some(process) = &mut self.all[at].process else { return Ok(()) };
@@ -338,7 +329,7 @@ impl Site {
                 let client =
                     ClientId::new(1_000_000 + self.all[at].since.number() * 100 + at as u64);
                 self.oracle.marks.hit(Mark::Merged);
-                self.log(|| format!("n{at} merges {command:?}"));
+                self.world.log(|| format!("n{at} merges {command:?}"));
                 let command = replica::Request::Command { client, sequence, command };
                 let requests = &[replica::Request::Open { client }, command];
                 self.step_replica(at, replica::Input::Submit { requests }, None)?.ok();

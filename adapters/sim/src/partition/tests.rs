@@ -9,6 +9,7 @@ use super::traced::Made;
 use super::workload::{name, text};
 use crate::choices::Choices;
 use crate::swarm::oracle::{Verdict, Violation};
+use crate::world::Delay;
 use quorate::crdt::{Actor, Error};
 use quorate::data::{Command, Data, Response};
 use quorate::group::{Degraded, Mergeable};
@@ -85,7 +86,7 @@ impl Pair {
 fn split(sides: &[u64]) -> Result<Site, Violation> {
     let mut site = Site::new(Settings::PLAIN, Choices::new(1), sides.len(), false);
     site.begin()?;
-    site.sides = sides.to_vec();
+    site.world.splits.sides = sides.iter().copied().enumerate().collect();
     site.run(1_500_000)?;
     Ok(site)
 }
@@ -93,7 +94,7 @@ fn split(sides: &[u64]) -> Result<Site, Violation> {
 #[test]
 fn a_change_travels_only_once_it_is_durable() -> Verdict {
     let mut site = split(&[0, 0, 1, 1, 2])?;
-    site.delays.disk = 1_000_000;
+    site.world.disk = Delay::around(1_000_000);
     let knows = |site: &Site, at: usize| {
         let document = site.all[at].process.as_ref().and_then(|it| it.degraded.document());
         document.is_some_and(|it| it.seen().of(site.all[0].actor()) > Stamp::ZERO)
@@ -201,7 +202,7 @@ fn a_member_that_hides_its_changes_violates_p4() -> Verdict {
         site.call(0, true)?;
         site.run(10_000)?;
     }
-    let (me, now) = (site.all[0].actor(), site.now);
+    let (me, now) = (site.all[0].actor(), site.world.now);
     let (first, others) = site.all.split_at_mut(1);
     let process = first[0].process.as_mut().expect("it runs");
     site.oracle.stepped(0, me, now, process)?;
@@ -225,7 +226,7 @@ fn too_much_traffic_and_no_end_violate_p5() -> Verdict {
     }
     assert_eq!(violated(site.require_merge()), "P5", "two of three members never come back");
     let mut replicas = Replicas::new(Choices::new(1), false, None);
-    replicas.lost = 1_000;
+    replicas.world.network.lost = 1_000;
     assert_eq!(replicas.run().0.violation.map(|it| it.oracle), Some("P5"), "no message arrives");
     Ok(())
 }
@@ -233,7 +234,7 @@ fn too_much_traffic_and_no_end_violate_p5() -> Verdict {
 #[test]
 fn changes_with_a_quorum_or_beyond_the_limits_violate_p6() -> Verdict {
     let mut site = split(&[0, 1, 2])?;
-    let (now, command) = (site.now, add(1));
+    let (now, command) = (site.world.now, add(1));
     site.oracle.accepts(0, now, &command)?;
     assert_eq!(violated(site.oracle.accepts(0, now - 1_500_000, &command)), "P6", "too early");
     assert_eq!(violated(site.oracle.accepts(0, now + 4_000_000, &command)), "P6", "too late");

@@ -25,9 +25,8 @@ pub use oracle::{Broken, Known};
 #[deprecated(note = "renamed to `SimulatedNodes`")]
 pub type World = SimulatedNodes;
 
+use crate::world::SECOND;
 use quorate::rng::Rng;
-
-const SECOND: u64 = 1_000_000;
 
 /// How long the news of a crash may take to reach all nodes: until some node probes the crashed
 /// one, the time of a suspicion, and the way from node to node. On a local network, half of all

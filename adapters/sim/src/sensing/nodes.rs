@@ -3,6 +3,8 @@
 
 use super::oracle::{Broken, Incarnations, Known, Thought};
 use super::{Network, Report, SECOND};
+use crate::choices::Choices;
+use crate::world::{self, Delay, Next, Timer, World};
 use quorate::Machine;
 use quorate::id::{Incarnation, NodeId};
 use quorate::membership::Address;
@@ -10,7 +12,7 @@ use quorate::membership::detector::{self, Detector, Verdict};
 use quorate::membership::gossip::{self, Gossip, Update, Updates};
 use quorate::rng::Rng;
 use quorate::time::{Instant, Now};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The fault of a link from one node to another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -28,6 +30,9 @@ enum Packet {
     Detector(detector::Message),
     Gossip(Incarnation, gossip::Message, Updates),
 }
+
+/// A packet under way, after its sender and its receiver.
+type Flight = (usize, usize, Packet);
 
 /// A node, with its machines if it runs.
 #[derive(Debug)]
@@ -48,17 +53,11 @@ pub struct SimulatedNodes {
     /// The time, in microseconds.
     pub now: u64,
     network: Network,
-    rng: Rng,
+    /// Its time is a copy of `now`, which callers may set.
+    world: World<usize, Flight>,
     nodes: Vec<Node>,
-    /// The packets in flight, by the time at which they arrive.
-    flights: BTreeMap<(u64, u64), (usize, usize, Packet)>,
-    sent: u64,
-    island: Vec<bool>,
-    links: BTreeMap<(usize, usize), Link>,
-    /// How many of a thousand packets are lost. `doubled`: how many are duplicated.
-    lost: u64,
-    doubled: u64,
-    is_calm: bool,
+    /// The links that alternate between up and down.
+    flapping: BTreeSet<(usize, usize)>,
     incarnations: [Incarnations; 2],
     report: Report,
 }
@@ -92,18 +91,19 @@ impl SimulatedNodes {
             suspected: BTreeSet::new(),
             outlived: None,
         };
+        let (lost, repeated) = (rng.below(80), Some(rng.below(40)));
+        let mut world = World::new(Choices::new(rng.draw()), false);
+        let (latency, late) = match network {
+            Network::Lan => (Delay { least: 300, spread: 2_500 }, Some((20, 20_000))),
+            Network::Wan => (Delay { least: 40_000, spread: 40_000 }, None),
+        };
+        world.network = world::Network { latency, lost, repeated, late, loopback: None };
         let mut simulation = Self {
-            now: SECOND,
+            now: world.now,
             network,
-            lost: rng.below(80),
-            doubled: rng.below(40),
-            rng: Rng::new(rng.draw()),
+            world,
             nodes: (0..count).map(node).collect(),
-            flights: BTreeMap::new(),
-            sent: 0,
-            island: vec![false; usize::try_from(count).unwrap_or_default()],
-            links: BTreeMap::new(),
-            is_calm: false,
+            flapping: BTreeSet::new(),
             incarnations: Default::default(),
             report: Report::default(),
         };
@@ -120,7 +120,7 @@ impl SimulatedNodes {
     pub fn start(&mut self, node: u64, after: u64) {
         let at = node as usize;
         let incarnation = Incarnation::new(self.nodes[at].incarnation + after);
-        let seed = self.rng.draw();
+        let seed = self.world.rng.draw();
         let (detector, gossip) = match self.network {
             Network::Lan => (
                 detector::Config::lan(id(at), incarnation),
@@ -159,29 +159,33 @@ impl SimulatedNodes {
 
     /// Partitions the network into the nodes for which `is_here` is true, and the others.
     pub fn part(&mut self, mut is_here: impl FnMut(u64) -> bool) {
-        self.island = (0..self.nodes.len() as u64).map(&mut is_here).collect();
+        self.world.splits.separate((0..self.nodes.len()).filter(|at| is_here(*at as u64)));
     }
 
     /// Adds a fault to the link from one node to another.
     pub fn link(&mut self, from: u64, to: u64, link: Link) {
-        self.links.insert((from as usize, to as usize), link);
+        let (ends, cuts) = ((from as usize, to as usize), &mut self.world.splits.cuts);
+        let (new, other) = match link {
+            Link::Down => (cuts, &mut self.flapping),
+            Link::Flaps => (&mut self.flapping, cuts),
+        };
+        new.insert(ends);
+        other.remove(&ends);
     }
 
     /// Removes the partition and all faults of links.
     pub fn mend(&mut self) {
-        self.island.fill(false);
-        self.links.clear();
+        self.world.splits.heal();
+        self.flapping.clear();
     }
 
     /// Ends the loss and duplication of packets, and all pauses.
     pub fn calm(&mut self) {
-        (self.lost, self.doubled, self.is_calm) = (0, 0, true);
+        let network = &mut self.world.network;
+        (network.lost, network.repeated, network.late) = (0, Some(0), None);
         self.nodes.iter_mut().for_each(|node| node.paused_until = 0);
         // Nodes that were paused receive their waiting packets soon.
-        let latest = self.now + SECOND;
-        let flights = std::mem::take(&mut self.flights);
-        self.flights =
-            flights.into_iter().map(|((at, number), it)| ((at.min(latest), number), it)).collect();
+        self.world.queue.hasten(self.now + SECOND);
     }
 
     /// A random running node.
@@ -218,26 +222,26 @@ impl SimulatedNodes {
     /// M3.
     pub fn run(&mut self, micros: u64) -> Result<(), Broken> {
         let end = self.now + micros;
-        loop {
-            let flight = self.flights.keys().next().map(|(at, _)| (*at, None));
-            let due = |(at, node): (usize, &Node)| {
-                let (detector, gossip) = node.machines.as_ref()?;
-                let due = detector.deadline().into_iter().chain(gossip.deadline()).min()?;
-                Some((due.as_micros().max(node.paused_until), Some(at)))
-            };
-            let tick = self.nodes.iter().enumerate().filter_map(due).min();
-            // At equal times, packets are delivered before ticks.
-            let next =
-                flight.into_iter().chain(tick).min_by_key(|(at, node)| (*at, node.is_some()));
-            let Some((at, node)) = next.filter(|(at, _)| *at <= end) else { break };
-            self.now = self.now.max(at);
-            match node {
-                Some(node) => self.tick(node)?,
-                None => self.arrive()?,
+        self.world.now = self.now;
+        while let Some(next) = self.world.advance(end, self.first_timer()) {
+            self.now = self.world.now;
+            match next {
+                Next::Event(flight) => self.arrive(flight)?,
+                Next::Timer(Timer::Member(at)) => self.tick(at)?,
+                Next::Timer(_) => {}
             }
         }
         self.now = end;
         Ok(())
+    }
+
+    fn first_timer(&self) -> Option<(u64, Timer)> {
+        let due = |(at, node): (usize, &Node)| {
+            let (detector, gossip) = node.machines.as_ref()?;
+            let due = detector.deadline().into_iter().chain(gossip.deadline()).min()?;
+            Some((due.as_micros().max(node.paused_until), Timer::Member(at)))
+        };
+        self.nodes.iter().enumerate().filter_map(due).min()
     }
 
     fn tick(&mut self, at: usize) -> Result<(), Broken> {
@@ -251,13 +255,10 @@ impl SimulatedNodes {
         Ok(())
     }
 
-    fn arrive(&mut self) -> Result<(), Broken> {
-        let Some(((_, number), (from, to, packet))) = self.flights.pop_first() else {
-            return Ok(());
-        };
+    fn arrive(&mut self, (from, to, packet): Flight) -> Result<(), Broken> {
         let paused_until = self.nodes[to].paused_until;
         if paused_until > self.now && self.nodes[to].machines.is_some() {
-            self.flights.insert((paused_until, number), (from, to, packet));
+            self.world.queue.postpone(paused_until, (from, to, packet));
             return Ok(());
         }
         match packet {
@@ -283,7 +284,7 @@ impl SimulatedNodes {
             self.mix(&output);
             match output {
                 detector::Output::Send { to, message } => {
-                    self.send(at, index_of(to), &Packet::Detector(message));
+                    self.send(at, index_of(to), Packet::Detector(message));
                 }
                 detector::Output::Verdict { peer, incarnation, verdict } => {
                     self.incarnations[0].note(id(at), peer, incarnation)?;
@@ -312,7 +313,7 @@ impl SimulatedNodes {
             match output {
                 gossip::Output::Send { to, message, updates } => {
                     let life = Incarnation::new(self.nodes[at].incarnation);
-                    self.send(at, index_of_address(to), &Packet::Gossip(life, message, updates));
+                    self.send(at, index_of_address(to), Packet::Gossip(life, message, updates));
                 }
                 gossip::Output::Up(Update { node, record })
                 | gossip::Output::Down(Update { node, record })
@@ -333,39 +334,16 @@ impl SimulatedNodes {
         self.report.hash = self.report.hash.rotate_left(5) ^ digest;
     }
 
-    fn send(&mut self, from: usize, to: usize, packet: &Packet) {
-        if to >= self.nodes.len() || !self.carries(from, to) || self.rng.below(1_000) < self.lost {
+    fn send(&mut self, from: usize, to: usize, packet: Packet) {
+        let is_down =
+            self.flapping.contains(&(from, to)) && !(self.now / 300_000).is_multiple_of(2);
+        if to >= self.nodes.len() || is_down || self.world.loses(from, to) {
             return;
         }
-        let copies = if self.rng.below(1_000) < self.doubled { 2 } else { 1 };
-        for _ in 0..copies {
-            let at = self.now + self.delay(from, to);
-            self.sent += 1;
-            self.flights.insert((at, self.sent), (from, to, packet.clone()));
-        }
-    }
-
-    fn carries(&self, from: usize, to: usize) -> bool {
-        let is_up = match self.links.get(&(from, to)) {
-            None => true,
-            Some(Link::Down) => false,
-            Some(Link::Flaps) => (self.now / 300_000).is_multiple_of(2),
-        };
-        is_up && self.island[from] == self.island[to]
-    }
-
-    fn delay(&mut self, from: usize, to: usize) -> u64 {
-        match self.network {
-            Network::Lan => {
-                let is_late = !self.is_calm && self.rng.below(50) == 0;
-                300 + self.rng.below(2_500) + if is_late { 20_000 } else { 0 }
-            }
-            Network::Wan => {
-                // Every pair of nodes has its own base latency, and every packet a random addition.
-                let pair = (from.min(to) * 31 + from.max(to)) as u64;
-                let base = 40_000 + Rng::new(pair).below(170_000);
-                base + self.rng.below(40_000)
-            }
-        }
+        // Every pair of nodes in a wide network has its own distance.
+        let pair = (from.min(to) * 31 + from.max(to)) as u64;
+        let distance = if self.network == Network::Wan { Rng::new(pair).below(170_000) } else { 0 };
+        self.world.now = self.now;
+        self.world.send(false, distance, (from, to, packet));
     }
 }

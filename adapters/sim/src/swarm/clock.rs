@@ -31,6 +31,11 @@ impl Clocks {
         Self { shown, since: 0, rate: 1_000_000, ahead: 0, frozen: None, has_wall: true }
     }
 
+    /// A correct monotonic clock that starts at 0, and a wall clock that is so far ahead.
+    pub(crate) const fn ahead_by(ahead: i64) -> Self {
+        Self { ahead, ..Self::starting_at(0) }
+    }
+
     /// The time on a correct wall clock.
     pub const fn civil(at: u64) -> u64 {
         EPOCH as u64 + at

@@ -1,6 +1,7 @@
 //! Events that must happen in at least one run of a batch. A batch in which one never happens does
 //! not test it.
 
+use super::counters::{counters, situations};
 use super::run::Machine;
 use quorate::Refused;
 use quorate::client::Reply;
@@ -9,156 +10,147 @@ use quorate::lease;
 use quorate::limits::Limit;
 use quorate::raft::Message;
 
-macro_rules! marks {
-    ($($(#[$doc:meta])* $name:ident = $words:literal,)*) => {
-        /// An event that must happen in at least one run.
-        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-        pub enum Mark { $($(#[$doc])* #[doc = $words] $name,)* }
-
-        impl Mark {
-            /// All marks.
-            pub const ALL: &[Self] = &[$(Self::$name,)*];
-
-            /// The text that describes the mark.
-            pub const fn words(self) -> &'static str {
-                match self { $(Self::$name => $words,)* }
-            }
-        }
-    };
-}
-
-marks! {
-    Elected = "a leader is elected",
-    SecondTerm = "a leader is elected in a later term than the first",
-    HigherTerm = "a leader steps down because it sees a higher term",
-    QuorumSilent = "a leader steps down because it does not hear from a quorum",
-    SteppedDownAsked = "a leader steps down on request",
-    Overslept = "a member notices that its process was suspended",
-    Truncated = "a follower's entries are replaced by those of a new leader",
-    Installed = "a follower installs a snapshot",
-    Compacted = "a log is compacted",
-    WriteFailed = "a member stops because a write failed",
-    StaleMessage = "an outdated message is ignored",
-    PromisedVote = "a vote is refused because the voter still hears from a leader",
-    NoRoomLeft = "a message is ignored because a limit leaves no room for its content",
-    PreVoteSent = "a member starts a pre-vote",
-    PreVoteDenied = "a pre-vote is denied",
-    VoteDenied = "a vote is denied",
-    ConflictSent = "a follower reports that its log does not match",
-    ChunkSent = "a chunk of a snapshot is sent",
-    ReceivedSent = "a chunk of a snapshot is acknowledged",
-    MixedTerms = "a leader sends entries of an earlier term",
-    FullBatch = "one message carries three entries or more",
-    ReadServed = "a read is served",
-    ReadByLease = "a leader serves a read by its lease, without a round of heartbeats",
-    ReadAtFollower = "a follower serves a read",
-    ReadInVain = "a follower's read fails because its leader does not respond in time",
-    Rested = "an idle group quiesces",
-    Doubted = "a host suspects the leader of a quiesced group to be dead",
-    LaggardRefused = "a change is refused because a new voter lacks too many entries",
-    DiskSilent = "a leader steps down because its disk does not respond",
-    ReadWaited = "a read waits until the leader has committed its no-op entry",
-    LogFull = "a proposal is refused because the log is full",
-    NotLeader = "a proposal is refused because the member is not the leader",
-    CommitTwoTerms = "entries of two terms are committed in one step",
-    CrashBetween = "a member crashes between two outputs of a step",
-    CrashLate = "a member crashes after the fourth output of a step, or later",
-    CrashPower = "a member loses power",
-    CrashKill = "the process of a member is killed",
-    CrashWorking = "power fails during a write",
-    CrashKeeping = "power fails while a snapshot is being stored",
-    SyncFailed = "a sync fails",
-    DiskFull = "a disk is full",
-    Rotted = "a bit on a disk is damaged",
-    RotRefused = "a member refuses to start from a damaged disk",
-    MoreThanDurable = "a disk returns writes that it had not yet confirmed",
-    SnapshotAhead = "after a crash, the disk has a newer snapshot than the log mentions",
-    Paused = "a process is paused for several election timeouts",
-    Partitioned = "a partition splits the group in two",
-    OneWay = "a link works in one direction only",
-    Bridged = "one member connects two halves that are cut off from each other",
-    Isolated = "a member is isolated",
-    Swizzled = "several members are isolated one after another, and reconnected in another order",
-    Flapped = "a link fails and recovers again and again",
-    Clogged = "a link is slow",
-    Lost = "a message is lost",
-    Duplicated = "a message is duplicated",
-    Replayed = "a message is delivered again much later",
-    OldLife = "a message arrives that its sender sent before a restart",
-    Corrupted = "a damaged frame is refused",
-    OtherGroup = "a frame of another group is refused",
-    ClockStepped = "a wall clock jumps",
-    ClockBackAtStart = "a member restarts with its wall clock behind the time of its crash",
-    ClockFrozen = "a wall clock stops",
-    ClockDrifts = "a monotonic clock drifts",
-    ClockStalls = "a monotonic clock stops",
-    StepDownAsked = "a member is asked to step down",
-    LateCompletion = "a disk reports several completions together",
-    SickLeader = "the disk of a member stops responding",
-    Unrecoverable = "the surviving members can never elect a leader",
-    JointEntered = "a joint configuration is entered",
-    JointLeft = "a joint configuration is left on request",
-    AutoLeft = "a joint configuration is left automatically",
-    AutoLeftByAnother = "a joint configuration is left automatically under a later leader than the one that entered it",
-    Interrupted = "a leader crashes during a configuration change, without any other fault",
-    RolledBack = "a configuration is rolled back because its entry is replaced",
-    Joined = "a member joins",
-    CameBack = "a removed member joins again with its old log",
-    JoinedBySnapshot = "a joining member receives a snapshot",
-    LearnerPromoted = "a learner is promoted to voter",
-    LearnerNext = "a voter becomes a learner when the joint configuration is left",
-    WitnessAdded = "a witness joins",
-    LeaderRemoved = "a leader accepts a change that removes its own vote",
-    Retired = "a leader steps down because it is no longer a voter",
-    HeardOfItsRemoval = "a removed member learns of its removal",
-    StrangerAsks = "a removed member starts a pre-vote",
-    ChangeTooEarly = "a change is refused because an earlier change, or the leader's no-op entry, is not committed",
-    ChangeRefused = "a change is refused because it needs more than one step",
-    ChangeImpossible = "a change is not requested because the current configuration does not permit it",
-    ChangesFull = "a change is refused because the log holds too many configurations",
-    TransferRefused = "a leadership transfer is refused because the target cannot lead",
-    TransferTold = "a leader tells a follower to start an election at once",
-    TransferDone = "a leadership transfer succeeds",
-    TransferInVain = "a leadership transfer times out",
-    TransferBusy = "a request is refused during a leadership transfer",
-    OutOfRoom = "no member can lead or commit because the logs are full",
-    Outsider = "a member stays half connected while the others recover",
-    Lagging = "a member that lacks many entries reconnects under load",
-    StampTooEarly = "a timestamp is too far ahead of a member's clock",
-    ClockRefused = "a proposal is refused because the leader's clock cannot make a timestamp",
-    LateAttempt = "a client's request arrives much later, or never",
-    ClientsApart = "some clients are cut off from the whole group",
-    SessionEvicted = "a session is evicted",
-    SessionLost = "a client's session is unknown to the group",
-    ReplyUnknown = "a member cannot tell whether a request will take effect",
-    OutcomeUnknown = "a client gives up a request whose outcome is unknown",
-    OutcomeNotTaken = "a client gives up a request that no member accepted",
-    LeaseGranted = "a lease is granted",
-    LeaseHeld = "a lease is refused because another client holds it",
-    LeaseExpired = "a lease is refused because the guard time after an expired one has not passed",
-    LeaseReleased = "a lease is released",
-    LeaseSwept = "expired leases are removed",
-    LeaseRegranted = "an expired lease is granted to another holder",
-    LeasesFull = "a lease is refused because the table is full",
-    RenewalFailed = "a renewal fails because the lease is no longer held",
-    FenceClosed = "a fence rejects an old fencing token",
-    Undecided = "the linearizability checker gives up on a register",
-    CasFailed = "a compare-and-swap fails",
-    Introduced = "a founder is entered in the roster",
-    NodeJoined = "an admitted node becomes a voter under load",
-    Swapped = "a standby replaces a leaving voter in one change",
-    LifeReplaced = "a node that lost its disk returns as a new incarnation",
-    CameAgain = "a node that has left is admitted as a new incarnation",
-    SlotGivenTwice = "a slot is reused by another node",
-    Evicted = "a silent member is evicted",
-    LeaderLeft = "a leaving leader is removed",
-    Vacated = "a slot is freed",
-    OtherLife = "a message from or to an earlier owner of a slot is dropped",
-    Unfit = "a change of the roster is refused because it is invalid",
-    StandsBy = "a member stays a standby because there are enough voters",
+situations! {
+    /// An event that must happen in at least one run.
+    #[derive(PartialOrd, Ord)]
+    pub enum Mark {
+        Elected = "a leader is elected",
+        SecondTerm = "a leader is elected in a later term than the first",
+        HigherTerm = "a leader steps down because it sees a higher term",
+        QuorumSilent = "a leader steps down because it does not hear from a quorum",
+        SteppedDownAsked = "a leader steps down on request",
+        Overslept = "a member notices that its process was suspended",
+        Truncated = "a follower's entries are replaced by those of a new leader",
+        Installed = "a follower installs a snapshot",
+        Compacted = "a log is compacted",
+        WriteFailed = "a member stops because a write failed",
+        StaleMessage = "an outdated message is ignored",
+        PromisedVote = "a vote is refused because the voter still hears from a leader",
+        NoRoomLeft = "a message is ignored because a limit leaves no room for its content",
+        PreVoteSent = "a member starts a pre-vote",
+        PreVoteDenied = "a pre-vote is denied",
+        VoteDenied = "a vote is denied",
+        ConflictSent = "a follower reports that its log does not match",
+        ChunkSent = "a chunk of a snapshot is sent",
+        ReceivedSent = "a chunk of a snapshot is acknowledged",
+        MixedTerms = "a leader sends entries of an earlier term",
+        FullBatch = "one message carries three entries or more",
+        ReadServed = "a read is served",
+        ReadByLease = "a leader serves a read by its lease, without a round of heartbeats",
+        ReadAtFollower = "a follower serves a read",
+        ReadInVain = "a follower's read fails because its leader does not respond in time",
+        Rested = "an idle group quiesces",
+        Doubted = "a host suspects the leader of a quiesced group to be dead",
+        LaggardRefused = "a change is refused because a new voter lacks too many entries",
+        DiskSilent = "a leader steps down because its disk does not respond",
+        ReadWaited = "a read waits until the leader has committed its no-op entry",
+        LogFull = "a proposal is refused because the log is full",
+        NotLeader = "a proposal is refused because the member is not the leader",
+        CommitTwoTerms = "entries of two terms are committed in one step",
+        CrashBetween = "a member crashes between two outputs of a step",
+        CrashLate = "a member crashes after the fourth output of a step, or later",
+        CrashPower = "a member loses power",
+        CrashKill = "the process of a member is killed",
+        CrashWorking = "power fails during a write",
+        CrashKeeping = "power fails while a snapshot is being stored",
+        SyncFailed = "a sync fails",
+        DiskFull = "a disk is full",
+        Rotted = "a bit on a disk is damaged",
+        RotRefused = "a member refuses to start from a damaged disk",
+        MoreThanDurable = "a disk returns writes that it had not yet confirmed",
+        SnapshotAhead = "after a crash, the disk has a newer snapshot than the log mentions",
+        Paused = "a process is paused for several election timeouts",
+        Partitioned = "a partition splits the group in two",
+        OneWay = "a link works in one direction only",
+        Bridged = "one member connects two halves that are cut off from each other",
+        Isolated = "a member is isolated",
+        Swizzled = "several members are isolated one after another, and reconnected in another order",
+        Flapped = "a link fails and recovers again and again",
+        Clogged = "a link is slow",
+        Lost = "a message is lost",
+        Duplicated = "a message is duplicated",
+        Replayed = "a message is delivered again much later",
+        OldLife = "a message arrives that its sender sent before a restart",
+        Corrupted = "a damaged frame is refused",
+        OtherGroup = "a frame of another group is refused",
+        ClockStepped = "a wall clock jumps",
+        ClockBackAtStart = "a member restarts with its wall clock behind the time of its crash",
+        ClockFrozen = "a wall clock stops",
+        ClockDrifts = "a monotonic clock drifts",
+        ClockStalls = "a monotonic clock stops",
+        StepDownAsked = "a member is asked to step down",
+        LateCompletion = "a disk reports several completions together",
+        SickLeader = "the disk of a member stops responding",
+        Unrecoverable = "the surviving members can never elect a leader",
+        JointEntered = "a joint configuration is entered",
+        JointLeft = "a joint configuration is left on request",
+        AutoLeft = "a joint configuration is left automatically",
+        AutoLeftByAnother = "a joint configuration is left automatically under a later leader than the one that entered it",
+        Interrupted = "a leader crashes during a configuration change, without any other fault",
+        RolledBack = "a configuration is rolled back because its entry is replaced",
+        Joined = "a member joins",
+        CameBack = "a removed member joins again with its old log",
+        JoinedBySnapshot = "a joining member receives a snapshot",
+        LearnerPromoted = "a learner is promoted to voter",
+        LearnerNext = "a voter becomes a learner when the joint configuration is left",
+        WitnessAdded = "a witness joins",
+        LeaderRemoved = "a leader accepts a change that removes its own vote",
+        Retired = "a leader steps down because it is no longer a voter",
+        HeardOfItsRemoval = "a removed member learns of its removal",
+        StrangerAsks = "a removed member starts a pre-vote",
+        ChangeTooEarly = "a change is refused because an earlier change, or the leader's no-op entry, is not committed",
+        ChangeRefused = "a change is refused because it needs more than one step",
+        ChangeImpossible = "a change is not requested because the current configuration does not permit it",
+        ChangesFull = "a change is refused because the log holds too many configurations",
+        TransferRefused = "a leadership transfer is refused because the target cannot lead",
+        TransferTold = "a leader tells a follower to start an election at once",
+        TransferDone = "a leadership transfer succeeds",
+        TransferInVain = "a leadership transfer times out",
+        TransferBusy = "a request is refused during a leadership transfer",
+        OutOfRoom = "no member can lead or commit because the logs are full",
+        Outsider = "a member stays half connected while the others recover",
+        Lagging = "a member that lacks many entries reconnects under load",
+        StampTooEarly = "a timestamp is too far ahead of a member's clock",
+        ClockRefused = "a proposal is refused because the leader's clock cannot make a timestamp",
+        LateAttempt = "a client's request arrives much later, or never",
+        ClientsApart = "some clients are cut off from the whole group",
+        SessionEvicted = "a session is evicted",
+        SessionLost = "a client's session is unknown to the group",
+        ReplyUnknown = "a member cannot tell whether a request will take effect",
+        OutcomeUnknown = "a client gives up a request whose outcome is unknown",
+        OutcomeNotTaken = "a client gives up a request that no member accepted",
+        LeaseGranted = "a lease is granted",
+        LeaseHeld = "a lease is refused because another client holds it",
+        LeaseExpired = "a lease is refused because the guard time after an expired one has not passed",
+        LeaseReleased = "a lease is released",
+        LeaseSwept = "expired leases are removed",
+        LeaseRegranted = "an expired lease is granted to another holder",
+        LeasesFull = "a lease is refused because the table is full",
+        RenewalFailed = "a renewal fails because the lease is no longer held",
+        FenceClosed = "a fence rejects an old fencing token",
+        Undecided = "the linearizability checker gives up on a register",
+        CasFailed = "a compare-and-swap fails",
+        Introduced = "a founder is entered in the roster",
+        NodeJoined = "an admitted node becomes a voter under load",
+        Swapped = "a standby replaces a leaving voter in one change",
+        LifeReplaced = "a node that lost its disk returns as a new incarnation",
+        CameAgain = "a node that has left is admitted as a new incarnation",
+        SlotGivenTwice = "a slot is reused by another node",
+        Evicted = "a silent member is evicted",
+        LeaderLeft = "a leaving leader is removed",
+        Vacated = "a slot is freed",
+        OtherLife = "a message from or to an earlier owner of a slot is dropped",
+        Unfit = "a change of the roster is refused because it is invalid",
+        StandsBy = "a member stays a standby because there are enough voters",
+    }
 }
 
 impl Mark {
+    /// The text that describes the mark.
+    pub const fn words(self) -> &'static str {
+        Self::WORDS[self as usize]
+    }
+
     /// Whether the event can happen to Raft alone, without clients, leases and timestamps.
     pub fn is_of_raft(self) -> bool {
         self < Self::StampTooEarly
@@ -175,35 +167,12 @@ impl Mark {
     }
 }
 
-/// Which marks were hit, and how often.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Marks(Vec<u64>);
-
-impl Default for Marks {
-    fn default() -> Self {
-        Self(vec![0; Mark::ALL.len()])
-    }
-}
+counters!(Mark);
 
 impl Marks {
-    /// Counts one occurrence.
-    pub fn hit(&mut self, mark: Mark) {
-        self.0[mark as usize] += 1;
-    }
-
-    /// How often the event happened.
-    pub fn count(&self, mark: Mark) -> u64 {
-        self.0[mark as usize]
-    }
-
     /// The marks that the machine can hit, but has not.
     pub fn unhit(&self, machine: Machine) -> impl Iterator<Item = Mark> {
         Mark::of(machine).filter(|mark| self.count(*mark) == 0)
-    }
-
-    /// Adds the counts of another run.
-    pub fn add(&mut self, other: &Self) {
-        self.0.iter_mut().zip(&other.0).for_each(|(count, more)| *count += more);
     }
 
     /// Counts an event that a machine reported.

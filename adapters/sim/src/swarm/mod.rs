@@ -32,6 +32,7 @@ mod chaos;
 mod churn;
 mod clients;
 pub(crate) mod clock;
+pub(crate) mod counters;
 pub mod counts;
 pub mod difference;
 pub mod edit;

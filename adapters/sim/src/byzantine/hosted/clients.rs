@@ -4,9 +4,10 @@
 use super::super::SECOND;
 use super::super::options::Lie;
 use super::super::oracle::{Verdict, broken};
-use super::group::{EPOCH, HostedGroup};
+use super::group::HostedGroup;
 use super::oracle::{Oracle, command};
 use crate::swarm::hash::fold;
+use crate::world::Clocks;
 use quorate::Machine;
 use quorate::client::broadcast::{self, Kind, Outcome};
 use quorate::id::{ClientId, Members, Slot};
@@ -71,7 +72,7 @@ impl HostedGroup {
     /// From now on, each client sends so many more requests.
     pub(super) fn limit_requests(&mut self, times: u64) {
         for client in &mut self.clients {
-            (client.left, client.next_at) = (times, client.next_at.min(self.now));
+            (client.left, client.next_at) = (times, client.next_at.min(self.world.now));
         }
     }
 
@@ -86,10 +87,10 @@ impl HostedGroup {
         if self.clients[at].asked.is_some() {
             return self.step_client(at, broadcast::Input::Tick);
         }
-        let kind = if self.rng.below(4) == 0 { Kind::Read } else { Kind::Command };
+        let kind = if self.world.rng.below(4) == 0 { Kind::Read } else { Kind::Command };
         let client = &mut self.clients[at];
         (client.number, client.left) = (client.number + 1, client.left - 1);
-        (client.asked, client.sent_at) = (Some((kind, self.answered)), self.now);
+        (client.asked, client.sent_at) = (Some((kind, self.answered)), self.world.now);
         let work = client.number;
         self.step_client(at, broadcast::Input::Ask { work, kind })
     }
@@ -157,16 +158,19 @@ impl HostedGroup {
     }
 
     fn finish_request(&mut self, at: usize, outcome: Outcome<Vec<u8>>) -> Verdict {
-        let think = self.rng.below(2 * self.options.load);
+        let think = self.world.rng.below(2 * self.options.load);
         let client = &mut self.clients[at];
         let (asked, what) = (client.asked.take(), command(client.id.number(), client.number, 0));
-        client.next_at = self.now + think;
+        client.next_at = self.world.now + think;
         let Outcome::Done(answer) = outcome else {
             return broken("H7", format!("{what:x} was not answered"));
         };
         let max_offset = self.configs[0].machine(0).max_offset.as_micros();
-        Oracle::dates(answer.at.stamp, EPOCH + client.sent_at - max_offset..=EPOCH + self.now)?;
-        self.hash = fold(self.hash, &(self.now, at, &answer.answer));
+        Oracle::dates(
+            answer.at.stamp,
+            Clocks::civil(client.sent_at) - max_offset..=Clocks::civil(self.world.now),
+        )?;
+        self.world.hash = fold(self.world.hash, &(self.world.now, at, &answer.answer));
         match (Answered::<u64, u64>::from_bytes(&answer.answer), asked) {
             (Some(Answered::Done(position)), Some((Kind::Command, _))) => {
                 self.answered = self.answered.max(position);

@@ -1,6 +1,5 @@
 //! The simulated group: the hosts, their disks, and the network between them.
 
-use super::super::SECOND;
 use super::super::habits::Habits;
 use super::super::marks::{Mark, Marks};
 use super::super::options::{Lie, Options};
@@ -11,22 +10,20 @@ use super::oracle::Oracle;
 use super::signatures::Signatures;
 use crate::choices::Choices;
 use crate::disk::SimDisk;
-use crate::overheard::Overheard;
+use crate::overheard::{Overheard, add_to_sample};
 use crate::swarm::hash::fold;
+use crate::world::{Clocks, Delay, Network, Next, Timer, World};
 use quorate::event::Event;
 use quorate::id::{GroupId, Index, Members, Slot};
-use quorate::time::{Instant, Now, Span, Wall};
+use quorate::time::{Now, Span};
 use quorate_host::config::council::{self, Config};
 use quorate_host::group::council::{Effect, Member, Packet, check};
 use quorate_host::signing::{Keys, Signer, Vault, Verifier};
 use quorate_host::start::council::open_with_segments;
 use quorate_host::storage::council::{Store, Task};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fmt::Write as _;
 use std::sync::Arc;
 
-/// The wall-clock time when a run begins: an arbitrary day in 2026.
-pub(super) const EPOCH: u64 = 1_790_000_000 * SECOND;
 /// By how many microseconds the clocks of lying primaries are wrong. Each run has one of these.
 const MISDATINGS: [i64; 5] = [0, -1_100_000, 240_000, -300_000, 0];
 /// The length of a log segment.
@@ -53,6 +50,7 @@ pub(super) struct Host {
 }
 
 /// A packet in flight.
+#[derive(Clone)]
 pub(super) struct Flight {
     from: Slot,
     to: usize,
@@ -61,9 +59,8 @@ pub(super) struct Flight {
 
 /// The group, its network and its clients.
 pub(super) struct HostedGroup {
-    pub(super) now: u64,
+    pub(super) world: World<Slot, Flight>,
     pub(super) options: Options,
-    pub(super) rng: Choices,
     pub(super) members: Members,
     pub(super) configs: Vec<Config>,
     pub(super) processes: Vec<Process>,
@@ -77,9 +74,6 @@ pub(super) struct HostedGroup {
     pub(super) fooled: Members,
     misdating: i64,
     pub(super) dead: Option<Slot>,
-    pub(super) island: Members,
-    flights: BTreeMap<(u64, u64), Flight>,
-    sent: u64,
     /// A sample of all packets that were ever sent, with their senders.
     pub(super) sent_packets: Vec<(Slot, Arc<Packet>)>,
     pub(super) clients: Vec<Client>,
@@ -88,9 +82,6 @@ pub(super) struct HostedGroup {
     /// The number of commands that were answered.
     pub(super) answered: u64,
     pub(super) marks: Marks,
-    pub(super) events: u64,
-    pub(super) hash: u64,
-    pub(super) story: Option<String>,
 }
 
 fn keys_of(slot: Slot) -> Keys {
@@ -118,6 +109,12 @@ fn configs(options: &Options, members: Members) -> Vec<Config> {
     members.iter().map(config).collect()
 }
 
+/// The network repeats no packet, and the requests of clients take as long as other packets.
+pub(super) const fn delays(options: &Options) -> (Network, Delay) {
+    let (network, disk) = options.delays();
+    (Network { repeated: None, loopback: None, ..network }, disk)
+}
+
 impl HostedGroup {
     pub(super) fn new(seed: u64, options: Options, with_story: bool) -> Self {
         let members = Members::first(usize::from(options.members));
@@ -128,9 +125,9 @@ impl HostedGroup {
         let signer = |it: &(Slot, Vec<Lie>)| {
             (it.0, Signer::new(keys_of(it.0), &roll, scope, it.0).expect("its own key"))
         };
-        let mut rng = Choices::new(seed ^ 0x0bed_1e55);
+        let mut world = World::new(Choices::new(seed ^ 0x0bed_1e55), with_story);
+        (world.network, world.disk) = delays(&options);
         let mut group = Self {
-            now: SECOND,
             members,
             processes: Vec::new(),
             liars: options.liars.iter().cloned().collect(),
@@ -138,23 +135,17 @@ impl HostedGroup {
             habits: None,
             overheard: Overheard::default(),
             signatures: Signatures::default(),
-            fooled: Members::from_bits(rng.draw() as u32),
+            fooled: Members::from_bits(world.rng.draw() as u32),
             misdating: MISDATINGS[(seed % MISDATINGS.len() as u64) as usize],
             dead: None,
-            island: members,
-            flights: BTreeMap::new(),
-            sent: 0,
             sent_packets: Vec::new(),
             clients: clients(members),
             verifier,
             oracle: Oracle::new(options.liars()),
             answered: 0,
             marks: Marks::default(),
-            events: 0,
-            hash: 0,
-            story: with_story.then(String::new),
             configs,
-            rng,
+            world,
             options,
         };
         for slot in members.iter() {
@@ -177,14 +168,8 @@ impl HostedGroup {
         !self.liars.contains_key(&self.processes[at].slot)
     }
 
-    pub(super) fn log(&mut self, line: impl FnOnce() -> String) {
-        if let Some(story) = &mut self.story {
-            let _ = writeln!(story, "{:>12.3} {}", self.now as f64 / 1_000.0, line());
-        }
-    }
-
     pub(super) fn time(&self) -> Now {
-        Now::both(Instant::from_micros(self.now), Wall::from_micros(EPOCH + self.now))
+        Clocks::ahead_by(0).show(self.world.now)
     }
 
     /// Starts a host from its disk, unless its member has stopped for good.
@@ -202,7 +187,7 @@ impl HostedGroup {
         };
         process.host = Some(Host { member, store, tasks: VecDeque::new() });
         process.checked = 0;
-        self.log(|| format!("n{slot} starts (process {at})"));
+        self.world.log(|| format!("n{slot} starts (process {at})"));
         self.step(at, |member, now, effects| member.wake(now, effects))
     }
 
@@ -213,20 +198,20 @@ impl HostedGroup {
         if !host.tasks.is_empty() {
             self.marks.hit(Mark::LostWrites);
         }
-        if self.rng.below(2) == 0 {
+        if self.world.rng.below(2) == 0 {
             for disk in [&process.log, &process.states] {
-                disk.lose_power_at(self.rng.below(8));
+                disk.lose_power_at(self.world.rng.below(8));
             }
             let _ = host.store.perform(host.tasks.into_iter().map(|it| it.1));
         }
         for disk in [&process.log, &process.states] {
-            disk.crash(self.rng.generator());
+            disk.crash(self.world.rng.generator());
         }
         let slot = process.slot;
         if self.is_correct(at) {
             self.marks.hit(Mark::Crash);
         }
-        self.log(|| format!("n{slot} crashes (process {at})"));
+        self.world.log(|| format!("n{slot} crashes (process {at})"));
     }
 
     /// Crashes a host and erases its disks.
@@ -241,12 +226,11 @@ impl HostedGroup {
         at: usize,
         f: impl FnOnce(&mut Member<Journal>, Now, &mut Vec<Effect>),
     ) -> Verdict {
-        self.events += 1;
+        self.world.events += 1;
         let (mut now, is_correct) = (self.time(), self.is_correct(at));
         let Some(host) = self.processes[at].host.as_mut() else { return Ok(()) };
         if !is_correct && host.member.council().pbft().leads() {
-            now.wall =
-                Some(Wall::from_micros((EPOCH + self.now).saturating_add_signed(self.misdating)));
+            now = Clocks::ahead_by(self.misdating).show(self.world.now);
         }
         let mut effects = Vec::new();
         f(&mut host.member, now, &mut effects);
@@ -270,10 +254,8 @@ impl HostedGroup {
                         Task::Write { rebase: true, .. } => self.marks.hit(Mark::Image),
                         _ => {}
                     }
-                    let latency = self.options.disk / 2 + self.rng.below(self.options.disk);
                     let Some(host) = self.processes[at].host.as_mut() else { return Ok(()) };
-                    let last = host.tasks.back().map_or(0, |it| it.0);
-                    host.tasks.push_back((last.max(self.now + latency), task));
+                    self.world.begin_write(&mut host.tasks, task);
                 }
                 Effect::Send(to, packet) => self.send(at, to, &packet),
                 Effect::Reply(reply) => self.reply(slot, &reply)?,
@@ -281,12 +263,12 @@ impl HostedGroup {
                     if let Some(evidence) = it.evidence() {
                         self.marks.accused(&evidence);
                     }
-                    self.log(|| format!("n{slot} accuses {it:?}"));
+                    self.world.log(|| format!("n{slot} accuses {it:?}"));
                     self.oracle.accuses(slot, *it, &self.verifier)?;
                 }
                 Effect::Told(output) => {
-                    self.hash = fold(self.hash, &(self.now, slot, &output));
-                    self.log(|| format!("n{slot} outputs {output:?}"));
+                    self.world.hash = fold(self.world.hash, &(self.world.now, slot, &output));
+                    self.world.log(|| format!("n{slot} outputs {output:?}"));
                     if is_correct {
                         self.marks.told(&output);
                     }
@@ -328,7 +310,7 @@ impl HostedGroup {
 
     fn send(&mut self, at: usize, to: Members, packet: &Arc<Packet>) {
         let Process { slot, reachable, .. } = self.processes[at];
-        self.remember(slot, packet);
+        add_to_sample(&mut self.sent_packets, 256, (slot, Arc::clone(packet)), &mut self.world.rng);
         self.overhear(slot, packet);
         match &**packet {
             Packet::NewView(it) if it.from != slot => {
@@ -346,44 +328,22 @@ impl HostedGroup {
         }
     }
 
-    fn remember(&mut self, slot: Slot, packet: &Arc<Packet>) {
-        if self.sent_packets.len() < 256 {
-            self.sent_packets.push((slot, Arc::clone(packet)));
-        } else {
-            let at = self.rng.below(256) as usize;
-            self.sent_packets[at] = (slot, Arc::clone(packet));
-        }
-    }
-
     /// Sends a packet to every process of its receiver. The network may lose or delay it.
     pub(super) fn transmit(&mut self, from: Slot, to: Slot, packet: &Arc<Packet>, delay: u64) {
-        let is_cut = self.island.contains(from) != self.island.contains(to);
         for at in 0..self.processes.len() {
             let Process { slot, reachable, .. } = self.processes[at];
-            if slot != to || (from != to && (is_cut || !reachable.contains(from))) {
-                continue;
-            }
-            let Options { lost, late, latency, jitter, .. } = self.options;
-            if from != to && self.rng.below(1_000) < lost {
+            if slot != to || from != to && (!reachable.contains(from) || self.world.loses(from, to))
+            {
                 continue;
             }
             let is_hidden = matches!(**packet, Packet::Request(_)) && !self.is_correct(at);
             let habits = self.habits.filter(|_| is_hidden);
-            let delay = delay + habits.map_or(0, |it| it.hide_request(&mut self.rng));
-            let late = if self.rng.below(1_000) < late { 3 * SECOND } else { 0 };
-            let arrives = self.now + delay + latency + self.rng.below(jitter) + late;
-            for later in self.rng.copies(from != to) {
-                self.sent += 1;
-                let flight = Flight { from, to: at, packet: Arc::clone(packet) };
-                self.flights.insert((arrives + later, self.sent), flight);
-            }
+            let delay = delay + habits.map_or(0, |it| it.hide_request(&mut self.world.rng));
+            self.world.send(from == to, delay, Flight { from, to: at, packet: Arc::clone(packet) });
         }
     }
 
-    fn arrive(&mut self) -> Verdict {
-        let Some((_, Flight { from, to, packet })) = self.flights.pop_first() else {
-            return Ok(());
-        };
+    fn arrive(&mut self, Flight { from, to, packet }: Flight) -> Verdict {
         let Some(host) = &self.processes[to].host else { return Ok(()) };
         let Some(packet) = host.member.sift(from, (*packet).clone()) else { return Ok(()) };
         let packet = check::<Journal>(&host.member.verifier(), vec![packet]).next();
@@ -401,7 +361,7 @@ impl HostedGroup {
     }
 
     fn sync(&mut self, at: usize) -> Verdict {
-        let now = self.now;
+        let now = self.world.now;
         let Some(host) = self.processes[at].host.as_mut() else { return Ok(()) };
         let due = host.tasks.iter().take_while(|it| it.0 <= now).count();
         let tasks: Vec<_> = host.tasks.drain(..due).map(|it| it.1).collect();
@@ -422,32 +382,32 @@ impl HostedGroup {
 
     /// Advances the simulated time and runs everything that becomes due.
     pub(super) fn run(&mut self, micros: u64) -> Verdict {
-        let end = self.now + micros;
-        loop {
-            let flight = self.flights.keys().next().map(|(at, _)| (*at, 0, 0));
-            let hosts = self.processes.iter().enumerate();
-            let hosts = hosts.filter_map(|(at, it)| Some((at, it.host.as_ref()?)));
-            let disk = hosts.clone().filter_map(|(at, it)| Some((it.tasks.front()?.0, 1, at)));
-            let tick =
-                hosts.filter_map(|(at, it)| Some((it.member.deadline()?.as_micros(), 2, at)));
-            let clients = self.clients.iter().enumerate();
-            let clients = clients.filter_map(|(at, it)| Some((it.deadline()?, 3, at)));
-            let next = flight.into_iter().chain(disk.min()).chain(tick.min()).chain(clients.min());
-            let Some((at, kind, which)) = next.min().filter(|it| it.0 <= end) else { break };
-            self.now = self.now.max(at);
-            match kind {
-                0 => self.arrive()?,
-                1 => self.sync(which)?,
-                2 => self.step(which, |member, now, effects| member.tick(now, effects))?,
-                _ => self.wake_client(which)?,
+        let end = self.world.now + micros;
+        while let Some(next) = self.world.advance(end, self.first_timer()) {
+            match next {
+                Next::Event(flight) => self.arrive(flight)?,
+                Next::Timer(Timer::Disk { member, .. }) => self.sync(member)?,
+                Next::Timer(Timer::Member(at)) => {
+                    self.step(at, |member, now, effects| member.tick(now, effects))?
+                }
+                Next::Timer(Timer::Client(at)) => self.wake_client(at)?,
             }
         }
-        self.now = end;
         Ok(())
     }
-}
 
-impl HostedGroup {
+    fn first_timer(&self) -> Option<(u64, Timer)> {
+        let hosts = self.processes.iter().enumerate();
+        let hosts = hosts.filter_map(|(at, it)| Some((at, it.host.as_ref()?)));
+        let disks =
+            hosts.clone().filter_map(|(at, it)| Some((it.tasks.front()?.0, Timer::disk(at))));
+        let ticks = hosts
+            .filter_map(|(at, it)| Some((it.member.deadline()?.as_micros(), Timer::Member(at))));
+        let clients = self.clients.iter().enumerate();
+        let clients = clients.filter_map(|(at, it)| Some((it.deadline()?, Timer::Client(at))));
+        disks.chain(ticks).chain(clients).min()
+    }
+
     /// The first correct host that has not executed as much as it should have.
     pub(super) fn lag(&self) -> Option<String> {
         let correct = self.processes.iter().enumerate().filter(|it| self.is_correct(it.0));

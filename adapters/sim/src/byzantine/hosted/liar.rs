@@ -53,7 +53,7 @@ impl HostedGroup {
                 (Lie::Withhold, Packet::Payload(..) | Packet::State(..)) => return None,
                 (Lie::Withhold, Packet::Message(_, payload)) => *payload = None,
                 (Lie::Slow, Packet::Message(_, Some(_)) | Packet::NewView(_)) => {
-                    delay = SECOND / 2 + self.rng.below(SECOND / 2);
+                    delay = SECOND / 2 + self.world.rng.below(SECOND / 2);
                 }
                 (Lie::Proposals | Lie::Votes, Packet::Message(signed, payload))
                     if payload.is_some() == (*lie == Lie::Proposals) =>
@@ -118,8 +118,8 @@ impl HostedGroup {
 
     /// Lets each liar act once.
     pub(super) fn let_liars_act(&mut self) -> Verdict {
-        if self.rng.below(8) == 0 {
-            self.fooled = Members::from_bits(self.rng.draw() as u32);
+        if self.world.rng.below(8) == 0 {
+            self.fooled = Members::from_bits(self.world.rng.draw() as u32);
         }
         for at in 0..self.processes.len() {
             let slot = self.processes[at].slot;
@@ -129,15 +129,16 @@ impl HostedGroup {
             };
             for lie in lies {
                 match lie {
-                    Lie::Twins if self.rng.below(6) == 0 => {
-                        self.processes[at].reachable = Members::from_bits(self.rng.draw() as u32);
+                    Lie::Twins if self.world.rng.below(6) == 0 => {
+                        self.processes[at].reachable =
+                            Members::from_bits(self.world.rng.draw() as u32);
                     }
-                    Lie::Amnesia if self.rng.below(12) == 0 => {
+                    Lie::Amnesia if self.world.rng.below(12) == 0 => {
                         self.wipe(at);
                         self.start(at)?;
                     }
                     Lie::Replay => self.replay(slot),
-                    Lie::NewViews if self.rng.below(2) == 0 => self.begin_invalid_view(slot),
+                    Lie::NewViews if self.world.rng.below(2) == 0 => self.begin_invalid_view(slot),
                     Lie::Claims => self.send_view_change(at),
                     Lie::Strangers => self.impersonate(slot),
                     Lie::Spam => self.spam(at),
@@ -150,13 +151,13 @@ impl HostedGroup {
     }
 
     fn any_member(&mut self) -> Slot {
-        Slot::new(self.rng.below(self.members.len() as u64) as u8)
+        Slot::new(self.world.rng.below(self.members.len() as u64) as u8)
     }
 
     /// Replays packets of any member.
     fn replay(&mut self, by: Slot) {
-        for _ in 0..1 + self.rng.below(4) {
-            let index = self.rng.below(self.sent_packets.len().max(1) as u64) as usize;
+        for _ in 0..1 + self.world.rng.below(4) {
+            let index = self.world.rng.below(self.sent_packets.len().max(1) as u64) as usize;
             let Some((_, packet)) = self.sent_packets.get(index).cloned() else { return };
             let to = self.any_member();
             self.transmit(by, to, &packet, 0);
@@ -177,7 +178,7 @@ impl HostedGroup {
         }
         let quorum = quorate::quorum::byzantine(self.members.len());
         let spare = left.len().saturating_sub(quorum) as u64;
-        let first = self.rng.below(spare + 1) as usize;
+        let first = self.world.rng.below(spare + 1) as usize;
         let chosen = left.into_iter().skip(first).take(quorum);
         let chosen: Vec<_> =
             chosen.filter_map(|it| self.verifier.view_change(it.clone(), true).ok()).collect();
@@ -200,11 +201,11 @@ impl HostedGroup {
         let checkpoint = pbft.config().floor;
         let (mut stable, mut proofs) =
             (Stable { checkpoint, signers: Members::NONE }, Proofs::default());
-        let newest = host.member.vault().stable().filter(|_| self.rng.below(2) == 0);
+        let newest = host.member.vault().stable().filter(|_| self.world.rng.below(2) == 0);
         if let Some(newest) = newest {
             (stable, proofs.stable) = (newest.stable, newest.certificate.clone());
         }
-        let view = if self.rng.below(2) == 0 { pbft.view() } else { pbft.view().next() };
+        let view = if self.world.rng.below(2) == 0 { pbft.view() } else { pbft.view().next() };
         let change = ViewChange { view, stable, claims: Claims::new() };
         let change = self.signers[&by].view_change(change, proofs).into_inner();
         let (to, packet) = (self.any_member(), Packet::ViewChange(Box::new(change)));
@@ -239,11 +240,11 @@ impl HostedGroup {
             },
             _ => Digest::NULL,
         };
-        let far = 1 + self.rng.below(40);
-        let said = match self.rng.below(3) {
+        let far = 1 + self.world.rng.below(40);
+        let said = match self.world.rng.below(3) {
             0 => Message::Status(Status {
-                view: View::new(self.rng.below(view.number() + 3)),
-                is_active: self.rng.below(2) == 0,
+                view: View::new(self.world.rng.below(view.number() + 3)),
+                is_active: self.world.rng.below(2) == 0,
                 changes: Members::NONE,
                 stable: Index::ZERO,
                 committed: Index::ZERO,
@@ -258,7 +259,7 @@ impl HostedGroup {
                 Message::Vote(Vote { phase: Phase::Prepare, view, index: index.plus(far), value })
             }
         };
-        let packet = match self.rng.below(5) {
+        let packet = match self.world.rng.below(5) {
             0 => Packet::NeedPayload(digest),
             1 => Packet::NeedState(stable.checkpoint),
             2 => Packet::Payload(digest, vec![0; 1_000]),

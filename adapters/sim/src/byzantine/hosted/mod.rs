@@ -33,7 +33,8 @@ use super::marks::Mark;
 use super::options::Options;
 use super::oracle::{Verdict, broken};
 use super::{PROGRESS_LIMIT, Report, SECOND};
-use group::HostedGroup;
+use crate::world::World;
+use group::{HostedGroup, delays};
 use quorate::id::Members;
 
 /// The situations that cannot occur in these runs, or cannot be observed.
@@ -54,7 +55,8 @@ pub fn run(seed: u64, liars: Option<usize>, with_story: bool) -> Report {
     let mut group = HostedGroup::new(seed, options, with_story);
     group.habits = habits;
     let broken = inject_faults(&mut group).and_then(|()| require_progress(&mut group)).err();
-    let HostedGroup { events, hash, marks, options, story, now, .. } = group;
+    let HostedGroup { world, marks, options, .. } = group;
+    let World { now, events, hash, event_log: story, .. } = world;
     Report { seed, events, hash, span: now - SECOND, marks, options, broken, story }
 }
 
@@ -63,26 +65,27 @@ fn inject_faults(group: &mut HostedGroup) -> Verdict {
     for at in 0..group.processes.len() {
         group.start(at)?;
     }
-    let end = group.now + group.options.span / 2;
-    let death = group.now + group.rng.below(group.options.span / 2);
-    while group.now < end && !group.rng.is_spent() {
-        if let Some(mortal) = group.options.mortal.filter(|_| group.now >= death) {
+    let end = group.world.now + group.options.span / 2;
+    let death = group.world.now + group.world.rng.below(group.options.span / 2);
+    while group.world.now < end && !group.world.rng.is_spent() {
+        if let Some(mortal) = group.options.mortal.filter(|_| group.world.now >= death) {
             kill(group, mortal);
         }
         group.let_liars_act()?;
-        let at = group.rng.below(group.processes.len() as u64) as usize;
+        let at = group.world.rng.below(group.processes.len() as u64) as usize;
         let Options { parts, crashes, .. } = group.options;
-        match group.rng.below(1_000) {
+        match group.world.rng.below(1_000) {
             draw if draw < parts => {
-                group.island = Members::from_bits(group.rng.draw() as u32);
+                let island = Members::from_bits(group.world.rng.draw() as u32);
+                group.world.splits.separate(island.iter());
                 group.marks.hit(Mark::Part);
             }
-            draw if draw < 3 * parts => group.island = group.members,
+            draw if draw < 3 * parts => group.world.splits.heal(),
             draw if draw < 3 * parts + crashes => group.crash(at),
             draw if draw < 3 * parts + 3 * crashes => group.start(at)?,
             _ => {}
         }
-        let pause = group.rng.below(50_000);
+        let pause = group.world.rng.below(50_000);
         group.run(pause)?;
     }
     Ok(())
@@ -98,29 +101,28 @@ fn kill(group: &mut HostedGroup, slot: quorate::id::Slot) {
 
 /// The second phase: ends all faults except the liars, and checks that the group makes progress.
 fn require_progress(group: &mut HostedGroup) -> Verdict {
-    group.island = group.members;
-    (group.options.lost, group.options.late) = (0, 0);
-    (group.options.latency, group.options.jitter) = (group.options.distance, 2_000);
-    group.options.disk = group.options.disk.min(10_000);
+    group.world.splits.heal();
+    group.options.calm();
+    (group.world.network, group.world.disk) = delays(&group.options);
     for at in group.stopped() {
         group.start(at)?;
     }
     // Enough requests for a checkpoint, even if each position contains one request of each client.
     group.limit_requests(u64::from(group.options.slots / 4) + 1);
-    let (start, mut round) = (group.now, 0_u64);
+    let (start, mut round) = (group.world.now, 0_u64);
     loop {
         group.let_liars_act()?;
         group.run(50_000)?;
         round += 1;
         if !group.has_open_requests() {
             let Some(lag) = group.lag() else { break };
-            if group.now > start + PROGRESS_LIMIT {
+            if group.world.now > start + PROGRESS_LIMIT {
                 return broken("H7", lag);
             }
             if round.is_multiple_of(400) {
                 group.limit_requests(1);
             }
-        } else if group.now > start + PROGRESS_LIMIT {
+        } else if group.world.now > start + PROGRESS_LIMIT {
             return broken("H7", "a client has received no answer".to_owned());
         }
     }

@@ -31,8 +31,8 @@ pub fn council(input: Input<'_>) -> Outcome {
     };
     let mut group = HostedGroup::new(seed, options, input.with_story);
     group.habits = (!input.has_two_liars).then(|| Habits::draw(&mut choices));
-    group.rng = choices;
+    group.world.rng = choices;
     let broken = inject_faults(&mut group).and_then(|()| require_progress(&mut group)).err();
     let violation = broken.map(|it| Violation { oracle: it.promise, what: it.what });
-    Outcome { hash: group.hash, violation, story: group.story }
+    Outcome { hash: group.world.hash, violation, story: group.world.event_log }
 }

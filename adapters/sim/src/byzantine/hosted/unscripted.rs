@@ -103,7 +103,7 @@ impl HostedGroup {
         if self.habits.is_none() {
             return;
         }
-        self.overheard.add(kind_of(packet), packet, &mut self.rng);
+        self.overheard.add(kind_of(packet), packet, &mut self.world.rng);
         self.signatures.collect(packet);
         if let Packet::NeedPayload(name) = **packet
             && name.bytes().starts_with(PART_MARK)
@@ -115,23 +115,23 @@ impl HostedGroup {
     /// A liar answers the request for a part of a state: with one byte of a state, with all of it, or with a part of a state
     /// that has no end. It answers at once or just before a timeout.
     fn send_piece(&mut self, to: Slot, name: Digest) {
-        let nth = self.rng.below(2 * self.liars.len() as u64) as usize;
+        let nth = self.world.rng.below(2 * self.liars.len() as u64) as usize;
         let Some(from) = self.liars.keys().nth(nth).copied() else { return };
         if from == to || self.dead == Some(from) {
             return;
         }
         let kind = fold(0, &discriminant(&Packet::State(self.configs[0].machine(0).floor, vec![])));
-        let state = match self.overheard.any(Some(kind), &mut self.rng).as_deref() {
+        let state = match self.overheard.any(Some(kind), &mut self.world.rng).as_deref() {
             Some(Packet::State(_, bytes)) => bytes.clone(),
             _ => vec![0; 2],
         };
-        let (length, piece) = match self.rng.below(3) {
+        let (length, piece) = match self.world.rng.below(3) {
             0 => (state.len(), state.into_iter().take(1).collect()),
             1 => (state.len(), state),
             _ => (64 * PART, vec![0; PART]),
         };
         let packet = Packet::Payload(name, [&(length as u64).to_le_bytes()[..], &piece].concat());
-        let delay = self.rng.below(2) * almost_a_timeout(&mut self.rng);
+        let delay = self.world.rng.below(2) * almost_a_timeout(&mut self.world.rng);
         self.send_lie(from, Members::only(to), Some(packet), delay);
     }
 
@@ -140,24 +140,24 @@ impl HostedGroup {
         let Some(habits) = self.habits.filter(|_| self.liars.contains_key(&from)) else {
             return to;
         };
-        let (lie, delay) = match habits.treat(&mut self.rng) {
+        let (lie, delay) = match habits.treat(&mut self.world.rng) {
             Treatment::True => return to,
             Treatment::Changed => (self.falsified(from, packet), 0),
             Treatment::Late(delay) => (Some(packet.clone()), delay),
         };
-        let some = receivers(to.without(from), &mut self.rng);
+        let some = receivers(to.without(from), &mut self.world.rng);
         self.send_lie(from, some, lie, delay);
         to.minus(some)
     }
 
     /// A liar sends packets that it has overheard, most often with changes.
     pub(super) fn invent(&mut self, from: Slot) {
-        for _ in 0..self.habits.map_or(0, |it| it.inventions(&mut self.rng)) {
-            let Some(packet) = self.overheard.any(None, &mut self.rng) else { break };
-            let is_replay = self.rng.below(8) == 0;
+        for _ in 0..self.habits.map_or(0, |it| it.inventions(&mut self.world.rng)) {
+            let Some(packet) = self.overheard.any(None, &mut self.world.rng) else { break };
+            let is_replay = self.world.rng.below(8) == 0;
             let lie =
                 if is_replay { Some((*packet).clone()) } else { self.falsified(from, &packet) };
-            let to = receivers(self.members.without(from), &mut self.rng);
+            let to = receivers(self.members.without(from), &mut self.world.rng);
             self.send_lie(from, to, lie, 0);
         }
     }
@@ -166,7 +166,7 @@ impl HostedGroup {
         self.marks.hit(Mark::Lied);
         let Some(lie) = lie.map(Arc::new) else { return };
         // A request can also arrive on a connection of a client.
-        let is_of_client = matches!(*lie, Packet::Request(_)) && self.rng.below(2) == 0;
+        let is_of_client = matches!(*lie, Packet::Request(_)) && self.world.rng.below(2) == 0;
         for to in to.iter() {
             self.transmit(if is_of_client { to } else { from }, to, &lie, delay);
         }
@@ -174,9 +174,9 @@ impl HostedGroup {
 
     /// The packet with changes, with all signatures that the liar can make or has overheard.
     fn falsified(&mut self, by: Slot, packet: &Packet) -> Option<Packet> {
-        let other = self.overheard.any(Some(kind_of(packet)), &mut self.rng);
+        let other = self.overheard.any(Some(kind_of(packet)), &mut self.world.rng);
         let liar = (by, self.signers.get(&by)?, &self.verifier);
-        match forge((packet, other.as_deref()), liar, &self.signatures, &mut self.rng)? {
+        match forge((packet, other.as_deref()), liar, &self.signatures, &mut self.world.rng)? {
             Forged::Packet(it) => Some(*it),
             Forged::Request(sequence, bytes) => {
                 Some(Packet::Request(Box::new(self.rogue_request(sequence, bytes)?)))
@@ -186,9 +186,9 @@ impl HostedGroup {
 
     /// A request of a client that keeps to no rule. Its command follows from its number, so that H3 holds for it too.
     fn rogue_request(&mut self, sequence: u64, mut bytes: Vec<u8>) -> Option<Request> {
-        let client = CLIENTS + self.rng.below(ROGUES);
+        let client = CLIENTS + self.world.rng.below(ROGUES);
         if let Ok(Asked::<u64, ()>::Command(_)) = postcard::from_bytes(&bytes) {
-            let what = command(client, fold(1, &sequence) >> 18, self.rng.below(2));
+            let what = command(client, fold(1, &sequence) >> 18, self.world.rng.below(2));
             self.oracle.asks(what);
             bytes = Asked::<u64, ()>::Command(what).to_bytes()?;
         }
@@ -199,9 +199,9 @@ impl HostedGroup {
     /// What a liar without a script answers a client instead of the truth.
     pub(super) fn false_reply(&mut self, from: Slot, reply: &Reply) -> Option<Reply> {
         let (habits, signer) = (self.habits?, self.signers.get(&from)?);
-        let Treatment::Changed = habits.treat(&mut self.rng) else { return None };
+        let Treatment::Changed = habits.treat(&mut self.world.rng) else { return None };
         let said = (reply.sequence, reply.entry, reply.stamp, reply.result.to_vec());
-        let (sequence, entry, stamp, result) = mutated(&said, &said, &mut self.rng)?;
+        let (sequence, entry, stamp, result) = mutated(&said, &said, &mut self.world.rng)?;
         signer.reply(reply.client, sequence, Position { entry, stamp }, &result, false)
     }
 }

@@ -57,17 +57,20 @@ pub(super) fn count(subject: &Rc<Subject>) -> Result<Vec<(&'static str, u64, u64
         let run = || {
             site.found(&script)?;
             for step in 0..UNCOUNTED + COUNTED {
-                let (began, leads) = (site.now, |it: &Node| it.raft().is_some_and(|it| it.leads()));
+                let (began, leads) =
+                    (site.world.now, |it: &Node| it.raft().is_some_and(|it| it.leads()));
                 site.wish(step, site.nodes.iter().position(leads).unwrap_or(0), wish.clone())?;
                 while site.guests.answered_at <= began {
-                    ensure(site.now < began + WITHIN, "N6", || format!("{name} is not answered"))?;
-                    site.pass(site.now + DELAY)?;
+                    ensure(site.world.now < began + WITHIN, "N6", || {
+                        format!("{name} is not answered")
+                    })?;
+                    site.pass(site.world.now + DELAY)?;
                 }
                 if step >= UNCOUNTED {
                     let delays = (site.guests.answered_at - began + DELAY / 2) / DELAY;
                     (fewest, most) = (fewest.min(delays), most.max(delays));
                 }
-                site.pass(site.now + pause)?;
+                site.pass(site.world.now + pause)?;
             }
             Ok(())
         };

@@ -107,7 +107,7 @@ impl Site {
         if is_signed {
             self.guests.queue.push_back((step, wish));
         } else {
-            let (again_at, until) = (Some(self.now), self.now + PATIENCE);
+            let (again_at, until) = (Some(self.world.now), self.world.now + PATIENCE);
             self.guests.waiting.insert(step, Waiting { wish, node, again_at, until });
         }
         self.serve_guests()
@@ -117,7 +117,7 @@ impl Site {
     pub(super) fn serve_guests(&mut self) -> Verdict {
         let mut due = Vec::new();
         for (step, it) in &mut self.guests.waiting {
-            if it.again_at.take_if(|at| *at <= self.now).is_some() {
+            if it.again_at.take_if(|at| *at <= self.world.now).is_some() {
                 due.push((*step, it.node, it.wish.clone()));
             }
         }
@@ -209,13 +209,13 @@ impl Site {
                 totals.not_certified += u64::from(body == ReplyBody::Done(Response::NotCertified));
                 totals.reads += u64::from(matches!(body, ReplyBody::Answer(_)));
                 if matches!(body, ReplyBody::Done(_) | ReplyBody::Answer(_)) {
-                    *answered_at = self.now;
+                    *answered_at = self.world.now;
                 }
                 return Ok(());
             }
         };
-        if self.now < request.until {
-            waiting.insert(step, Waiting { again_at: Some(self.now + pause), ..request });
+        if self.world.now < request.until {
+            waiting.insert(step, Waiting { again_at: Some(self.world.now + pause), ..request });
         }
         Ok(())
     }
@@ -247,7 +247,7 @@ impl Site {
             (Some(Answered::Read(_)), Wish::Query(..)) => totals.reads += 1,
             (other, _) => return Err(refusal(&wish, &format!("the members sign {other:?}"))),
         }
-        self.guests.answered_at = self.now;
+        self.guests.answered_at = self.world.now;
         Ok(())
     }
 }

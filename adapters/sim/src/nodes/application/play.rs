@@ -61,7 +61,7 @@ pub(super) fn play(subject: &Rc<Subject>, script: &Script, totals: Totals) -> Pl
         let _ = site.compare_replicas(site.stepping);
         verdict
     });
-    print!("{}", site.story.take().unwrap_or_default());
+    print!("{}", site.world.event_log.take().unwrap_or_default());
     let of_group = verdict.err().map(|Violation { oracle, what }| {
         let in_apply = notes.last.filter(|it| it.1).and_then(|it| script.steps.get(it.0 as usize));
         match (oracle, in_apply.map(|it| it.action)) {
@@ -90,7 +90,7 @@ pub(super) fn site_for(subject: &Subject, script: &Script) -> Site {
     let longest = subject.commands.iter().map(Vec::len).max().unwrap_or(0);
     site.settings.window = (2 * MERGEABLE_BYTES).max(16 * longest);
     let settings = site.settings;
-    site.log(|| format!("{settings:?}"));
+    site.world.log(|| format!("{settings:?}"));
     site
 }
 
@@ -131,15 +131,16 @@ impl Site {
     pub(super) fn found(&mut self, script: &Script) -> Verdict {
         self.add_group(0, script.nodes as u64);
         if let Some(config) = self.nodes[script.liar.unwrap_or(0)].file.council() {
-            (0..SIGNED).for_each(|_| self.signers.add(config, self.rng.draw()));
-            self.liar = script.liar.map(|_| Liar::new::<Command<Watched>>(config, self.rng.draw()));
+            (0..SIGNED).for_each(|_| self.signers.add(config, self.world.rng.draw()));
+            self.liar =
+                script.liar.map(|_| Liar::new::<Command<Watched>>(config, self.world.rng.draw()));
         }
         script.liar.into_iter().for_each(|it| self.nodes[it].lies = true);
         if script.kind == Kind::Cluster {
             self.directory.create(GROUP.number());
         }
         self.start_all()?;
-        self.pass(self.now + SETTLING)
+        self.pass(self.world.now + SETTLING)
     }
 
     fn start_all(&mut self) -> Verdict {
@@ -150,10 +151,10 @@ impl Site {
 
     /// Lets nodes and clients work until then.
     pub(super) fn pass(&mut self, until: u64) -> Verdict {
-        while self.now < until {
-            let before = self.now;
+        while self.world.now < until {
+            let before = self.world.now;
             self.run(TICK.min(until - before))?;
-            if self.now / RESTART > before / RESTART {
+            if self.world.now / RESTART > before / RESTART {
                 self.start_all()?;
             }
             self.change_directory();
@@ -172,7 +173,7 @@ impl Site {
             }
         }
         events.sort_unstable();
-        let (began, last) = (self.now, script.steps.last().map_or(0, |it| it.at * 1_000));
+        let (began, last) = (self.world.now, script.steps.last().map_or(0, |it| it.at * 1_000));
         // Faults that last longer than that test nothing more.
         for (at, step, ends) in events.into_iter().filter(|it| it.0 * 1_000 < last + 3 * SETTLING) {
             self.pass(began + at * 1_000)?;
@@ -192,7 +193,8 @@ impl Site {
                 Action::Fault(trouble, span) => self.trouble(trouble, node, span * 1_000)?,
             }
         }
-        let is_parted = !self.cut_off.is_empty() || !self.apart.is_empty();
+        let is_parted =
+            !self.world.splits.isolated.is_empty() || !self.world.splits.sides.is_empty();
         self.pass(began + last + if is_parted { 3 * SETTLING } else { SETTLING / 3 })
     }
 
@@ -201,7 +203,7 @@ impl Site {
         let fault = match trouble {
             Trouble::Split => {
                 let both = [at, (at + 1) % self.nodes.len()];
-                self.apart = both.iter().map(|it| self.nodes[*it].address.ip()).collect();
+                self.world.splits.separate(both.map(|it| self.nodes[it].address.ip()));
                 return Ok(());
             }
             Trouble::Outage => {
@@ -224,15 +226,17 @@ impl Site {
 
     /// A node ends, and is not started for so long.
     fn leave(&mut self, fault: Fault, at: usize, span: u64) -> Verdict {
-        self.nodes[at].absent_until = self.now + span;
+        self.nodes[at].absent_until = self.world.now + span;
         self.fault_for(fault, at, span)
     }
 
     fn end_trouble(&mut self, trouble: Trouble, at: usize) {
         let node = &self.nodes[at];
         match trouble {
-            Trouble::CutOff => drop(self.cut_off.remove(&node.address.ip())),
-            Trouble::Split if self.apart.contains(&node.address.ip()) => self.apart.clear(),
+            Trouble::CutOff => drop(self.world.splits.isolated.remove(&node.address.ip())),
+            Trouble::Split if self.world.splits.sides.contains_key(&node.address.ip()) => {
+                self.world.splits.sides.clear()
+            }
             Trouble::FillDisk | Trouble::FailSync => node.data.mend(),
             _ => {}
         }
@@ -243,9 +247,9 @@ impl Site {
         self.end_faults();
         self.guests.keep_queued(QUEUED);
         // Only the end of an epoch removes what a lying leader has told some members.
-        let (limit, is_critical) = (self.now + PROGRESS_LIMIT, self.liar.is_some());
+        let (limit, is_critical) = (self.world.now + PROGRESS_LIMIT, self.liar.is_some());
         while let Some(violation) = self.unconverged() {
-            if self.now >= limit {
+            if self.world.now >= limit {
                 return Err(violation);
             }
             if self.guests.are_idle() {
@@ -253,7 +257,7 @@ impl Site {
                 self.wish(step, node, Wish::Command(What::Probe { is_critical }))?;
                 step += 1;
             }
-            self.pass(self.now + PROBE)?;
+            self.pass(self.world.now + PROBE)?;
         }
         Ok(())
     }

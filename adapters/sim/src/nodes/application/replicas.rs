@@ -48,7 +48,7 @@ impl Site {
     fn compare(&mut self, node: usize, applied: Applied) -> Verdict {
         let Applied { step, at, class, state, merged } = applied;
         let (name, is_hybrid) = (node + 1, self.settings.kind == Kind::Hybrid);
-        self.log(|| format!("{} applies step {step} at {at:?}", self_name(node)));
+        self.world.log(|| format!("{} applies step {step} at {at:?}", self_name(node)));
         let Replicas { places, states, probed } = &mut self.replicas;
         let (first, by) = *places.entry(step).or_insert((at, node));
         ensure(!is_hybrid || class != Class::Critical || at.is_certified(), "N7", || {
