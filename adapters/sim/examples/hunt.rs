@@ -9,7 +9,7 @@
 
 use quorate_sim::swarm::oracle::Violation;
 use quorate_sim::swarm::run::{Machine, Plan, run, shrink};
-use quorate_sim::{byzantine, hybrid, nodes, partition, sensing};
+use quorate_sim::{byzantine, detection, hybrid, nodes, partition};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -21,7 +21,7 @@ enum Simulator {
     Hybrid,
     Partition,
     Byzantine(fn(u64, Option<usize>, bool) -> byzantine::Report),
-    Sensing,
+    Detection,
 }
 
 impl Simulator {
@@ -40,7 +40,7 @@ impl Simulator {
             "partition" => Some(Self::Partition),
             "pbft" => Some(Self::Byzantine(byzantine::run)),
             "council" => Some(Self::Byzantine(byzantine::hosted::run)),
-            "sense" => Some(Self::Sensing),
+            "sense" => Some(Self::Detection),
             _ => None,
         }
     }
@@ -57,8 +57,8 @@ impl Simulator {
                 let broken = run(seed, None, false).broken?;
                 Some(violation(broken.promise, broken.what))
             }
-            Self::Sensing => {
-                let broken = sensing::run(seed, sensing::Network::Lan).err()?;
+            Self::Detection => {
+                let broken = detection::run(seed, detection::Network::Lan).err()?;
                 Some(violation(broken.promise, broken.what))
             }
         }
@@ -76,7 +76,7 @@ impl Simulator {
             Self::Hybrid => hybrid::run(seed, None, true).story.unwrap_or_default(),
             Self::Partition => partition::run(seed, true).story.unwrap_or_default(),
             Self::Byzantine(run) => run(seed, None, true).story.unwrap_or_default(),
-            Self::Sensing => violation.to_string(),
+            Self::Detection => violation.to_string(),
         }
     }
 }

@@ -51,7 +51,7 @@
 //! | `byzantine` | random runs of PBFT groups with Byzantine members |
 //! | `hybrid` | random runs of groups that order normal commands by Raft and critical ones by PBFT |
 //! | `partition` | random runs of groups whose members take changes without a quorum |
-//! | `sensing` | random runs of the failure detector and gossip |
+//! | `detection` | random runs of the failure detector and gossip |
 //! | `explore` | the model checker: all reachable states of small groups |
 //! | `history` | the linearizability checker |
 //! | `script` | scripts that control a Raft group step by step |
@@ -62,6 +62,8 @@ pub mod byzantine;
 #[cfg(feature = "swarm")]
 mod choices;
 pub mod cluster;
+#[cfg(feature = "swarm")]
+pub mod detection;
 pub mod disk;
 pub mod disk_states;
 #[cfg(feature = "swarm")]
@@ -90,8 +92,6 @@ pub mod replica;
 #[cfg(feature = "swarm")]
 pub mod script;
 #[cfg(feature = "swarm")]
-pub mod sensing;
-#[cfg(feature = "swarm")]
 mod steering;
 #[cfg(feature = "swarm")]
 pub mod swarm;
@@ -100,5 +100,9 @@ pub mod trace;
 #[cfg(feature = "swarm")]
 mod world;
 
+#[cfg(feature = "swarm")]
+#[doc(hidden)]
+#[deprecated(note = "renamed to `detection`")]
+pub use detection as sensing;
 #[cfg(feature = "swarm")]
 pub use nodes::application::Simulation;

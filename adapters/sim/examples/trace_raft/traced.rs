@@ -9,10 +9,10 @@ use quorate::id::{ClientId, EntryId, Index, Slot};
 use quorate::raft::{Raft, Snapshot, Write};
 use quorate::replica::{Entry, Header, Output};
 use quorate::time::{Instant, Now};
-use quorate_sim::swarm::Bare;
+use quorate_sim::swarm::RaftOnly;
 use quorate_sim::swarm::hosted::{Answer, Hosted, Input, Said, Setup, Work};
 use quorate_sim::swarm::run::{Plan, Report, run_hosted};
-use quorate_sim::swarm::vault::{Command, Found, Query};
+use quorate_sim::swarm::workload::{Command, Found, Query};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ pub(crate) fn run(seed: u64, plan: &Plan) -> (Report, Trace) {
 }
 
 #[derive(Debug)]
-struct Traced(Bare);
+struct Traced(RaftOnly);
 
 impl Hosted for Traced {
     type Entry = u64;
@@ -50,7 +50,7 @@ impl Hosted for Traced {
         snapshot: Option<(Snapshot, &[u8])>,
         writes: &[(Write, Vec<u64>)],
     ) -> Result<Self, String> {
-        let bare = Bare::boot(setup, me, life, snapshot, writes)?;
+        let machine = RaftOnly::boot(setup, me, life, snapshot, writes)?;
         OBSERVER.with_borrow_mut(|Observer { trace, members, events_left }| {
             if *events_left == 0 {
                 return;
@@ -62,13 +62,13 @@ impl Hosted for Traced {
             if let Some((snapshot, _)) = snapshot {
                 member.snapshot_is_durable(trace, snapshot);
             }
-            member.restarted(trace, bare.raft(), writes.iter().map(|(write, _)| write));
+            member.restarted(trace, machine.raft(), writes.iter().map(|(write, _)| write));
         });
-        Ok(Self(bare))
+        Ok(Self(machine))
     }
 
     fn step(&mut self, now: Now, input: Input<'_, Self>, said: &mut Said) -> Result<(), Refused> {
-        let (me, input) = (self.raft().config().me, for_bare(input));
+        let (me, input) = (self.raft().config().me, for_inner(input));
         OBSERVER.with_borrow_mut(|Observer { trace, members, events_left }| {
             let Some(member) = members.get_mut(&me).filter(|_| *events_left > 0) else {
                 return self.0.step(now, input, said);
@@ -125,16 +125,16 @@ impl Hosted for Traced {
         self.0.state()
     }
     fn stamp(entry: &u64) -> Option<Stamp> {
-        Bare::stamp(entry)
+        RaftOnly::stamp(entry)
     }
     fn clock(&self) -> Option<Stamp> {
         self.0.clock()
     }
     fn body(entry: &u64) -> Option<&Entry<Command>> {
-        Bare::body(entry)
+        RaftOnly::body(entry)
     }
     fn request(what: What, work: Option<&Work>) -> Option<u64> {
-        Bare::request(what, work)
+        RaftOnly::request(what, work)
     }
     fn reply(&self, client: ClientId, sequence: u64) -> Reply<Answer> {
         self.0.reply(client, sequence)
@@ -143,15 +143,15 @@ impl Hosted for Traced {
         self.0.find(query)
     }
     fn numbered(number: u64) -> Option<u64> {
-        Bare::numbered(number)
+        RaftOnly::numbered(number)
     }
     fn can_witness() -> bool {
-        Bare::can_witness()
+        RaftOnly::can_witness()
     }
 }
 
 /// The same input, with the type that the machine inside takes.
-fn for_bare(input: Input<'_, Traced>) -> Input<'_, Bare> {
+fn for_inner(input: Input<'_, Traced>) -> Input<'_, RaftOnly> {
     match input {
         Input::Tick => Input::Tick,
         Input::Message { from, header, entries, chunk } => {

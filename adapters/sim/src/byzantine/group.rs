@@ -1,9 +1,9 @@
 //! The simulated group: members with their disks and clocks, and the packets in flight. Delays of
 //! packets and disks are drawn here; the caller injects the faults.
 
+use super::coverage::{Mark, Marks};
 use super::habits::Habits;
 use super::liar::Liar;
-use super::marks::{Mark, Marks};
 use super::options::{Lie, Options};
 use super::oracle::{Broken, Oracle, Verdict};
 use super::received::Received;
@@ -78,13 +78,13 @@ pub(super) struct ByzantineGroup {
 }
 
 impl ByzantineGroup {
-    pub(super) fn new(seed: u64, options: Options, with_story: bool) -> Self {
+    pub(super) fn new(seed: u64, options: Options, with_log: bool) -> Self {
         let mut setup = Setup::of(options.members);
         (setup.config.slots, setup.config.interval) = (options.slots, options.interval);
         setup.config.turn = options.turn.map(Span::micros);
         setup.book.is_strict();
         let members = setup.config.members;
-        let mut world = World::new(Choices::new(seed), with_story);
+        let mut world = World::new(Choices::new(seed), with_log);
         (world.network, world.disk) = options.delays();
         let liar = |(slot, lies): &(Slot, Vec<Lie>)| (*slot, Liar::new(*slot, lies.clone()));
         let mut group = Self {

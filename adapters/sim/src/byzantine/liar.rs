@@ -288,7 +288,7 @@ impl ByzantineGroup {
             }
             _ => return self.forge(at),
         };
-        self.marks.hit(super::marks::Mark::Lied);
+        self.marks.hit(super::coverage::Mark::Lied);
         let to = self.any_members();
         self.sign_and_send(at, to, Packet { by, what }, 0)
     }
@@ -314,7 +314,7 @@ impl ByzantineGroup {
                 (me, What::ViewChange(ViewChange { view: view.next(), stable, claims }))
             }
         };
-        self.marks.hit(super::marks::Mark::Lied);
+        self.marks.hit(super::coverage::Mark::Lied);
         let to = self.any_members();
         self.sign_and_send(at, to, Packet { by, what }, 0)
     }
@@ -350,7 +350,7 @@ impl ByzantineGroup {
                 changes.push((*by, change.clone()));
             }
         }
-        self.marks.hit(super::marks::Mark::Lied);
+        self.marks.hit(super::coverage::Mark::Lied);
         let to = self.any_members();
         self.sign_and_send(at, to, Packet { by: me, what: What::NewView(view, changes) }, 0)
     }

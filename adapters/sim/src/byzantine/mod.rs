@@ -16,15 +16,15 @@
 //! | `liar` | the scripts of liars |
 //! | `unscripted`, `habits` | lies without a script, and how often liars tell them |
 //! | [`oracle`], `received` | the guarantees |
-//! | [`marks`] | counters of situations that should occur in some run |
+//! | [`coverage`] | counters of situations that should occur in some run |
 //! | [`hosted`] | the same groups with everything that a server runs |
 //! | [`twins`] | all partitions of a group in which one member runs twice |
 
+pub mod coverage;
 mod group;
 pub(crate) mod habits;
 pub mod hosted;
 mod liar;
-pub mod marks;
 mod network;
 pub mod options;
 pub mod oracle;
@@ -35,9 +35,13 @@ mod tests;
 pub mod twins;
 mod unscripted;
 
+#[doc(hidden)]
+#[deprecated(note = "renamed to `coverage`")]
+pub use coverage as marks;
+
 use crate::world::SECOND;
+use coverage::{Mark, Marks};
 use group::ByzantineGroup;
-use marks::{Mark, Marks};
 use options::Options;
 use oracle::{Broken, Verdict, broken};
 use quorate::id::Members;
@@ -69,9 +73,9 @@ pub struct Report {
 }
 
 /// Runs a seed with `liars` liars; `None` means as many as the group tolerates.
-pub fn run(seed: u64, liars: Option<usize>, with_story: bool) -> Report {
+pub fn run(seed: u64, liars: Option<usize>, with_log: bool) -> Report {
     let (options, habits) = habits::settings(seed, liars);
-    let mut group = ByzantineGroup::new(seed, options, with_story);
+    let mut group = ByzantineGroup::new(seed, options, with_log);
     group.habits = habits;
     let broken = inject_faults(&mut group, seed).and_then(|()| require_progress(&mut group)).err();
     group.report(seed, broken)

@@ -1,7 +1,7 @@
 //! Sends packets to the processes of their receivers, and changes the packets of liars.
 
+use super::coverage::Mark;
 use super::group::{ByzantineGroup, Flight, Process};
-use super::marks::Mark;
 use super::options::Lie;
 use super::oracle::Verdict;
 use crate::overheard::add_to_sample;

@@ -1,7 +1,7 @@
 //! One step of a process: its input, its effects, and the checks of all oracles.
 
+use super::coverage::Mark;
 use super::group::{ByzantineGroup, Flight, not_running};
-use super::marks::Mark;
 use super::oracle::{Broken, Oracle, Verdict, broken};
 use crate::cluster::{Effect, Stimulus, Subject};
 use crate::pbft::{Peer, Record, What};

@@ -1,8 +1,8 @@
 //! Tests that some seeds pass, that each oracle detects a violation of its guarantee, and that more
 //! liars than tolerated cause one.
 
+use super::coverage::{Mark, Marks};
 use super::group::ByzantineGroup;
-use super::marks::{Mark, Marks};
 use super::options::{Lie, Options};
 use super::oracle::{Oracle, Verdict};
 use super::received::Received;

@@ -1,8 +1,8 @@
 //! Lies without a script: a liar sends any packet that any member has sent, at any time, with any field changed.
 
+use super::coverage::Mark;
 use super::group::ByzantineGroup;
 use super::habits::{Treatment, kind_of_message, receivers};
-use super::marks::Mark;
 use super::oracle::{Broken, Verdict};
 use crate::mutation::mutated;
 use crate::pbft::{Packet, What};

@@ -1,8 +1,8 @@
 //! The clients: some send normal commands to the leader, others critical ones to all members.
 
+use super::group::HybridGroup;
 use super::ledger::{CRITICAL, INFLATE};
 use super::member::{Packet, Request};
-use super::site::Site;
 use crate::swarm::oracle::Verdict;
 use quorate::council::Work;
 use quorate::group::{Decree, Input};
@@ -123,7 +123,7 @@ impl Clients {
     }
 }
 
-impl Site {
+impl HybridGroup {
     /// Lets a client send its request again, or the next one.
     pub(super) fn call(&mut self, client: usize) -> Verdict {
         let (now, session) = (self.world.now, self.clients.session(client));

@@ -1,10 +1,10 @@
 //! Members that lie: as leader and follower of Raft, in their reports, in what they send to members that lack entries,
 //! and as primary of the council. Their own machines run as usual, so that they know what to lie about.
 
+use super::coverage::Mark;
+use super::group::HybridGroup;
 use super::ledger::FORGED;
-use super::marks::Mark;
 use super::member::{Packet, Request};
-use super::site::Site;
 use super::step::digest_of;
 use crate::choices::Choices;
 use crate::overheard::Overheard;
@@ -67,7 +67,7 @@ pub(super) fn false_report(report: &mut Report, rng: &mut Choices) {
     report.time = Stamp::at_millis((rng.draw() >> 20) * rng.below(2));
 }
 
-impl Site {
+impl HybridGroup {
     /// A liar that is the council's primary proposes the requests that wait in any order, or waits, or proposes nothing.
     pub(super) fn choose_order(&mut self, at: usize, requests: &mut Vec<Request>) {
         if self.is_correct(at) || self.lies.are_over || requests.is_empty() {

@@ -6,14 +6,14 @@
 //! then stop for good. Without liars, some members never come back. The guarantees of `oracle` are checked after every step.
 
 mod clients;
+pub mod coverage;
+mod group;
 mod ledger;
 mod liar;
-pub mod marks;
 mod member;
 mod oracle;
 #[cfg(test)]
 mod recovery;
-mod site;
 pub(crate) mod steered;
 mod step;
 mod succession;
@@ -21,15 +21,19 @@ mod succession;
 mod tests;
 mod unscripted;
 
+#[doc(hidden)]
+#[deprecated(note = "renamed to `coverage`")]
+pub use coverage as marks;
+
 use crate::swarm::oracle::{Verdict, Violation, ensure};
 use crate::world::{Delay, World};
-use marks::{Mark, Marks};
+use coverage::{Mark, Marks};
+use group::HybridGroup;
 use member::Member;
 use quorate::group::{Group, Mode};
 use quorate::id::Slot;
 use quorate::quorum;
 use quorate::rules::RulesNumber;
-use site::Site;
 
 /// How long the group may take to recover, in simulated microseconds.
 const PROGRESS_LIMIT: u64 = 300_000_000;
@@ -66,222 +70,224 @@ pub struct Report {
 /// Runs a seed. `liars` sets the number of lying members; otherwise none lies in half of the runs, and in the others as
 /// many as the group tolerates.
 #[must_use]
-pub fn run(seed: u64, liars: Option<usize>, with_story: bool) -> Report {
-    run_among(seed, [4, 4, 5, 6, 7][(seed % 5) as usize], liars, with_story)
+pub fn run(seed: u64, liars: Option<usize>, with_log: bool) -> Report {
+    run_among(seed, [4, 4, 5, 6, 7][(seed % 5) as usize], liars, with_log)
 }
 
 /// Runs a seed as [`run`] does, with so many members: 4 to 10.
 #[must_use]
-pub fn run_among(seed: u64, members: u8, liars: Option<usize>, with_story: bool) -> Report {
+pub fn run_among(seed: u64, members: u8, liars: Option<usize>, with_log: bool) -> Report {
     let members = members.clamp(4, 10);
     let tolerated = quorum::liars(members.into());
     let liars = liars.unwrap_or(if (seed / 5).is_multiple_of(2) { 0 } else { tolerated });
     let liars = liars.min(usize::from(members) - 1);
-    let mut site = Site::new(seed, members, liars, with_story);
+    let mut group = HybridGroup::new(seed, members, liars, with_log);
     if (seed / 10) % 4 == 3 {
-        site.rules = RulesNumber::FIRST;
+        group.rules = RulesNumber::FIRST;
     }
-    let violation = begin(&mut site)
-        .and_then(|()| inject_faults(&mut site))
-        .and_then(|()| require_progress(&mut site))
+    let violation = begin(&mut group)
+        .and_then(|()| inject_faults(&mut group))
+        .and_then(|()| require_progress(&mut group))
         .err();
-    let Site { world: World { now: span, events, hash, event_log: story, .. }, marks, .. } = site;
+    let HybridGroup {
+        world: World { now: span, events, hash, event_log: story, .. }, marks, ..
+    } = group;
     Report { seed, members: members.into(), liars, events, hash, span, marks, violation, story }
 }
 
-fn begin(site: &mut Site) -> Verdict {
-    site.clients.add(3, 2);
-    for at in 0..site.all.len() {
-        site.start(at)?;
+fn begin(group: &mut HybridGroup) -> Verdict {
+    group.clients.add(3, 2);
+    for at in 0..group.all.len() {
+        group.start(at)?;
     }
     // Some groups are idle at first, so that their last timestamp is old.
-    let is_idle = !site.liars.is_empty() && site.world.rng.below(8) == 0;
-    let span = site.world.rng.below(1_000_000) + if is_idle { 11_000_000 } else { 0 };
-    site.run(span)
+    let is_idle = !group.liars.is_empty() && group.world.rng.below(8) == 0;
+    let span = group.world.rng.below(1_000_000) + if is_idle { 11_000_000 } else { 0 };
+    group.run(span)
 }
 
-fn inject_faults(site: &mut Site) -> Verdict {
+fn inject_faults(group: &mut HybridGroup) -> Verdict {
     // Each run has some of the faults, and some of them often.
     let rates: Vec<u64> =
-        (0..8).map(|_| site.world.rng.below(3) * site.world.rng.below(12)).collect();
-    let critical = 1 + site.world.rng.below(20);
+        (0..8).map(|_| group.world.rng.below(3) * group.world.rng.below(12)).collect();
+    let critical = 1 + group.world.rng.below(20);
     // A node that joins after the clocks were set forward knows only civil time.
-    let (sets_clocks, inflates) = (site.world.rng.below(4) == 0, site.world.rng.below(4) == 0);
-    let changes = site.world.rng.below(2) * site.world.rng.below(5) * u64::from(!sets_clocks);
-    site.lies.is_silent = site.world.rng.below(3) == 0;
-    site.lies.are_constant = site.world.rng.below(4) == 0;
-    site.lies.withhold = site.world.rng.below(5) == 0;
-    site.lies.are_slow = site.world.rng.below(3) == 0;
-    if site.world.rng.below(4) == 0 {
-        site.world.network.latency = Delay::with_jitter(5, 20);
+    let (sets_clocks, inflates) = (group.world.rng.below(4) == 0, group.world.rng.below(4) == 0);
+    let changes = group.world.rng.below(2) * group.world.rng.below(5) * u64::from(!sets_clocks);
+    group.lies.is_silent = group.world.rng.below(3) == 0;
+    group.lies.are_constant = group.world.rng.below(4) == 0;
+    group.lies.withhold = group.world.rng.below(5) == 0;
+    group.lies.are_slow = group.world.rng.below(3) == 0;
+    if group.world.rng.below(4) == 0 {
+        group.world.network.latency = Delay::with_jitter(5, 20);
     }
     // In some runs one member is away from some time on.
     let (absent, leaves) =
-        (site.world.rng.below(site.all.len() as u64) as usize, site.world.rng.below(800));
+        (group.world.rng.below(group.all.len() as u64) as usize, group.world.rng.below(800));
     for round in 0..400 {
-        if site.world.rng.is_spent() {
+        if group.world.rng.is_spent() {
             break;
         }
-        if round >= leaves && site.is_correct(absent) {
-            site.crash(absent);
+        if round >= leaves && group.is_correct(absent) {
+            group.crash(absent);
         }
-        let any = site.world.rng.below(site.all.len() as u64) as usize;
+        let any = group.world.rng.below(group.all.len() as u64) as usize;
         let [one, other] =
-            [(); 2].map(|()| Slot::new(site.world.rng.below(site.all.len() as u64) as u8));
-        let mut roll = site.world.rng.below(200);
+            [(); 2].map(|()| Slot::new(group.world.rng.below(group.all.len() as u64) as u8));
+        let mut roll = group.world.rng.below(200);
         let mut happens = |rate: u64| {
             let is_meant = roll < rate;
             roll = roll.saturating_sub(rate);
             is_meant
         };
-        if site.is_correct(any) && happens(rates[0]) {
-            site.crash(any);
-        } else if site.is_correct(any) && happens(rates[1]) {
-            let cut = site.world.rng.below(12) as usize;
-            site.all[any].crashes_before = Some(cut);
+        if group.is_correct(any) && happens(rates[0]) {
+            group.crash(any);
+        } else if group.is_correct(any) && happens(rates[1]) {
+            let cut = group.world.rng.below(12) as usize;
+            group.all[any].crashes_before = Some(cut);
         } else if happens(rates[2]) {
-            site.marks.hit(Mark::Parted);
-            site.world.splits.cuts.insert((one, other));
+            group.marks.hit(Mark::Parted);
+            group.world.splits.cuts.insert((one, other));
         } else if happens(rates[3]) {
-            site.world.network.lost = site.world.rng.pick([0, 0, 50, 200]);
+            group.world.network.lost = group.world.rng.pick([0, 0, 50, 200]);
         } else if happens(rates[4]) {
-            site.world.disk = Delay::around(1 << site.world.rng.below(17));
+            group.world.disk = Delay::around(1 << group.world.rng.below(17));
         } else if happens(rates[5]) {
-            let least = site.world.network.latency.least;
-            site.world.network.latency = Delay::with_jitter(least, 1 << site.world.rng.below(17));
+            let least = group.world.network.latency.least;
+            group.world.network.latency = Delay::with_jitter(least, 1 << group.world.rng.below(17));
         } else if happens(rates[6]) {
-            site.adjust_clock(any);
+            group.adjust_clock(any);
         } else if happens(critical) {
-            let client = site.world.rng.below(2) as usize;
-            site.call_critical(client);
+            let client = group.world.rng.below(2) as usize;
+            group.call_critical(client);
         } else if happens(20) {
-            site.world.splits.heal();
-            for at in (0..site.all.len()).filter(|it| *it != absent || round < leaves) {
-                site.start(at)?;
+            group.world.splits.heal();
+            for at in (0..group.all.len()).filter(|it| *it != absent || round < leaves) {
+                group.start(at)?;
             }
-        } else if happens(u64::from(!site.liars.is_empty())) {
-            site.call_faultily();
+        } else if happens(u64::from(!group.liars.is_empty())) {
+            group.call_faultily();
         } else if happens(15) {
-            site.read()?;
+            group.read()?;
         } else if happens(rates[7]) {
-            site.flood()?;
+            group.flood()?;
         } else if happens(changes) {
-            site.change_members();
-        } else if happens(2 * u64::from(sets_clocks && site.set_forward == 0)) {
-            site.set_clocks_forward();
+            group.change_members();
+        } else if happens(2 * u64::from(sets_clocks && group.set_forward == 0)) {
+            group.set_clocks_forward();
         } else if happens(8 * u64::from(inflates)) {
-            site.inflate()?;
+            group.inflate()?;
         } else if happens(60) {
-            site.lie();
+            group.lie();
         } else {
-            let client = site.world.rng.below(3) as usize;
-            site.call(client)?;
+            let client = group.world.rng.below(3) as usize;
+            group.call(client)?;
         }
-        let span = site.world.rng.below(20_000);
-        site.run(span)?;
+        let span = group.world.rng.below(20_000);
+        group.run(span)?;
     }
     Ok(())
 }
 
 /// The second phase.
-fn require_progress(site: &mut Site) -> Verdict {
-    site.world.log(|| "the faults end".to_owned());
-    site.world.splits.heal();
-    site.calm();
-    for at in 0..site.all.len() {
-        site.all[at].crashes_before = None;
-        site.start(at)?;
+fn require_progress(group: &mut HybridGroup) -> Verdict {
+    group.world.log(|| "the faults end".to_owned());
+    group.world.splits.heal();
+    group.calm();
+    for at in 0..group.all.len() {
+        group.all[at].crashes_before = None;
+        group.start(at)?;
     }
-    wait(site, "the members are not changed", |site| !site.waits_for_change())?;
-    site.change = None;
-    if site.liars.is_empty() && site.world.rng.below(2) == 0 {
+    wait(group, "the members are not changed", |group| !group.waits_for_change())?;
+    group.change = None;
+    if group.liars.is_empty() && group.world.rng.below(2) == 0 {
         // As many members as may lie never come back.
-        let members: Vec<_> = site.members.iter().collect();
-        let first = site.world.rng.below(members.len() as u64) as usize;
+        let members: Vec<_> = group.members.iter().collect();
+        let first = group.world.rng.below(members.len() as u64) as usize;
         for nth in 0..quorum::liars(members.len()) {
-            site.lose(members[(first + nth) % members.len()].position());
+            group.lose(members[(first + nth) % members.len()].position());
         }
     }
     // Critical commands are answered while liars go on.
     for limit in [PROGRESS_LIMIT, CRITICAL_LIMIT] {
-        site.call_critical(0);
-        wait_within(site, limit, "critical commands are not answered", |site| {
-            !site.clients.waits_for_critical()
+        group.call_critical(0);
+        wait_within(group, limit, "critical commands are not answered", |group| {
+            !group.clients.waits_for_critical()
         })?;
     }
-    site.liars.iter().for_each(|liar| site.lose(liar.position()));
-    site.lies.are_over = true;
-    site.clients.begin_anew();
-    site.call_critical(1);
-    wait(site, "normal commands are not answered", |site| site.clients.fewest_answers() > 2)?;
-    wait(site, "critical commands are not answered", |site| !site.clients.waits_for_critical())?;
-    site.clients.stop();
-    wait(site, "the members have different states", are_equal)?;
-    site.marks.hit(Mark::Healed);
-    let correct = site.members.minus(site.liars);
-    let correct = site.all.iter().filter(|it| correct.contains(it.slot));
-    site.oracle.finish(correct)
+    group.liars.iter().for_each(|liar| group.lose(liar.position()));
+    group.lies.are_over = true;
+    group.clients.begin_anew();
+    group.call_critical(1);
+    wait(group, "normal commands are not answered", |group| group.clients.fewest_answers() > 2)?;
+    wait(group, "critical commands are not answered", |group| !group.clients.waits_for_critical())?;
+    group.clients.stop();
+    wait(group, "the members have different states", are_equal)?;
+    group.marks.hit(Mark::Healed);
+    let correct = group.members.minus(group.liars);
+    let correct = group.all.iter().filter(|it| correct.contains(it.slot));
+    group.oracle.finish(correct)
 }
 
 /// Whether all correct members have the same state, and take part in the newest epoch.
-fn are_equal(site: &Site) -> bool {
-    let members = site.all.iter().filter(|it| site.members.contains(it.slot));
+fn are_equal(group: &HybridGroup) -> bool {
+    let members = group.all.iter().filter(|it| group.members.contains(it.slot));
     let mut states = members.filter_map(|it| it.process.as_ref()).map(|it| {
         let replica = it.group.replica();
         ((it.group.opening().epoch, it.group.mode()), replica.applied(), replica.state())
     });
     let first = states.next();
-    first.is_some_and(|it| it.0 == (site.oracle.epoch(), Mode::Open))
+    first.is_some_and(|it| it.0 == (group.oracle.epoch(), Mode::Open))
         && states.all(|it| Some(it) == first)
 }
 
-fn wait(site: &mut Site, missing: &str, is_done: impl Fn(&Site) -> bool) -> Verdict {
-    wait_within(site, PROGRESS_LIMIT, missing, is_done)
+fn wait(group: &mut HybridGroup, missing: &str, is_done: impl Fn(&HybridGroup) -> bool) -> Verdict {
+    wait_within(group, PROGRESS_LIMIT, missing, is_done)
 }
 
 fn wait_within(
-    site: &mut Site,
+    group: &mut HybridGroup,
     limit: u64,
     missing: &str,
-    is_done: impl Fn(&Site) -> bool,
+    is_done: impl Fn(&HybridGroup) -> bool,
 ) -> Verdict {
-    let start = site.world.now;
-    let mut kept_up_at = vec![start; site.all.len()];
-    while !is_done(site) {
-        site.run(20_000)?;
+    let start = group.world.now;
+    let mut kept_up_at = vec![start; group.all.len()];
+    while !is_done(group) {
+        group.run(20_000)?;
         // Lies are costly to make, and a long wait is one for timeouts.
-        if site.world.now - start < 3_000_000 || site.world.rng.below(25) == 0 {
-            site.lie();
+        if group.world.now - start < 3_000_000 || group.world.rng.below(25) == 0 {
+            group.lie();
         }
         let mode = |member: &Member| {
-            let group = member.process.as_ref().map(|it| &it.group);
-            let is_correct = site.members.minus(site.liars).contains(member.slot);
-            group
-                .filter(|it| is_correct && it.opening().epoch == site.oracle.epoch())
+            let machine = member.process.as_ref().map(|it| &it.group);
+            let is_correct = group.members.minus(group.liars).contains(member.slot);
+            machine
+                .filter(|it| is_correct && it.opening().epoch == group.oracle.epoch())
                 .map(Group::mode)
         };
-        let is_offered = site.all.iter().any(|it| mode(it).is_some_and(|it| it != Mode::Behind));
-        for (member, at) in site.all.iter().zip(&mut kept_up_at) {
+        let is_offered = group.all.iter().any(|it| mode(it).is_some_and(|it| it != Mode::Behind));
+        for (member, at) in group.all.iter().zip(&mut kept_up_at) {
             if !is_offered || mode(member) != Some(Mode::Behind) {
-                *at = site.world.now;
+                *at = group.world.now;
             }
-            ensure(site.world.now < *at + FETCH_LIMIT * site.members.len() as u64, "G4", || {
+            ensure(group.world.now < *at + FETCH_LIMIT * group.members.len() as u64, "G4", || {
                 format!("n{} does not catch up", member.slot)
             })?;
         }
         for client in 0..3 {
-            site.call(client)?;
+            group.call(client)?;
         }
-        if (site.world.now - start) % 500_000 < 20_000 {
-            site.ask_for_change();
+        if (group.world.now - start) % 500_000 < 20_000 {
+            group.ask_for_change();
             (0..2)
-                .filter(|it| site.clients.is_waiting(*it))
+                .filter(|it| group.clients.is_waiting(*it))
                 .collect::<Vec<_>>()
                 .into_iter()
-                .for_each(|it| site.call_critical(it));
+                .for_each(|it| group.call_critical(it));
         }
-        ensure(site.world.now < start + limit, "G4", || {
-            let members = site.all.iter().map(|it| {
+        ensure(group.world.now < start + limit, "G4", || {
+            let members = group.all.iter().map(|it| {
                 let state = it.process.as_ref().map(|it| {
                     let (group, charter) = (&it.group, it.council.state());
                     let raft = group.replica().raft();

@@ -1,9 +1,9 @@
 //! One step of a member: its host gives a machine an input, and encodes the outputs.
 
+use super::coverage::Mark;
+use super::group::{Flight, HybridGroup, Outputs};
 use super::liar::false_report;
-use super::marks::Mark;
 use super::member::{Effect, Packet, Request, Task};
-use super::site::{Flight, Outputs, Site};
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Verdict, ensure};
 use quorate::council::{self, Work};
@@ -23,7 +23,7 @@ pub(super) fn digest_of(requests: &[Request]) -> Digest {
     payload_digest(format!("{requests:?}").as_bytes())
 }
 
-impl Site {
+impl HybridGroup {
     pub(super) fn tick(&mut self, at: usize) -> Verdict {
         let Some(process) = &self.all[at].process else { return Ok(()) };
         let is_due = |deadline: Option<quorate::time::Instant>| {

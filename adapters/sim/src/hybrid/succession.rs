@@ -1,8 +1,8 @@
 //! How members change: the operator's request, and one council that follows another.
 
-use super::marks::Mark;
+use super::coverage::Mark;
+use super::group::HybridGroup;
 use super::member::{Founding, Packet, Process, Request, Task, start_council};
-use super::site::Site;
 use crate::swarm::oracle::Verdict;
 use quorate::council::Work;
 use quorate::group::{Decree, Mode, OPERATOR};
@@ -10,7 +10,7 @@ use quorate::id::{Members, Slot};
 use quorate::quorum;
 use std::rc::Rc;
 
-impl Site {
+impl HybridGroup {
     /// Whether this member runs in that generation of the council.
     pub(super) fn is_in(&self, at: usize, generation: u32) -> bool {
         self.all[at].process.as_ref().is_some_and(|it| it.founding.generation == generation)

@@ -1,5 +1,5 @@
+use super::group::HybridGroup;
 use super::member::Request;
-use super::site::Site;
 use super::*;
 use crate::swarm::oracle::Verdict;
 use quorate::council::Work;
@@ -16,48 +16,48 @@ fn wrong_digests_within_one_turn_do_not_lengthen_the_turn_of_a_slow_liar() {
 const DELAY: u64 = 1_000;
 
 /// A calm group of four that has committed some commands.
-fn calm(seed: u64) -> Result<Site, Violation> {
-    let mut site = Site::new(seed, 4, 0, false);
-    (site.world.network.latency, site.world.disk) = (Delay::with_jitter(DELAY, 0), Delay::NONE);
-    site.clients.add(1, 1);
+fn calm(seed: u64) -> Result<HybridGroup, Violation> {
+    let mut group = HybridGroup::new(seed, 4, 0, false);
+    (group.world.network.latency, group.world.disk) = (Delay::with_jitter(DELAY, 0), Delay::NONE);
+    group.clients.add(1, 1);
     for at in 0..4 {
-        site.start(at)?;
+        group.start(at)?;
     }
-    site.run(1_000_000)?;
+    group.run(1_000_000)?;
     for _ in 0..5 {
-        site.call(0)?;
-        site.run(20_000)?;
+        group.call(0)?;
+        group.run(20_000)?;
     }
-    Ok(site)
+    Ok(group)
 }
 
 /// How many message delays pass from a client's critical request until `f + 1` members have answered it.
-fn delays(site: &mut Site) -> Result<u64, Violation> {
-    let start = site.world.now;
-    site.call_critical(0);
-    while site.clients.waits_for_critical() {
-        site.run(DELAY)?;
+fn delays(group: &mut HybridGroup) -> Result<u64, Violation> {
+    let start = group.world.now;
+    group.call_critical(0);
+    while group.clients.waits_for_critical() {
+        group.run(DELAY)?;
     }
     // The members' answers take one more.
-    Ok((site.world.now - start) / DELAY + 1)
+    Ok((group.world.now - start) / DELAY + 1)
 }
 
 #[test]
 fn a_critical_command_takes_six_message_delays_with_and_without_a_leader() -> Verdict {
     for seed in 0..10 {
-        let mut site = calm(seed)?;
-        let first = delays(&mut site)?;
+        let mut group = calm(seed)?;
+        let first = delays(&mut group)?;
         assert!(first <= 6, "{first} message delays");
-        site.run(1_000_000)?;
+        group.run(1_000_000)?;
         let leads = |at: &usize| {
-            let process = site.all[*at].process.as_ref();
+            let process = group.all[*at].process.as_ref();
             process.is_some_and(|it| it.group.replica().raft().leads())
         };
         let leader = (0..4).find(leads).expect("a leader");
-        let council = &site.all[leader].process.as_ref().expect("it runs").council;
-        if council.pbft().primary() != site.all[leader].slot {
-            site.crash(leader);
-            let without = delays(&mut site)?;
+        let council = &group.all[leader].process.as_ref().expect("it runs").council;
+        if council.pbft().primary() != group.all[leader].slot {
+            group.crash(leader);
+            let without = delays(&mut group)?;
             assert!(without <= 6, "{without} message delays without a leader");
         }
     }
@@ -85,16 +85,16 @@ fn with_one_liar_too_many_the_guarantees_break() {
 fn a_power_cut_at_any_output_of_an_opening_loses_nothing() -> Verdict {
     for cut in 0..40 {
         for victim in 0..4 {
-            let mut site = calm(cut)?;
-            site.run(1_000_000)?;
-            site.call_critical(0);
+            let mut group = calm(cut)?;
+            group.run(1_000_000)?;
+            group.call_critical(0);
             // The member loses power after so many steps, before one of the outputs.
-            site.run(cut / 8 * DELAY)?;
-            site.all[victim].crashes_before = Some(cut as usize % 8);
-            site.run(300_000)?;
-            site.all[victim].crashes_before = None;
-            site.start(victim)?;
-            require_progress(&mut site)?;
+            group.run(cut / 8 * DELAY)?;
+            group.all[victim].crashes_before = Some(cut as usize % 8);
+            group.run(300_000)?;
+            group.all[victim].crashes_before = None;
+            group.start(victim)?;
+            require_progress(&mut group)?;
         }
     }
     Ok(())
@@ -102,41 +102,41 @@ fn a_power_cut_at_any_output_of_an_opening_loses_nothing() -> Verdict {
 
 #[test]
 fn a_state_that_is_too_large_to_store_ends_only_one_epoch() -> Verdict {
-    let mut site = calm(1)?;
-    site.largest_state = 200;
+    let mut group = calm(1)?;
+    group.largest_state = 200;
     for at in 0..4 {
-        site.crash(at);
-        site.start(at)?;
+        group.crash(at);
+        group.start(at)?;
     }
     // More commands than half of the log takes.
     for _ in 0..300 {
-        site.call(0)?;
-        site.run(20_000)?;
+        group.call(0)?;
+        group.run(20_000)?;
     }
-    let epoch = site.all[0].process.as_ref().map(|it| it.group.opening().epoch);
+    let epoch = group.all[0].process.as_ref().map(|it| it.group.opening().epoch);
     assert_eq!(epoch, Some(1), "the members try once to shorten their logs");
-    assert!(delays(&mut site)? <= 6, "there is still room for critical commands");
+    assert!(delays(&mut group)? <= 6, "there is still room for critical commands");
     Ok(())
 }
 
 #[test]
 fn members_are_not_changed_if_a_quorum_of_the_next_ones_would_be_new() -> Verdict {
-    let mut site = calm(1)?;
+    let mut group = calm(1)?;
     let all = Members::first(6);
     let [one_new, two_new] = [[3, 5], [2, 3]]
         .map(|[first, second]| all.without(Slot::new(first)).without(Slot::new(second)));
-    let first = site.members;
+    let first = group.members;
     for (sequence, members, answer, result) in
         [(1, two_new, Answer::TooManyNew, first), (2, one_new, Answer::Noted, one_new)]
     {
         let work = Work::Command(Decree::Change { members });
-        site.change = Some(Request { client: OPERATOR, sequence, work });
-        site.ask_for_change();
-        site.run(2_000_000)?;
-        let council = &site.all[0].process.as_ref().expect("it runs").council;
+        group.change = Some(Request { client: OPERATOR, sequence, work });
+        group.ask_for_change();
+        group.run(2_000_000)?;
+        let council = &group.all[0].process.as_ref().expect("it runs").council;
         let given = council.answer(OPERATOR).filter(|it| it.sequence == sequence);
         assert_eq!(given.and_then(|it| it.response), Some(answer), "{members:?}");
-        assert_eq!(site.members, result);
+        assert_eq!(group.members, result);
     }
-    require_progress(&mut site)
+    require_progress(&mut group)
 }

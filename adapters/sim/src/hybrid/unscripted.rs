@@ -1,8 +1,8 @@
 //! Lies without a script: a liar sends any message that any member has sent, at any time, with any field changed.
 
-use super::marks::Mark;
+use super::coverage::Mark;
+use super::group::HybridGroup;
 use super::member::{Packet, Request};
-use super::site::Site;
 use crate::mutation::mutated;
 use quorate::council::Work;
 use quorate::group::{Checkpoint, Decree, Fetch, Segment, client_of};
@@ -84,7 +84,7 @@ fn hash(before: u64, value: &impl Hash) -> u64 {
     crate::swarm::hash::fold(before, value)
 }
 
-impl Site {
+impl HybridGroup {
     /// The liars learn of a packet that a correct member sends to anyone.
     pub(super) fn overhear(&mut self, packet: &Rc<Packet>) {
         if self.liars.is_empty() || self.lies.are_over {

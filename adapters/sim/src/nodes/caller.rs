@@ -1,13 +1,13 @@
 //! The clients of leases and registers: their requests, and the guarantees that they see.
 
+use super::coverage::Mark;
+use super::deployment::Deployment;
 use super::lines::Who;
-use super::marks::Mark;
-use super::site::Site;
 use super::state::{self, Reply, Request};
+use crate::swarm::host::process::{Attempt, Call, Came, Process};
 use crate::swarm::hosted::{Answer, Work};
 use crate::swarm::oracle::{Verdict, ensure};
-use crate::swarm::process::{Attempt, Call, Came, Process};
-use crate::swarm::vault::{LEASES, Response};
+use crate::swarm::workload::{LEASES, Response};
 use quorate::client::{self, Outcome, What};
 use quorate::hlc;
 use quorate::id::GroupId;
@@ -63,7 +63,7 @@ impl Callers {
     }
 }
 
-impl Site {
+impl Deployment {
     /// A client begins a random operation.
     pub(super) fn call_at_random(&mut self, caller: usize) -> Verdict {
         let (key, value) = (self.world.rng.below(3) as u8, self.world.rng.draw());

@@ -1,10 +1,10 @@
 //! A client that accepts answers without a quorum. Each of its changes adds another power of two to one counter, so the counter shows
 //! which of them have taken effect.
 
+use super::coverage::ServerMark;
+use super::deployment::{Deployment, self_name};
 use super::files::GROUP;
 use super::lines::Who;
-use super::marks::ServerMark;
-use super::site::{Site, self_name};
 use super::state::{Reply, Request};
 use crate::swarm::oracle::{Verdict, ensure};
 use quorate::id::ClientId;
@@ -42,7 +42,7 @@ fn name() -> Name {
     Name::new("counter").expect("a short name")
 }
 
-impl Site {
+impl Deployment {
     /// The nodes of the first group, which has the counter.
     fn any_counting_node(&mut self) -> usize {
         self.world

@@ -1,10 +1,10 @@
 //! What happens to data folders, and when a group must survive it.
 
 use super::Kind;
-use super::marks::{Mark, ServerMark};
+use super::coverage::{Mark, ServerMark};
+use super::deployment::{Deployment, self_name};
 use super::node::{Damage, Node};
 use super::platform::DataFolder;
-use super::site::{Site, self_name};
 use crate::swarm::oracle::{Verdict, Violation, ensure};
 use quorate::id::Index;
 use quorate::raft::Raft;
@@ -18,7 +18,7 @@ const NOTED: (u64, u64) = (300_000, 3_000_000);
 /// A copy that lacks so many writes and syncs lacks more records than a start adds.
 const OUTDATED: u64 = 64;
 
-impl Site {
+impl Deployment {
     /// Makes a copy of the data folder of a node that runs.
     pub(super) fn back_up(&mut self, at: usize) {
         // Members that may lie cannot vouch for a copy, so their safety rests on the platform.

@@ -8,7 +8,7 @@ use super::platform::{Computer, locked};
 use super::state::{Found, Query};
 use crate::disk::SimDisk;
 use crate::swarm::hash::fold;
-use crate::swarm::vault::{Command, Response, Vault};
+use crate::swarm::workload::{Command, Response, Vault};
 use quorate::codec::digest;
 use quorate::id::EntryId;
 use quorate::limits::SERVER;

@@ -1,8 +1,8 @@
 //! The operator of a cluster: creates and removes groups, and replaces a node, with the requests of `quorate group`.
 
+use super::coverage::{Mark, ServerMark};
+use super::deployment::{Deployment, self_name};
 use super::lines::Who;
-use super::marks::{Mark, ServerMark};
-use super::site::{Site, self_name};
 use crate::swarm::oracle::{Verdict, ensure};
 use quorate::id::{ClientId, GroupId, NodeId};
 use quorate::replica;
@@ -53,7 +53,7 @@ impl Directory {
     }
 }
 
-impl Site {
+impl Deployment {
     /// Tells the cluster that a node has lost its data.
     pub(super) fn replace_in_directory(&mut self, at: usize) {
         self.directory.replaced = Some(at);

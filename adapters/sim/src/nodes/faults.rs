@@ -1,9 +1,9 @@
 //! What goes wrong, and how often.
 
 use super::Kind;
+use super::coverage::{Mark, ServerMark};
+use super::deployment::{Deployment, self_name};
 use super::files::GROUP;
-use super::marks::{Mark, ServerMark};
-use super::site::{Site, self_name};
 use crate::swarm::oracle::Verdict;
 use crate::world::SECOND;
 
@@ -84,7 +84,7 @@ impl Kind {
     }
 }
 
-impl Site {
+impl Deployment {
     /// Lets faults happen for one part in so many of the usual time.
     pub(super) fn inject_faults(&mut self, parts: u64) -> Verdict {
         let kind = self.settings.kind;

@@ -1,20 +1,20 @@
 //! The beginning of a run: the nodes, their clients and their configuration files. Also what operators change in these files.
 
 use super::Kind;
+use super::coverage::Mark;
+use super::deployment::{Deployment, self_name};
 use super::directory::USED;
 use super::files::{File, GROUP};
 use super::liar::Liar;
-use super::marks::Mark;
 use super::node::Node;
 use super::signed::SIGNED;
-use super::site::{Site, self_name};
 use super::state::AnyCommand;
 use crate::swarm::oracle::Verdict;
 use quorate::id::GroupId;
 use quorate_host::config::Member;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-impl Site {
+impl Deployment {
     /// An address that no node has used.
     pub(super) fn new_address(&mut self) -> SocketAddr {
         let [.., high, middle, low] = self.world.queue.number().to_be_bytes();

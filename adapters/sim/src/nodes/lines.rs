@@ -1,7 +1,7 @@
 //! The connections of clients and of the operator. They carry the same frames as those of the shipped clients.
 
-use super::marks::ServerMark;
-use super::site::{Site, self_name};
+use super::coverage::ServerMark;
+use super::deployment::{Deployment, self_name};
 use super::tcp::{End, Owner};
 use crate::swarm::oracle::{Verdict, Violation};
 use quorate::id::GroupId;
@@ -88,7 +88,7 @@ fn encoded(kind: Kind, group: GroupId, value: &impl Serialize) -> Vec<u8> {
     frame::encode(kind, group, value).expect("the frames of clients are short")
 }
 
-impl Site {
+impl Deployment {
     /// Opens a connection to a node, unless there is one. Returns its number.
     pub(super) fn line(&mut self, who: Who, at: usize, group: GroupId) -> u64 {
         if let Some((&number, line)) = self.lines.iter().find(|it| (it.1.who, it.1.at) == (who, at))

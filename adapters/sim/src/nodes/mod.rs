@@ -24,15 +24,16 @@
 pub mod application;
 mod caller;
 mod counter;
+pub mod coverage;
 mod damage;
 mod database;
+mod deployment;
 mod directory;
 mod faults;
 mod files;
 mod founding;
 mod liar;
 mod lines;
-pub mod marks;
 mod node;
 mod operator;
 mod platform;
@@ -40,14 +41,17 @@ mod recovery;
 mod restores;
 mod runtime;
 mod signed;
-mod site;
 mod state;
 mod tcp;
 
+#[doc(hidden)]
+#[deprecated(note = "renamed to `coverage`")]
+pub use coverage as marks;
+
 use crate::swarm::oracle::{Verdict, Violation};
 use crate::world::World;
-use marks::{Mark, Marks};
-use site::Site;
+use coverage::{Mark, Marks};
+use deployment::Deployment;
 use std::fmt;
 
 /// The kind of the nodes in a run.
@@ -120,58 +124,61 @@ pub struct Report {
 
 /// Runs a seed, which also chooses the kind of the nodes.
 #[must_use]
-pub fn run(seed: u64, with_story: bool) -> Report {
-    run_kind(seed, Kind::of(seed), with_story)
+pub fn run(seed: u64, with_log: bool) -> Report {
+    run_kind(seed, Kind::of(seed), with_log)
 }
 
 /// Runs a seed with nodes of this kind.
 #[must_use]
-pub fn run_kind(seed: u64, kind: Kind, with_story: bool) -> Report {
-    report(seed, Site::new(seed, kind, with_story))
+pub fn run_kind(seed: u64, kind: Kind, with_log: bool) -> Report {
+    report(seed, Deployment::new(seed, kind, with_log))
 }
 
 /// Runs a seed with Raft nodes whose clients read by the leader's lease. The nodes send more messages, so the run differs from that of
 /// [`run_kind`].
 #[must_use]
-pub fn run_with_read_lease(seed: u64, with_story: bool) -> Report {
-    let mut site = Site::new(seed, Kind::Raft, with_story);
-    (site.reads_by_lease, site.opener) = (true, files::File::open_with_read_lease);
-    report(seed, site)
+pub fn run_with_read_lease(seed: u64, with_log: bool) -> Report {
+    let mut deployment = Deployment::new(seed, Kind::Raft, with_log);
+    (deployment.reads_by_lease, deployment.opener) = (true, files::File::open_with_read_lease);
+    report(seed, deployment)
 }
 
 /// Runs a seed with nodes whose states are [`Database`](quorate_host::service::database::Database)s: single Raft groups if it is even, and
 /// else a cluster. A command takes a database up to 400 ms, and the power may fail between any two of its writes. All nodes must apply the
 /// same commands, each once. The other guarantees hold too, except N1: a database has no clock by which leases could be measured.
 #[must_use]
-pub fn run_with_database(seed: u64, with_story: bool) -> Report {
+pub fn run_with_database(seed: u64, with_log: bool) -> Report {
     let kind = if seed.is_multiple_of(2) { Kind::Raft } else { Kind::Cluster };
-    let mut site = Site::new(seed, kind, with_story);
-    let each =
-        [0, 0, 1_000, 1_000, 10_000, 10_000, 50_000, 400_000][site.world.rng.below(8) as usize];
-    (site.databases, site.opener) = (Some((database::Databases::default(), each)), database::open);
+    let mut deployment = Deployment::new(seed, kind, with_log);
+    let each = [0, 0, 1_000, 1_000, 10_000, 10_000, 50_000, 400_000]
+        [deployment.world.rng.below(8) as usize];
+    (deployment.databases, deployment.opener) =
+        (Some((database::Databases::default(), each)), database::open);
     // A database takes no changes without a quorum, and its timestamps follow the civil clock.
-    (site.settings.merges, site.is_wild) = (false, true);
-    report(seed, site)
+    (deployment.settings.merges, deployment.is_wild) = (false, true);
+    report(seed, deployment)
 }
 
-fn report(seed: u64, mut site: Site) -> Report {
-    let (kind, violation) = (site.settings.kind, phases(&mut site).err());
-    let Site { world, skipped, marks, .. } = site;
+fn report(seed: u64, mut deployment: Deployment) -> Report {
+    let (kind, violation) = (deployment.settings.kind, phases(&mut deployment).err());
+    let Deployment { world, skipped, marks, .. } = deployment;
     let World { now, events, hash, event_log: story, .. } = world;
     Report { seed, kind, events, hash, span: now - skipped, marks, violation, story }
 }
 
-fn phases(site: &mut Site) -> Verdict {
-    site.set_up()?;
-    site.inject_faults(1)?;
-    site.require_progress()?;
-    if site.settings.kind == Kind::Raft && site.databases.is_none() && site.world.rng.below(3) == 0
+fn phases(deployment: &mut Deployment) -> Verdict {
+    deployment.set_up()?;
+    deployment.inject_faults(1)?;
+    deployment.require_progress()?;
+    if deployment.settings.kind == Kind::Raft
+        && deployment.databases.is_none()
+        && deployment.world.rng.below(3) == 0
     {
-        site.restore()?;
-        site.require_progress()?;
-        site.inject_faults(4)?;
-        site.require_progress()?;
+        deployment.restore()?;
+        deployment.require_progress()?;
+        deployment.inject_faults(4)?;
+        deployment.require_progress()?;
     }
-    site.marks.hit(Mark::Healed);
+    deployment.marks.hit(Mark::Healed);
     Ok(())
 }

@@ -2,12 +2,12 @@
 //! restored group.
 
 use super::Kind;
+use super::coverage::Mark;
+use super::deployment::{Deployment, self_name};
 use super::files::GROUP;
 use super::lines::Who;
-use super::marks::Mark;
 use super::node::{Damage, Node};
 use super::platform::{DATA, DataFolder, resolved};
-use super::site::{Site, self_name};
 use crate::disk::SimDisk;
 use crate::swarm::oracle::Verdict;
 use quorate::id::Incarnation;
@@ -61,7 +61,7 @@ impl Operator {
     }
 }
 
-impl Site {
+impl Deployment {
     pub(super) fn is_operating(&self) -> bool {
         self.operator.task.is_some() || self.directory.is_busy()
     }

@@ -1,14 +1,14 @@
 //! The faults end, the operator replaces damaged nodes, and every group must work again.
 
-use super::marks::ServerMark;
-use super::site::{Site, self_name};
-use crate::swarm::linear;
+use super::coverage::ServerMark;
+use super::deployment::{Deployment, self_name};
+use crate::swarm::oracle::linear;
 use crate::swarm::oracle::{Verdict, Violation};
 
 /// How long a group may take to recover, in simulated microseconds.
 pub(super) const PROGRESS_LIMIT: u64 = 180_000_000;
 
-impl Site {
+impl Deployment {
     pub(super) fn require_progress(&mut self) -> Verdict {
         self.end_faults();
         let before: Vec<_> = self.callers.all.iter().map(|client| client.answered).collect();

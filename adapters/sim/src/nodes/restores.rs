@@ -1,10 +1,10 @@
 //! A group is lost as a whole, and the operator restores its newest backup on several nodes, as one does with etcd.
 
+use super::coverage::ServerMark;
+use super::deployment::{Deployment, self_name};
 use super::files::GROUP;
-use super::marks::ServerMark;
 use super::node::{Damage, Node};
 use super::platform::DataFolder;
-use super::site::{Site, self_name};
 use super::state;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
 use quorate_host::storage::backup::{Backup, restore_on};
@@ -28,7 +28,7 @@ impl Restores {
     }
 }
 
-impl Site {
+impl Deployment {
     /// Restores the first group. Afterwards one restored node leads, and the operator must let the others join it.
     pub(super) fn restore(&mut self) -> Verdict {
         let is_of_group = |it: &usize| self.nodes[*it].group == 0 && !self.nodes[*it].is_gone;

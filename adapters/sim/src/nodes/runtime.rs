@@ -1,10 +1,10 @@
 //! The runtime around a [`Server`]: it starts and stops the process, moves bytes, runs jobs, and keeps time.
 
 use super::Kind;
-use super::marks::{Mark, ServerMark};
+use super::coverage::{Mark, ServerMark};
+use super::deployment::{Deployment, Due, self_name};
 use super::node::Damage;
 use super::platform::{Computer, resolved};
-use super::site::{Due, Site, self_name};
 use super::state::State;
 use super::tcp::{End, Owner};
 use crate::swarm::hash::fold;
@@ -63,7 +63,7 @@ impl Process {
     }
 }
 
-impl Site {
+impl Deployment {
     /// The platform for the next process of a node.
     pub(super) fn computer(&mut self, at: usize) -> Computer {
         let node = &self.nodes[at];

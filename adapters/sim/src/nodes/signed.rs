@@ -2,11 +2,11 @@
 
 use super::Kind;
 use super::application::Watched;
+use super::coverage::ServerMark;
+use super::deployment::Deployment;
 use super::files::GROUP;
 use super::lines::Who;
-use super::marks::ServerMark;
 use super::platform::keys_of;
-use super::site::Site;
 use super::state::{AnyCommand, AnyResponse, Command, Found, Notes, Query, Response, State};
 use crate::swarm::oracle::{Verdict, Violation, ensure};
 use crate::world::Clocks;
@@ -98,7 +98,7 @@ impl Signers {
     }
 }
 
-impl Site {
+impl Deployment {
     /// Lets idle clients begin a request. Each costs many signatures, and a critical command ends an epoch, so they are rare.
     pub(super) fn sign_at_random(&mut self, is_eager: bool) -> Verdict {
         let is_council = self.settings.kind == Kind::Council;

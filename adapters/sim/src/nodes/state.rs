@@ -1,7 +1,7 @@
 //! The state of all simulated nodes: leases and registers, notes that only signed clients can add, and data that merge.
 
 use crate::swarm::hash::fold;
-use crate::swarm::vault::{self, Vault};
+use crate::swarm::workload::{self, Vault};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::hlc::Stamp;
 use quorate::id::Term;
@@ -44,26 +44,26 @@ impl Notes {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(super) enum Command {
-    Vault(vault::Command),
+    Vault(workload::Command),
     /// It counts only if PBFT has ordered it, so a lying leader cannot forge one.
     Note(u64),
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(super) enum Response {
-    Vault(vault::Response),
+    Vault(workload::Response),
     Noted(Notes),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Query {
-    Vault(vault::Query),
+    Vault(workload::Query),
     Notes,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Found {
-    Vault(vault::Found),
+    Vault(workload::Found),
     Notes(Notes),
 }
 

@@ -4,8 +4,8 @@
 //! [`SILENCE`], as with the settings of `Stream::configure`. A machine that loses power closes nothing, so the other end is reset only
 //! when it sends again.
 
-use super::marks::ServerMark;
-use super::site::{Due, Site};
+use super::coverage::ServerMark;
+use super::deployment::{Deployment, Due};
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::Verdict;
 use quorate_host::server::ConnectionId;
@@ -159,7 +159,7 @@ impl Write for Socket<'_> {
     }
 }
 
-impl Site {
+impl Deployment {
     /// Begins to connect.
     pub(super) fn dial(
         &mut self,

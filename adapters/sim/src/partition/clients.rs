@@ -1,9 +1,9 @@
 //! The clients. Each stays at one member, which sends the requests on to the leader, or takes them without a quorum. Others keep
 //! the leader busy.
 
-use super::marks::{Limit, Mark};
+use super::coverage::{Limit, Mark};
+use super::group::DegradedGroup;
 use super::oracle::{Oracle, Request, Taker};
-use super::site::Site;
 use super::workload::{self, HIGHEST, HIGHEST_TAKEN};
 use crate::swarm::oracle::Verdict;
 use quorate::crdt::Actor;
@@ -44,7 +44,7 @@ impl Clients {
     }
 }
 
-impl Site {
+impl DegradedGroup {
     /// Lets a client send its request again, or the next one.
     pub(super) fn call(&mut self, nth: usize, has_new: bool) -> Verdict {
         let members = self.all.len() as u64;

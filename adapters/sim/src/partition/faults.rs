@@ -1,9 +1,9 @@
 //! The first phase of a run: faults, while clients write on every side.
 
-use super::marks::{Limit, Mark};
+use super::coverage::{Limit, Mark};
+use super::group::DegradedGroup;
 use super::member::Member;
 use super::oracle::Taker;
-use super::site::Site;
 use super::traced::Made;
 use super::workload;
 use crate::swarm::oracle::Verdict;
@@ -25,7 +25,7 @@ pub(super) enum Ambush {
     LeaderCrashes,
 }
 
-impl Site {
+impl DegradedGroup {
     pub(super) fn inject_faults(&mut self) -> Verdict {
         self.begin()?;
         // Each run has some of the faults, and some of them often.

@@ -6,15 +6,15 @@
 //! [`Reconciler`](quorate::reconcile::Reconciler)s without a group.
 
 mod clients;
+pub mod coverage;
 mod faults;
-pub mod marks;
+mod group;
 mod member;
 mod model;
 mod oracle;
 pub(crate) mod reconcilers;
 mod recovery;
 mod settings;
-mod site;
 pub(crate) mod steered;
 mod step;
 #[cfg(test)]
@@ -22,14 +22,18 @@ mod tests;
 mod traced;
 mod workload;
 
+#[doc(hidden)]
+#[deprecated(note = "renamed to `coverage`")]
+pub use coverage as marks;
+
 use crate::choices::Choices;
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::Violation;
 use crate::world::World;
-use marks::Marks;
+use coverage::Marks;
+use group::DegradedGroup;
 use reconcilers::Replicas;
 use settings::Settings;
-use site::Site;
 
 /// The result of a run.
 #[derive(Clone, Debug)]
@@ -55,12 +59,12 @@ pub struct Report {
 
 /// Runs a seed.
 #[must_use]
-pub fn run(seed: u64, with_story: bool) -> Report {
+pub fn run(seed: u64, with_log: bool) -> Report {
     let members = 3 + (seed % 5) as usize;
     let mut rng = Choices::new(seed);
-    let mut site = Site::new(Settings::choose(&mut rng), rng, members, with_story);
-    let violation = site.inject_faults().and_then(|()| site.require_merge()).err();
-    let Site { world, oracle, .. } = site;
+    let mut group = DegradedGroup::new(Settings::choose(&mut rng), rng, members, with_log);
+    let violation = group.inject_faults().and_then(|()| group.require_merge()).err();
+    let DegradedGroup { world, oracle, .. } = group;
     let World { now: span, events, hash, event_log: story, rng, .. } = world;
     let mut marks = oracle.marks;
     if violation.is_some() {

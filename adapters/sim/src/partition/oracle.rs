@@ -10,7 +10,7 @@
 //! | P6 | a member takes changes only without a quorum, for a limited time and up to a limited size, and no command that needs a quorum |
 //! | P7 | a change is refused only if it makes a full document larger, or a counter overflow; a refusal changes nothing |
 
-use super::marks::{Limit, Marks};
+use super::coverage::{Limit, Marks};
 use super::member::Process;
 use super::model::{Model, name_of, nearest, overflows};
 use super::settings::Settings;

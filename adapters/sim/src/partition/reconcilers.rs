@@ -6,7 +6,7 @@
 //! In some runs of a fuzzer one replica lies: it changes bytes of its messages. A liar can keep documents different, so such runs
 //! check only P4, the traffic of P5, and that every document can be stored.
 
-use super::marks::{Limit, Marks};
+use super::coverage::{Limit, Marks};
 use super::oracle::{Oracle, Taker};
 use super::settings::Settings;
 use super::step::bytes_of;
@@ -67,7 +67,7 @@ fn reconciler(settings: Settings, at: usize, of: Document<Place, Text>) -> Recon
 }
 
 impl Replicas {
-    pub(super) fn new(mut choices: Choices, has_liar: bool, story: Option<String>) -> Self {
+    pub(super) fn new(mut choices: Choices, has_liar: bool, event_log: Option<String>) -> Self {
         let mut settings =
             Settings { rules: Settings::PLAIN.rules, ..Settings::choose(&mut choices) };
         // A long transfer ends only if its sender remembers the removals that it makes between two parts.
@@ -76,7 +76,7 @@ impl Replicas {
         }
         let empty = |at| reconciler(settings, at, settings.first_state().document().clone());
         let mut world = World::new(choices, false);
-        world.event_log = story;
+        world.event_log = event_log;
         world.splits.isolated.extend((world.rng.below(2) == 0).then_some(AWAY));
         world.network.lost = world.rng.pick([0, 100]);
         Self {

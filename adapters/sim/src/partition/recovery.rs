@@ -1,8 +1,8 @@
 //! The second phase of a run: the faults end, and everything must be merged.
 
-use super::marks::{Limit, Mark};
+use super::coverage::{Limit, Mark};
+use super::group::DegradedGroup;
 use super::member::{Member, Process, Tenure};
-use super::site::Site;
 use crate::swarm::oracle::{Verdict, ensure};
 use quorate::Machine;
 use quorate::group::Mergeable;
@@ -12,7 +12,7 @@ const RECOVERY_LIMIT: u64 = 60_000_000;
 /// How long it may then take to merge everything, while it makes 60 changes a second and its links may lose a tenth.
 const MERGE_LIMIT: u64 = 10_000_000;
 
-impl Site {
+impl DegradedGroup {
     pub(super) fn require_merge(&mut self) -> Verdict {
         self.world.log(|| "the faults end".to_owned());
         self.world.splits.heal();

@@ -1,9 +1,9 @@
 //! One step of a member: its host gives one of the two machines an input, encodes the outputs, and performs them.
 
-use super::marks::{Limit, Mark};
+use super::coverage::{Limit, Mark};
+use super::group::{DegradedGroup, Flight};
 use super::member::{Process, Tenure};
 use super::oracle::{Request, Taker};
-use super::site::{Flight, Site};
 use super::traced::Traced;
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
@@ -67,7 +67,7 @@ pub(super) fn bytes_of(value: &impl Codec) -> Vec<u8> {
     bytes
 }
 
-impl Site {
+impl DegradedGroup {
     pub(super) fn tick(&mut self, at: usize) -> Verdict {
         let Some(process) = &self.all[at].process else { return Ok(()) };
         if process.replica.deadline().is_some_and(|it| it.as_micros() <= self.world.now) {

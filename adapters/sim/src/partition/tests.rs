@@ -1,10 +1,10 @@
-use super::marks::Marks;
+use super::coverage::Marks;
+use super::group::DegradedGroup;
 use super::member::Tenure;
 use super::oracle::{Oracle, Request, Taker};
 use super::reconcilers::Replicas;
 use super::run;
 use super::settings::Settings;
-use super::site::Site;
 use super::traced::Made;
 use super::workload::{name, text};
 use crate::choices::Choices;
@@ -83,33 +83,33 @@ impl Pair {
 }
 
 /// A group that has been split into these sides, none of which has a quorum.
-fn split(sides: &[u64]) -> Result<Site, Violation> {
-    let mut site = Site::new(Settings::PLAIN, Choices::new(1), sides.len(), false);
-    site.begin()?;
-    site.world.splits.sides = sides.iter().copied().enumerate().collect();
-    site.run(1_500_000)?;
-    Ok(site)
+fn split(sides: &[u64]) -> Result<DegradedGroup, Violation> {
+    let mut group = DegradedGroup::new(Settings::PLAIN, Choices::new(1), sides.len(), false);
+    group.begin()?;
+    group.world.splits.sides = sides.iter().copied().enumerate().collect();
+    group.run(1_500_000)?;
+    Ok(group)
 }
 
 #[test]
 fn a_change_travels_only_once_it_is_durable() -> Verdict {
-    let mut site = split(&[0, 0, 1, 1, 2])?;
-    site.world.disk = Delay::around(1_000_000);
-    let knows = |site: &Site, at: usize| {
-        let document = site.all[at].process.as_ref().and_then(|it| it.degraded.document());
-        document.is_some_and(|it| it.seen().of(site.all[0].actor()) > Stamp::ZERO)
+    let mut group = split(&[0, 0, 1, 1, 2])?;
+    group.world.disk = Delay::around(1_000_000);
+    let knows = |group: &DegradedGroup, at: usize| {
+        let document = group.all[at].process.as_ref().and_then(|it| it.degraded.document());
+        document.is_some_and(|it| it.seen().of(group.all[0].actor()) > Stamp::ZERO)
     };
     for _ in 0..100 {
-        if knows(&site, 0) {
+        if knows(&group, 0) {
             break;
         }
-        site.call(0, true)?;
-        site.run(1_000)?;
+        group.call(0, true)?;
+        group.run(1_000)?;
     }
-    site.run(400_000)?;
-    assert!(site.all[0].disk.document.is_none() && !knows(&site, 1), "the disk is slow");
-    site.run(6_000_000)?;
-    assert!(site.all[0].disk.document.is_some() && knows(&site, 1), "both members have it");
+    group.run(400_000)?;
+    assert!(group.all[0].disk.document.is_none() && !knows(&group, 1), "the disk is slow");
+    group.run(6_000_000)?;
+    assert!(group.all[0].disk.document.is_some() && knows(&group, 1), "both members have it");
     Ok(())
 }
 
@@ -196,20 +196,20 @@ fn an_earlier_text_that_counts_violates_p3() -> Verdict {
 
 #[test]
 fn a_member_that_hides_its_changes_violates_p4() -> Verdict {
-    let mut site = split(&[0, 1, 2])?;
-    site.run(1_000_000)?;
+    let mut group = split(&[0, 1, 2])?;
+    group.run(1_000_000)?;
     for _ in 0..3 {
-        site.call(0, true)?;
-        site.run(10_000)?;
+        group.call(0, true)?;
+        group.run(10_000)?;
     }
-    let (me, now) = (site.all[0].actor(), site.world.now);
-    let (first, others) = site.all.split_at_mut(1);
+    let (me, now) = (group.all[0].actor(), group.world.now);
+    let (first, others) = group.all.split_at_mut(1);
     let process = first[0].process.as_mut().expect("it runs");
-    site.oracle.stepped(0, me, now, process)?;
+    group.oracle.stepped(0, me, now, process)?;
     let other = others[0].process.as_ref().expect("it runs");
-    assert_eq!(violated(site.oracle.stepped(1, me, now, other)), "P4", "it lacks its change");
+    assert_eq!(violated(group.oracle.stepped(1, me, now, other)), "P4", "it lacks its change");
     process.degraded = Degraded::new(Settings::PLAIN.config(), me);
-    assert_eq!(violated(site.oracle.stepped(0, Actor::LOG, now, process)), "P4", "it goes back");
+    assert_eq!(violated(group.oracle.stepped(0, Actor::LOG, now, process)), "P4", "it goes back");
     Ok(())
 }
 
@@ -219,12 +219,12 @@ fn too_much_traffic_and_no_end_violate_p5() -> Verdict {
     oracle.merged(3)?;
     oracle.sent(10_000_000);
     assert_eq!(violated(oracle.merged(3)), "P5");
-    let mut site = split(&[0, 1, 2])?;
+    let mut group = split(&[0, 1, 2])?;
     for at in 0..2 {
-        site.crash(at);
-        site.all[at].tenure = Tenure::Lost;
+        group.crash(at);
+        group.all[at].tenure = Tenure::Lost;
     }
-    assert_eq!(violated(site.require_merge()), "P5", "two of three members never come back");
+    assert_eq!(violated(group.require_merge()), "P5", "two of three members never come back");
     let mut replicas = Replicas::new(Choices::new(1), false, None);
     replicas.world.network.lost = 1_000;
     assert_eq!(replicas.run().0.violation.map(|it| it.oracle), Some("P5"), "no message arrives");
@@ -233,12 +233,12 @@ fn too_much_traffic_and_no_end_violate_p5() -> Verdict {
 
 #[test]
 fn changes_with_a_quorum_or_beyond_the_limits_violate_p6() -> Verdict {
-    let mut site = split(&[0, 1, 2])?;
-    let (now, command) = (site.world.now, add(1));
-    site.oracle.accepts(0, now, &command)?;
-    assert_eq!(violated(site.oracle.accepts(0, now - 1_500_000, &command)), "P6", "too early");
-    assert_eq!(violated(site.oracle.accepts(0, now + 4_000_000, &command)), "P6", "too late");
-    let many = (0..1_000).map(|_| site.oracle.accepts(0, now, &command));
+    let mut group = split(&[0, 1, 2])?;
+    let (now, command) = (group.world.now, add(1));
+    group.oracle.accepts(0, now, &command)?;
+    assert_eq!(violated(group.oracle.accepts(0, now - 1_500_000, &command)), "P6", "too early");
+    assert_eq!(violated(group.oracle.accepts(0, now + 4_000_000, &command)), "P6", "too late");
+    let many = (0..1_000).map(|_| group.oracle.accepts(0, now, &command));
     assert!(many.map(violated).any(|it| it == "P6"), "too many");
     assert_eq!(violated(Oracle::refuses(0, Ok(()))), "P6");
     Ok(())

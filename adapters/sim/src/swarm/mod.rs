@@ -9,65 +9,50 @@
 //!
 //! | module | concern |
 //! |---|---|
-//! | [`options`] | which faults happen in a run, and how often |
-//! | `schedule`, `chaos`, `churn`, `roster_churn` | the next event; faults of networks, disks and clocks; members that join and leave, by configuration changes or by the roster |
-//! | `settle` | the second half of a run: the faults end, and the group must recover |
-//! | [`action`], [`edit`], [`group`], `host`, `front`, `clients` | one action, and its effect on members and clients |
-//! | `reconfigure`, `owners`, `quorum` | changes of the configuration; which incarnation has which slot; whether the group can recover |
-//! | `store`, `clock`, `process` | the disk of a member, the clocks, a client |
-//! | [`hosted`], [`vault`], `bare`, [`yours`] | the machine under test: the replica, Raft alone, or your own state machine |
-//! | [`oracle`], `linear` | the guarantees |
-//! | [`states`], [`difference`] | checks of your own state machine; where two of its states differ |
-//! | [`marks`], [`counts`] | events that must happen in some run, and totals |
-//! | [`run`], `script`, `shrink`, `story` | a run from a seed or from a list of actions, its reduction, and its event log |
+//! | `faults`, with [`options`], [`action`] and [`edit`] | the schedule: which faults happen in a run, and when |
+//! | `host`, with [`group`], [`hosted`] and [`workload`] | the simulated group: members, their disks and clocks, and clients |
+//! | [`oracle`] | the guarantees |
+//! | [`yours`], [`states`], [`difference`] | runs of your own state machine; its checks; where two of its states differ |
+//! | [`coverage`], [`counts`] | events that must happen in some run, and totals |
+//! | [`run`], `script`, `shrink` | a run from a seed or from a list of actions, and its reduction |
 //! | `steered` | a short run from the bytes of a fuzzer |
 
-pub mod action;
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]
 #[deprecated(note = "use `Simulation` with an `Application`")]
 pub mod apps;
-mod bare;
-mod chaos;
-mod churn;
-mod clients;
-pub(crate) mod clock;
 pub(crate) mod counters;
 pub mod counts;
+pub mod coverage;
 pub mod difference;
-pub mod edit;
-mod forward;
-mod front;
-pub mod group;
+mod faults;
 pub mod hash;
-mod host;
-pub mod hosted;
-pub(crate) mod linear;
-pub mod marks;
-pub mod options;
+pub(crate) mod host;
 pub mod oracle;
-mod owners;
-pub(crate) mod process;
-pub(crate) mod quiet;
-mod quorum;
-mod reconfigure;
-mod roster_churn;
+pub(crate) mod panic_hook;
 pub mod run;
-mod schedule;
 mod script;
-mod settle;
 mod shrink;
 pub mod states;
 pub(crate) mod steered;
-mod store;
-mod story;
 #[cfg(test)]
 mod tests;
-pub mod vault;
 #[deprecated(note = "renamed to `group`")]
 pub mod world;
 pub mod yours;
 
-pub use bare::Bare;
-pub use schedule::Schedule;
+pub use faults::schedule::Schedule;
+pub use faults::{action, edit, options};
+pub use host::raft_only::RaftOnly;
+pub use host::{group, hosted, workload};
 pub use shrink::Shrunk;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `coverage`")]
+pub use coverage as marks;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `RaftOnly`")]
+pub use host::raft_only::RaftOnly as Bare;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `workload`")]
+pub use host::workload as vault;

@@ -1,16 +1,16 @@
 //! Runs one seed: first with faults, then without them, and reports the result.
 
 use super::action::Action;
-use super::bare::Bare;
 use super::counts::Counts;
+use super::coverage::{Mark, Marks};
+use super::faults::schedule::Schedule;
+use super::host::raft_only::RaftOnly;
 use super::hosted::Hosted;
-use super::marks::{Mark, Marks};
 use super::options::{Network, Options, calm};
 use super::oracle::{Verdict, Violation, ensure};
-use super::schedule::Schedule;
 use super::shrink::{Reduced, Shrunk, shrink as shrink_actions};
 use super::states::Mismatch;
-use super::vault::Vault;
+use super::workload::Vault;
 use crate::trace::Trace;
 use quorate::replica::Replica;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -101,7 +101,7 @@ const HOUR: u64 = 3_600_000_000;
 /// Every 64th seed runs twice, to check that the result depends on nothing but the seed.
 pub fn run(seed: u64, plan: &Plan) -> Report {
     let once = || match plan.machine {
-        Machine::Raft => run_hosted::<Bare>(seed, plan),
+        Machine::Raft => run_hosted::<RaftOnly>(seed, plan),
         Machine::Replica => run_hosted::<Replica<Vault>>(seed, plan),
     };
     let mut report = once();
@@ -146,7 +146,7 @@ pub(super) fn run_checked<H: Hosted>(
             moments: Vec::new(),
         });
     }
-    let _quiet = super::quiet::Quiet::begin();
+    let _quiet = super::panic_hook::Quiet::begin();
     let mut faulty = None;
     let verdict = caught(|| {
         // A group whose members are all lost produces no more events.
@@ -162,7 +162,7 @@ pub(super) fn run_checked<H: Hosted>(
         }
         faulty = schedule.actions.as_ref().map(Vec::len);
         schedule.settle()?;
-        let undecided = super::linear::check(&schedule.world.processes)?;
+        let undecided = super::oracle::linear::check(&schedule.world.processes)?;
         (0..undecided).for_each(|_| schedule.world.marks.hit(Mark::Undecided));
         Ok(())
     });
@@ -195,7 +195,7 @@ pub(super) fn lanes_of<H: Hosted>(world: &super::group::SimulatedGroup<H>) -> Ve
 /// seed and from short runs of other seeds, and leaves out the actions that are not needed.
 pub fn shrink(seed: u64, plan: &Plan, violation: &Violation) -> Shrunk {
     match plan.machine {
-        Machine::Raft => shrink_hosted::<Bare>(seed, plan, violation),
+        Machine::Raft => shrink_hosted::<RaftOnly>(seed, plan, violation),
         Machine::Replica => shrink_hosted::<Replica<Vault>>(seed, plan, violation),
     }
 }
@@ -234,7 +234,7 @@ pub(super) fn reduce<H: Hosted>(seed: u64, plan: &Plan, violation: &Violation) -
         }
     }
     found.sort_by_key(|report| report.faulty);
-    let _quiet = super::quiet::Quiet::begin();
+    let _quiet = super::panic_hook::Quiet::begin();
     let short = found.iter().filter_map(|Report { seed, options, actions, faulty, .. }| {
         shrink_actions::<H>((*seed, options), violation.oracle, (actions, *faulty))
     });

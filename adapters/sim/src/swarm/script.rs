@@ -5,12 +5,12 @@
 //! deliver the packet have no effect. If that action now sends something else, they deliver that.
 
 use super::action::{Act, Action, PacketId};
+use super::faults::schedule::Schedule;
 use super::group::{Packet, SimulatedGroup};
 use super::hosted::Hosted;
 use super::options::Options;
 use super::oracle::Violation;
 use super::run::caught;
-use super::schedule::Schedule;
 use std::collections::BTreeMap;
 
 /// The violation that a shortened run must still show.
@@ -75,7 +75,7 @@ pub(super) fn play<H: Hosted>(
     let events = group.counts.events;
     let (group, violation) = match sought {
         Sought::During(_) => {
-            let violation = super::linear::check(&group.processes).err();
+            let violation = super::oracle::linear::check(&group.processes).err();
             (group, violation)
         }
         Sought::After(_) => {

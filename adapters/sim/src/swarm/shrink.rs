@@ -6,12 +6,12 @@
 //! depend on an omitted packet lose their effect too.
 
 use super::action::{Act, Action};
+use super::faults::schedule::Schedule;
+use super::host::event_log::ALL_LANES;
 use super::hosted::Hosted;
 use super::options::Options;
-use super::schedule::Schedule;
 use super::script::{Played, Sought, breaks, play};
 use super::states::Mismatch;
-use super::story::ALL_LANES;
 use crate::trace::Trace;
 
 /// A reduced run.

@@ -1,10 +1,10 @@
 //! A short run of replicas in which the bytes of a fuzzer make the choices.
 
+use super::faults::schedule::Schedule;
 use super::options::Options;
 use super::oracle::Verdict;
 use super::run::lanes_of;
-use super::schedule::Schedule;
-use super::vault::Vault;
+use super::workload::Vault;
 use crate::steering::{Input, Outcome};
 use crate::trace::Trace;
 use quorate::replica::Replica;
@@ -53,5 +53,5 @@ fn run(schedule: &mut Schedule<Replica<Vault>>) -> Verdict {
         }
     }
     schedule.settle()?;
-    super::linear::check(&schedule.world.processes).map(drop)
+    super::oracle::linear::check(&schedule.world.processes).map(drop)
 }

@@ -62,7 +62,7 @@ pub use failure::Failure;
 use super::hosted::{Answer, Hosted, Input, Said, Setup, Work};
 use super::run::{Plan, Report, reduce, run_checked, run_hosted};
 use super::states::StateLog;
-use super::vault::{Command, Found, Query};
+use super::workload::{Command, Found, Query};
 use quorate::client::{Reply, What};
 use quorate::hlc::{self, Stamp};
 use quorate::id::{ClientId, EntryId, Index, Slot};

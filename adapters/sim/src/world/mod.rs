@@ -10,8 +10,8 @@ mod queue;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use crate::swarm::clock::Clocks;
 pub(crate) use crate::swarm::counters::{counters, situations};
+pub(crate) use crate::swarm::host::clock::Clocks;
 pub(crate) use network::{Delay, Network, Splits};
 pub(crate) use queue::Queue;
 

@@ -1,7 +1,7 @@
 //! The simulated group: the hosts, their disks, and the network between them.
 
+use super::super::coverage::{Mark, Marks};
 use super::super::habits::Habits;
-use super::super::marks::{Mark, Marks};
 use super::super::options::{Lie, Options};
 use super::super::oracle::{Verdict, broken};
 use super::clients::{CLIENTS, Client, ROGUES, client_keys, clients};
@@ -116,7 +116,7 @@ pub(super) const fn delays(options: &Options) -> (Network, Delay) {
 }
 
 impl HostedGroup {
-    pub(super) fn new(seed: u64, options: Options, with_story: bool) -> Self {
+    pub(super) fn new(seed: u64, options: Options, with_log: bool) -> Self {
         let members = Members::first(usize::from(options.members));
         let configs = configs(&options, members);
         let roll = configs[0].roll().expect("sound keys");
@@ -125,7 +125,7 @@ impl HostedGroup {
         let signer = |it: &(Slot, Vec<Lie>)| {
             (it.0, Signer::new(keys_of(it.0), &roll, scope, it.0).expect("its own key"))
         };
-        let mut world = World::new(Choices::new(seed ^ 0x0bed_1e55), with_story);
+        let mut world = World::new(Choices::new(seed ^ 0x0bed_1e55), with_log);
         (world.network, world.disk) = delays(&options);
         let mut group = Self {
             members,

@@ -2,7 +2,7 @@
 //! packets.
 
 use super::super::SECOND;
-use super::super::marks::Mark;
+use super::super::coverage::Mark;
 use super::super::options::Lie;
 use super::super::oracle::Verdict;
 use super::group::HostedGroup;

@@ -29,7 +29,7 @@ pub(crate) mod signatures;
 pub(crate) mod steered;
 pub(crate) mod unscripted;
 
-use super::marks::Mark;
+use super::coverage::Mark;
 use super::options::Options;
 use super::oracle::{Verdict, broken};
 use super::{PROGRESS_LIMIT, Report, SECOND};
@@ -50,9 +50,9 @@ pub const NEVER: [Mark; 8] = [
 ];
 
 /// Runs a seed with `liars` liars; `None` means as many as the group tolerates.
-pub fn run(seed: u64, liars: Option<usize>, with_story: bool) -> Report {
+pub fn run(seed: u64, liars: Option<usize>, with_log: bool) -> Report {
     let (options, habits) = super::habits::settings(seed, liars);
-    let mut group = HostedGroup::new(seed, options, with_story);
+    let mut group = HostedGroup::new(seed, options, with_log);
     group.habits = habits;
     let broken = inject_faults(&mut group).and_then(|()| require_progress(&mut group)).err();
     let HostedGroup { world, marks, options, .. } = group;

@@ -1,8 +1,8 @@
 //! Lies without a script: a liar sends any packet that a member or a client has sent, at any time, with any field changed.
 //! Clients that keep to no rule sign the requests that it changes.
 
+use super::super::coverage::Mark;
 use super::super::habits::{Treatment, almost_a_timeout, kind_of_message, receivers};
-use super::super::marks::Mark;
 use super::clients::{CLIENTS, ROGUES, client_keys};
 use super::group::HostedGroup;
 use super::oracle::command;

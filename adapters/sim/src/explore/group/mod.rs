@@ -28,12 +28,12 @@
 //! compacted logs; a member that handles other inputs while a write is under way. Random runs have all of
 //! these: see [`hybrid`](crate::hybrid).
 
+mod event_log;
 mod laws;
 mod ledger;
 mod member;
 mod seen;
 mod start;
-mod story;
 
 pub use seen::Seen;
 
@@ -451,7 +451,7 @@ impl Model for Group {
         for (&Action { member, kept, happens }, number) in path.iter().zip(1..) {
             let now = &mut members[usize::from(member)];
             let before = self.members.get(*now);
-            story::describe(&mut story, number, before, self.happens.get(happens), kept);
+            event_log::describe(&mut story, number, before, self.happens.get(happens), kept);
             if let Outcome::Then { member, .. } = self.outcome(*now, happens, kept) {
                 *now = member;
             }

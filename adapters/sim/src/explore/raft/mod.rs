@@ -41,10 +41,10 @@
 //! The limits of a model are its [`Shape`]: the number of terms, proposals, configuration changes,
 //! heartbeats and crashes.
 
+mod event_log;
 pub mod laws;
 pub mod member;
 mod shape;
-mod story;
 
 pub use shape::{Remaining, Shape};
 
@@ -414,7 +414,7 @@ impl Model for Group {
             let slot = usize::from(action.member);
             let (member, happens) =
                 (self.members.get(members[slot]), *self.moves.get(action.happens.into()));
-            story::describe(&mut story, number, Slot::new(action.member), happens, member);
+            event_log::describe(&mut story, number, Slot::new(action.member), happens, member);
             if let Outcome::Then { member, .. } = self.outcome(members[slot], action.happens.into())
             {
                 members[slot] = member;

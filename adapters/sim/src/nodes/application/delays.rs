@@ -1,7 +1,7 @@
 //! Counts the message delays of requests. Every packet takes the same time, and disks and steps take none.
 
 use super::guests::Wish;
-use super::play::{open_with, site_for};
+use super::play::{deployment_for, open_with};
 use super::script::Script;
 use super::subject::Subject;
 use super::watched::{What, watching};
@@ -45,32 +45,37 @@ const REQUESTS: [(&str, Kind, Wish, u64); 11] = [
 pub(super) fn count(subject: &Rc<Subject>) -> Result<Vec<(&'static str, u64, u64)>, String> {
     let counted = REQUESTS.into_iter().map(|(name, kind, wish, pause)| {
         let script = Script { seed: 0, kind, nodes: 4, liar: None, steps: Vec::new() };
-        let (mut site, mut fewest, mut most) = (site_for(subject, &script), u64::MAX, 0);
-        let settings = &mut site.settings;
+        let (mut deployment, mut fewest, mut most) =
+            (deployment_for(subject, &script), u64::MAX, 0);
+        let settings = &mut deployment.settings;
         (settings.network, settings.disk, settings.step, settings.window) = (DELAY, 0, 0, 1 << 20);
-        site.is_exact = true;
+        deployment.is_exact = true;
         if matches!(wish, Wish::Query(_, Guarantee::Lease)) {
-            site.opener = |file, computer, now, _, liar| {
+            deployment.opener = |file, computer, now, _, liar| {
                 open_with(with_read_lease(), file, computer, now, liar)
             };
         }
         let run = || {
-            site.found(&script)?;
+            deployment.found(&script)?;
             for step in 0..UNCOUNTED + COUNTED {
                 let (began, leads) =
-                    (site.world.now, |it: &Node| it.raft().is_some_and(|it| it.leads()));
-                site.wish(step, site.nodes.iter().position(leads).unwrap_or(0), wish.clone())?;
-                while site.guests.answered_at <= began {
-                    ensure(site.world.now < began + WITHIN, "N6", || {
+                    (deployment.world.now, |it: &Node| it.raft().is_some_and(|it| it.leads()));
+                deployment.wish(
+                    step,
+                    deployment.nodes.iter().position(leads).unwrap_or(0),
+                    wish.clone(),
+                )?;
+                while deployment.guests.answered_at <= began {
+                    ensure(deployment.world.now < began + WITHIN, "N6", || {
                         format!("{name} is not answered")
                     })?;
-                    site.pass(site.world.now + DELAY)?;
+                    deployment.pass(deployment.world.now + DELAY)?;
                 }
                 if step >= UNCOUNTED {
-                    let delays = (site.guests.answered_at - began + DELAY / 2) / DELAY;
+                    let delays = (deployment.guests.answered_at - began + DELAY / 2) / DELAY;
                     (fewest, most) = (fewest.min(delays), most.max(delays));
                 }
-                site.pass(site.world.now + pause)?;
+                deployment.pass(deployment.world.now + pause)?;
             }
             Ok(())
         };

@@ -3,10 +3,10 @@
 use super::failure::Totals;
 use super::watched::{Order, Watched, What, subject};
 use crate::nodes::Kind;
+use crate::nodes::deployment::Deployment;
 use crate::nodes::files::GROUP;
 use crate::nodes::lines::{Heard, Who};
 use crate::nodes::signed::SIGNED;
-use crate::nodes::site::Site;
 use crate::swarm::oracle::{Verdict, Violation};
 use quorate::client::broadcast::{self, Outcome};
 use quorate::group::Decree;
@@ -82,7 +82,7 @@ fn refusal(wish: &Wish, why: &str) -> Violation {
     Violation { oracle: "N6", what: format!("{request} is refused: {why}") }
 }
 
-impl Site {
+impl Deployment {
     /// A client begins a request. One without a signature goes to this node first.
     pub(super) fn wish(&mut self, step: u32, node: usize, wish: Wish) -> Verdict {
         let is_signed = match (&wish, self.settings.kind) {

@@ -22,7 +22,7 @@ pub(super) use watched::Watched;
 use super::Kind;
 use crate::choices::Choices;
 use crate::steering::Input;
-use crate::swarm::quiet::Quiet;
+use crate::swarm::panic_hook::Quiet;
 use crate::swarm::run::caught;
 use failure::Finding;
 use quorate_host::service::application::Application;

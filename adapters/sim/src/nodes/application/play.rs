@@ -6,14 +6,14 @@ use super::script::{Action, Script, Step, Trouble};
 use super::subject::Subject;
 use super::watched::{Samples, Watched, What, watching};
 use crate::nodes::Kind;
+use crate::nodes::coverage::ServerMark;
+use crate::nodes::deployment::Deployment;
 use crate::nodes::faults::Fault;
 use crate::nodes::files::{File, GROUP};
 use crate::nodes::liar::Liar;
-use crate::nodes::marks::ServerMark;
 use crate::nodes::platform::Computer;
 use crate::nodes::recovery::PROGRESS_LIMIT;
 use crate::nodes::signed::SIGNED;
-use crate::nodes::site::Site;
 use crate::swarm::oracle::{Verdict, Violation};
 use crate::swarm::run::caught;
 use quorate::id::Slot;
@@ -49,19 +49,19 @@ pub(super) struct Played {
 
 /// Runs a script. The totals go on from these.
 pub(super) fn play(subject: &Rc<Subject>, script: &Script, totals: Totals) -> Played {
-    let mut site = site_for(subject, script);
-    site.guests.totals = totals;
+    let mut deployment = deployment_for(subject, script);
+    deployment.guests.totals = totals;
     let (verdict, mut notes) = watching(subject, || {
         let verdict = caught(|| {
-            site.found(script)?;
-            site.follow(subject, script)?;
-            site.converge(script.steps.len() as u32)
+            deployment.found(script)?;
+            deployment.follow(subject, script)?;
+            deployment.converge(script.steps.len() as u32)
         });
         // After a panic, the last commands have no place yet.
-        let _ = site.compare_replicas(site.stepping);
+        let _ = deployment.compare_replicas(deployment.stepping);
         verdict
     });
-    print!("{}", site.world.event_log.take().unwrap_or_default());
+    print!("{}", deployment.world.event_log.take().unwrap_or_default());
     let of_group = verdict.err().map(|Violation { oracle, what }| {
         let in_apply = notes.last.filter(|it| it.1).and_then(|it| script.steps.get(it.0 as usize));
         match (oracle, in_apply.map(|it| it.action)) {
@@ -75,23 +75,24 @@ pub(super) fn play(subject: &Rc<Subject>, script: &Script, totals: Totals) -> Pl
     });
     let step = notes.last.map(|it| it.0);
     let finding = notes.finding.take().or(of_group).map(|it| Finding { step, ..it });
-    let mut totals = site.guests.totals;
+    let mut totals = deployment.guests.totals;
     totals.runs += 1;
     totals.restored += notes.restored;
-    totals.lies += site.marks.count_of(ServerMark::Lied);
-    let told = script.told(subject, |step| site.replicas.outcome(step));
+    totals.lies += deployment.marks.count_of(ServerMark::Lied);
+    let told = script.told(subject, |step| deployment.replicas.outcome(step));
     Played { finding, told, samples: notes.samples, totals }
 }
 
-pub(super) fn site_for(subject: &Subject, script: &Script) -> Site {
-    let mut site = Site::new(script.seed, script.kind, std::env::var_os(STORY).is_some());
-    (site.has_application, site.opener) = (true, open);
+pub(super) fn deployment_for(subject: &Subject, script: &Script) -> Deployment {
+    let mut deployment =
+        Deployment::new(script.seed, script.kind, std::env::var_os(STORY).is_some());
+    (deployment.has_application, deployment.opener) = (true, open);
     // On a narrow connection, a long command or merge would take longer than an election timeout.
     let longest = subject.commands.iter().map(Vec::len).max().unwrap_or(0);
-    site.settings.window = (2 * MERGEABLE_BYTES).max(16 * longest);
-    let settings = site.settings;
-    site.world.log(|| format!("{settings:?}"));
-    site
+    deployment.settings.window = (2 * MERGEABLE_BYTES).max(16 * longest);
+    let settings = deployment.settings;
+    deployment.world.log(|| format!("{settings:?}"));
+    deployment
 }
 
 /// Recovers a node, as a program does with [`Builder::application`].
@@ -126,7 +127,7 @@ pub(super) fn open_with(
         .map_err(|error| error.to_string())
 }
 
-impl Site {
+impl Deployment {
     /// Creates the group, and lets it choose a leader.
     pub(super) fn found(&mut self, script: &Script) -> Verdict {
         self.add_group(0, script.nodes as u64);

@@ -2,7 +2,7 @@
 
 use super::watched::{Applied, notes};
 use crate::nodes::Kind;
-use crate::nodes::site::{Site, self_name};
+use crate::nodes::deployment::{Deployment, self_name};
 use crate::swarm::oracle::{Verdict, ensure};
 use quorate::Position;
 use quorate::id::EntryId;
@@ -33,7 +33,7 @@ impl Replicas {
     }
 }
 
-impl Site {
+impl Deployment {
     /// Checks what a node has applied in the step that it has just taken.
     pub(in crate::nodes) fn compare_replicas(&mut self, node: usize) -> Verdict {
         if !self.has_application {

@@ -1,7 +1,7 @@
 //! The guarantees of leases, checked against the order of the log.
 
-use super::super::vault::{Command, LEASES, Response};
 use super::{Verdict, ensure};
+use crate::swarm::workload::{Command, LEASES, Response};
 use quorate::Position;
 use quorate::hlc::Stamp;
 use quorate::lease::{self, Name, Token};

@@ -55,6 +55,8 @@
 
 mod configuration;
 mod lease;
+pub(crate) mod linear;
+pub(crate) mod quorum;
 mod raft;
 mod roster;
 mod state;
@@ -64,7 +66,10 @@ mod trail;
 mod tests;
 
 pub use lease::Leases;
-pub use raft::{Books, Glance};
+#[doc(hidden)]
+#[deprecated(note = "renamed to `RaftOracle`")]
+pub use raft::RaftOracle as Books;
+pub use raft::{Glance, RaftOracle};
 pub use roster::Register;
 pub(super) use roster::founder_at;
 pub use state::Reference;

@@ -1,10 +1,10 @@
 //! The guarantees of Raft (Ongaro and Ousterhout 2014, figure 3; Ongaro 2014, sections 3.6 and 6.4)
 //! and of the timestamps of its entries.
 
-use super::super::hash::fold;
-use super::super::hosted::Hosted;
 use super::configuration::{Configurations, InForce, Leader, is_quorum, may_follow};
 use super::{Canon, Change, Disk, Trail, Verdict, ensure};
+use crate::swarm::hash::fold;
+use crate::swarm::hosted::Hosted;
 use quorate::id::{EntryId, Index, Members, Slot, Term};
 use quorate::raft::{Configuration, Message, Read, Snapshot, Write};
 use quorate::replica::Output;
@@ -79,7 +79,7 @@ struct LeaderRecord {
 
 /// The record of everything that the members have done, with the checks of Raft's guarantees.
 #[derive(Clone, Debug)]
-pub struct Books<E> {
+pub struct RaftOracle<E> {
     members: Vec<Member>,
     /// The disks of earlier owners of slots. Their entries have counted towards quorums.
     former: Vec<(usize, Disk)>,
@@ -100,10 +100,10 @@ pub struct Books<E> {
     snapshots: BTreeMap<u64, Snapshot>,
     max_offset: Span,
     /// How far the timestamps of the member that takes a step may be behind its wall clock.
-    pub(in super::super) held_back: Span,
+    pub(crate) held_back: Span,
 }
 
-impl<E: Clone + std::hash::Hash + std::fmt::Debug> Books<E> {
+impl<E: Clone + std::hash::Hash + std::fmt::Debug> RaftOracle<E> {
     /// A group that has done nothing yet. `informed` tells whether joining members know the
     /// founders.
     pub fn new(members: u8, founders: Members, informed: bool, max_offset: Span) -> Self {

@@ -26,7 +26,7 @@ pub struct Register {
 
 /// The first incarnation of the node that founded the group at a slot. The simulator numbers the
 /// nodes this way.
-pub(in super::super) fn founder_at(slot: Slot) -> MemberId {
+pub(crate) fn founder_at(slot: Slot) -> MemberId {
     let node = NodeId::new(u64::from(slot.number()) + 1);
     MemberId { node, incarnation: quorate::id::Incarnation::new(1) }
 }

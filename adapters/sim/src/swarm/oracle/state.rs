@@ -1,9 +1,9 @@
 //! Applies the committed entries once more, independently of the members, and compares the results.
 
-use super::super::hash::fold;
-use super::super::hosted::{Bytes, Hosted, session_of};
-use super::super::vault::{Found, Query, Response, Vault};
 use super::{Leases, Verdict, ensure};
+use crate::swarm::hash::fold;
+use crate::swarm::hosted::{Bytes, Hosted, session_of};
+use crate::swarm::workload::{Found, Query, Response, Vault};
 use quorate::id::{ClientId, EntryId};
 use quorate::limits::Limits;
 use quorate::raft::Snapshot;
@@ -26,7 +26,7 @@ impl Fold {
     fn take(
         &mut self,
         id: EntryId,
-        entry: &Entry<super::super::vault::Command>,
+        entry: &Entry<crate::swarm::workload::Command>,
     ) -> Option<Response> {
         self.at = id.index.number();
         let at = Position { entry: id, stamp: entry.stamp };
@@ -137,7 +137,7 @@ impl Reference {
     }
 
     /// Checks a member's reply to a query about a lease. `index` is the last entry that the member
-    /// had applied. [`Books`](super::Books) checks that the state was recent enough, and the
+    /// had applied. [`RaftOracle`](super::RaftOracle) checks that the state was recent enough, and the
     /// linearizability checker checks the registers.
     ///
     /// # Errors

@@ -1,17 +1,17 @@
 //! Tests of the simulated group: the checks of lease holders and fences, and the cases in which a
 //! group need not recover.
 
-use super::super::action::Act;
-use super::super::bare::Bare;
-use super::super::edit::Edit;
-use super::super::group::SimulatedGroup;
-use super::super::hosted::{Hosted, Input, Said};
-use super::super::marks::Mark;
-use super::super::process::Came;
-use super::super::schedule::Schedule;
-use super::super::shrink::is_in_lane;
-use super::super::vault::Vault;
 use super::calm;
+use crate::swarm::action::Act;
+use crate::swarm::coverage::Mark;
+use crate::swarm::edit::Edit;
+use crate::swarm::faults::schedule::Schedule;
+use crate::swarm::group::SimulatedGroup;
+use crate::swarm::host::process::Came;
+use crate::swarm::host::raft_only::RaftOnly;
+use crate::swarm::hosted::{Hosted, Input, Said};
+use crate::swarm::shrink::is_in_lane;
+use crate::swarm::workload::Vault;
 use quorate::Machine;
 use quorate::id::{EntryId, Index, Members, Slot, Term};
 use quorate::lease::{Fence, Name, Token, holder};
@@ -19,8 +19,8 @@ use quorate::raft::{Change, Message, Write};
 use quorate::replica::{Header, Replica};
 use quorate::time::{Instant, Span};
 
-fn group() -> SimulatedGroup<Bare> {
-    let mut group = Schedule::<Bare>::group_of(1, &calm());
+fn group() -> SimulatedGroup<RaftOnly> {
+    let mut group = Schedule::<RaftOnly>::group_of(1, &calm());
     // Raft alone has no clients of its own.
     let other = Schedule::<Replica<Vault>>::group_of(1, &calm());
     group.processes = other.processes;
@@ -75,7 +75,7 @@ fn a_holder_that_continues_after_its_lease_has_expired_is_detected() {
 
 #[test]
 fn a_holder_without_a_safety_margin_for_its_clock_is_detected() {
-    let right = holder::Config::beside(super::super::vault::LEASES.guard, Span::millis(250));
+    let right = holder::Config::beside(crate::swarm::workload::LEASES.guard, Span::millis(250));
     let held_with = |config: holder::Config| {
         let options = super::Options { leasing: 100, ..calm() };
         let mut schedule = Schedule::<Replica<Vault>>::new(1, options);
@@ -88,7 +88,7 @@ fn a_holder_without_a_safety_margin_for_its_clock_is_detected() {
 }
 
 /// The first client holds the scope for ten seconds of its own clock.
-fn held_by_the_first(group: &mut SimulatedGroup<Bare>) {
+fn held_by_the_first(group: &mut SimulatedGroup<RaftOnly>) {
     let at = group.now();
     let process = &mut group.processes[0];
     let now = process.clocks.show(at);
@@ -212,7 +212,7 @@ fn a_group_can_recover_while_a_majority_is_left() {
     for members in 1..=7_usize {
         for lost in 0..=members {
             let options = super::Options { members: members as u64, ..calm() };
-            let mut group = Schedule::<Bare>::group_of(1, &options);
+            let mut group = Schedule::<RaftOnly>::group_of(1, &options);
             group.members[..lost].iter_mut().for_each(|member| member.is_lost = true);
             let goes_on = group.recoverable(group.alive());
             assert_eq!(goes_on, 2 * (members - lost) > members, "{lost}/{members}");
@@ -226,9 +226,9 @@ fn set(slots: &[u8]) -> Members {
 
 /// A group of five slots that has committed this change and left any joint configuration. The
 /// members in `lost` are lost after that.
-fn changed(change: Edit, lost: &[usize]) -> SimulatedGroup<Bare> {
+fn changed(change: Edit, lost: &[usize]) -> SimulatedGroup<RaftOnly> {
     let options = super::Options { members: 5, spare: 2, ..calm() };
-    let mut schedule = Schedule::<Bare>::new(1, options);
+    let mut schedule = Schedule::<RaftOnly>::new(1, options);
     schedule.run(u64::MAX, 2_000, |group| group.leader().is_some()).expect("no violation");
     for change in [change, Edit::Leave] {
         let until = schedule.now + 1_000_000;
@@ -269,7 +269,7 @@ fn a_joint_configuration_needs_a_majority_of_both_halves_to_recover() {
     let add = |slot| Some(Change::AddVoter(Slot::new(slot)));
     let remove = |slot| Some(Change::Remove(Slot::new(slot)));
     let options = super::Options { members: 5, spare: 2, ..calm() };
-    let mut schedule = Schedule::<Bare>::new(1, options);
+    let mut schedule = Schedule::<RaftOnly>::new(1, options);
     schedule.run(u64::MAX, 2_000, |group| group.leader().is_some()).expect("no violation");
     let until = schedule.now + 1_000_000;
     schedule.run(until, u64::MAX, |_| false).expect("no violation");
@@ -295,14 +295,14 @@ fn members_whose_votes_are_needed_do_not_lose_their_disks() {
 }
 
 /// A member whose log has this number of runs with one entry each.
-fn with_runs(group: &SimulatedGroup<Bare>, count: u64) -> Bare {
+fn with_runs(group: &SimulatedGroup<RaftOnly>, count: u64) -> RaftOnly {
     let write = |n: u64| {
         let (first, last) = (Index::new(n), Index::new(n));
         (Write::Append { term: Term::new(n), first, last }, vec![n])
     };
     let ballot = (Write::Ballot { term: Term::new(count), vote: None }, Vec::new());
     let writes: Vec<_> = (1..=count).map(write).chain([ballot]).collect();
-    Bare::boot(&group.setup, Slot::new(1), 1, None, &writes).expect("the writes are valid")
+    RaftOnly::boot(&group.setup, Slot::new(1), 1, None, &writes).expect("the writes are valid")
 }
 
 #[test]
@@ -340,7 +340,7 @@ fn a_full_log_prevents_recovery_only_on_members_that_do_not_know_the_founders() 
             };
             let slot = Slot::new(slot);
             let machine =
-                Bare::boot(&group.setup, slot, 1, None, writes).expect("the writes are valid");
+                RaftOnly::boot(&group.setup, slot, 1, None, writes).expect("the writes are valid");
             group.members[slot.position()].machine = Some(machine);
         }
         group.uninformed(set(core))

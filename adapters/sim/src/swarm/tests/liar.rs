@@ -1,7 +1,7 @@
 //! A member whose machine works correctly, but whose host changes its inputs, outputs or state.
 
-use super::super::hosted::{Answer, Hosted, Input, Said, Setup, Work};
-use super::super::vault::{Command, Found, Query};
+use crate::swarm::hosted::{Answer, Hosted, Input, Said, Setup, Work};
+use crate::swarm::workload::{Command, Found, Query};
 use quorate::Refused;
 use quorate::client::{Reply, What};
 use quorate::hlc::Stamp;

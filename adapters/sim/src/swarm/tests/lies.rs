@@ -1,15 +1,15 @@
 //! Lies that violate a guarantee during the faults: D1, E1, L, LS6, Q2, Q4, Q5, R8, R12.
 
-use super::super::action::Act;
-use super::super::hosted::{Answer, Hosted, Input, Said};
-use super::super::options::Options;
-use super::super::oracle::Verdict;
-use super::super::run::{same, shrink_hosted};
-use super::super::schedule::Schedule;
-use super::super::store::{Kept, Task, Trouble};
-use super::super::vault::{Found, Response, Vault};
 use super::liar::{Liar, Lie, use_lie};
-use super::{Bare, Honest, assert_caught, calm, plan, report};
+use super::{Honest, RaftOnly, assert_caught, calm, plan, report};
+use crate::swarm::action::Act;
+use crate::swarm::faults::schedule::Schedule;
+use crate::swarm::host::store::{Kept, Task, Trouble};
+use crate::swarm::hosted::{Answer, Hosted, Input, Said};
+use crate::swarm::options::Options;
+use crate::swarm::oracle::Verdict;
+use crate::swarm::run::{same, shrink_hosted};
+use crate::swarm::workload::{Found, Response, Vault};
 use crate::trace::What;
 use quorate::client::Reply;
 use quorate::replica::{Output, Replica};
@@ -46,15 +46,15 @@ impl<H: Hosted> Lie<H> for ReportsDiskEarly {
 
 #[test]
 fn a_member_that_does_not_wait_for_its_disk_is_detected() {
-    assert_caught::<Bare, ReportsDiskEarly>(calm(), "R8", "but on its disk is");
+    assert_caught::<RaftOnly, ReportsDiskEarly>(calm(), "R8", "but on its disk is");
 }
 
 #[test]
 fn a_reduced_run_violates_the_same_guarantee() {
-    use_lie::<Bare, ReportsDiskEarly>();
-    let first = super::super::run::run_hosted::<Liar<Bare>>(3, &plan(1_000));
+    use_lie::<RaftOnly, ReportsDiskEarly>();
+    let first = crate::swarm::run::run_hosted::<Liar<RaftOnly>>(3, &plan(1_000));
     let violation = first.violation.expect("the violation is detected");
-    let shrunk = shrink_hosted::<Liar<Bare>>(3, &plan(1_000), &violation);
+    let shrunk = shrink_hosted::<Liar<RaftOnly>>(3, &plan(1_000), &violation);
     assert!((1..=20).contains(&shrunk.actions.len()), "{:#?}", shrunk.actions);
     let last = shrunk.trace.moments.last().expect("there is an event log");
     assert_eq!(last.what, What::Violation);
@@ -83,7 +83,7 @@ impl<H: Hosted> Lie<H> for TooManyOutputs {
 
 #[test]
 fn a_member_with_too_many_outputs_is_detected() {
-    assert_caught::<Bare, TooManyOutputs>(calm(), "Q2", "says too much");
+    assert_caught::<RaftOnly, TooManyOutputs>(calm(), "Q2", "says too much");
 }
 
 /// Refuses an input, and produces an output all the same.
@@ -108,7 +108,7 @@ impl<H: Hosted> Lie<H> for OutputsOnRefusal {
 
 #[test]
 fn a_member_that_refuses_an_input_and_has_outputs_is_detected() {
-    assert_caught::<Bare, OutputsOnRefusal>(calm(), "Q2", "and speaks");
+    assert_caught::<RaftOnly, OutputsOnRefusal>(calm(), "Q2", "and speaks");
 }
 
 /// Panics when it is leader and receives a read request.
@@ -130,7 +130,7 @@ impl<H: Hosted> Lie<H> for Panics {
 
 #[test]
 fn a_member_that_panics_is_detected() {
-    assert_caught::<Bare, Panics>(calm(), "Q4", "panic: too much");
+    assert_caught::<RaftOnly, Panics>(calm(), "Q4", "panic: too much");
 }
 
 thread_local! {
@@ -167,11 +167,11 @@ impl<H: Hosted> Lie<H> for NotDeterministic {
 
 #[test]
 fn a_member_that_is_not_deterministic_is_detected() {
-    let twice = || [report::<Bare>(calm()), report::<Bare>(calm())];
+    let twice = || [report::<RaftOnly>(calm()), report::<RaftOnly>(calm())];
     let [one, other] = twice();
     assert_eq!(same(&one, &other), Ok(()));
-    use_lie::<Bare, NotDeterministic>();
-    let moody = || [report::<Liar<Bare>>(calm()), report::<Liar<Bare>>(calm())];
+    use_lie::<RaftOnly, NotDeterministic>();
+    let moody = || [report::<Liar<RaftOnly>>(calm()), report::<Liar<RaftOnly>>(calm())];
     let [one, other] = moody();
     assert_eq!(same(&one, &other).map_err(|violation| violation.oracle), Err("Q5"));
 }
@@ -197,9 +197,9 @@ impl<H: Hosted> Lie<H> for RefusesToStart {
 }
 
 /// Restarts all members.
-fn restart_all<L: Lie<Bare> + Default + 'static>() -> Verdict {
-    use_lie::<Bare, L>();
-    let mut schedule = Schedule::<Liar<Bare>>::new(1, calm());
+fn restart_all<L: Lie<RaftOnly> + Default + 'static>() -> Verdict {
+    use_lie::<RaftOnly, L>();
+    let mut schedule = Schedule::<Liar<RaftOnly>>::new(1, calm());
     schedule.run(u64::MAX, 1_000, |_| false)?;
     for slot in 0..3 {
         schedule.act(Act::Crash(slot, Kept::None), None, slot)?;
@@ -221,7 +221,7 @@ fn a_member_that_lost_a_write_is_detected_after_a_restart() {
 #[test]
 fn only_a_damaged_disk_may_refuse_to_open() {
     let back = |rots: bool| {
-        let mut schedule = Schedule::<Bare>::new(1, calm());
+        let mut schedule = Schedule::<RaftOnly>::new(1, calm());
         schedule.run(u64::MAX, 1_000, |group| !group.members[0].store.tasks.is_empty())?;
         let store = &mut schedule.world.members[0].store;
         let Some(Task::Write { record, .. }) = store.tasks.front_mut() else {

@@ -8,12 +8,12 @@ mod network;
 mod rosters;
 mod settling;
 
-use super::bare::Bare;
+use super::host::raft_only::RaftOnly;
 use super::hosted::Hosted;
 use super::options::{Options, calm};
 use super::oracle::Violation;
 use super::run::{Machine, Plan, Report, run_with};
-use super::vault::Vault;
+use super::workload::Vault;
 use liar::{Liar, Lie, use_lie};
 use quorate::replica::Replica;
 
@@ -54,8 +54,8 @@ impl<H: Hosted> Lie<H> for Honest {}
 fn honest_members_violate_nothing() {
     let crashing = Options { crash: 600_000, ..calm() };
     for options in [calm(), Options { lag: 1, ..calm() }, crashing] {
-        use_lie::<Bare, Honest>();
-        assert_eq!(report::<Liar<Bare>>(options.clone()).violation, None, "{options}");
+        use_lie::<RaftOnly, Honest>();
+        assert_eq!(report::<Liar<RaftOnly>>(options.clone()).violation, None, "{options}");
         use_lie::<Replica<Vault>, Honest>();
         assert_eq!(report::<Liar<Replica<Vault>>>(options.clone()).violation, None, "{options}");
     }

@@ -1,8 +1,8 @@
 //! Groups with no faults except those of the network.
 
-use super::super::options::{Network, Options};
-use super::super::run::{Plan, run, run_with};
-use super::super::vault::Vault;
+use crate::swarm::options::{Network, Options};
+use crate::swarm::run::{Plan, run, run_with};
+use crate::swarm::workload::Vault;
 use quorate::replica::Replica;
 
 #[test]

@@ -1,16 +1,16 @@
 //! Tests of the roster's oracle, and of groups whose configuration does not match their roster.
 
-use super::super::action::{Act, Admission, PacketId};
-use super::super::group::{Content, Packet};
-use super::super::hosted::{Hosted, Input, Said};
-use super::super::marks::Mark;
-use super::super::options::Options;
-use super::super::oracle::{Register, founder_at};
-use super::super::schedule::Schedule;
-use super::super::store::Kept;
-use super::super::vault::Vault;
 use super::liar::{Liar, Lie, use_lie};
 use super::{Honest, calm};
+use crate::swarm::action::{Act, Admission, PacketId};
+use crate::swarm::coverage::Mark;
+use crate::swarm::faults::schedule::Schedule;
+use crate::swarm::group::{Content, Packet};
+use crate::swarm::host::store::Kept;
+use crate::swarm::hosted::{Hosted, Input, Said};
+use crate::swarm::options::Options;
+use crate::swarm::oracle::{Register, founder_at};
+use crate::swarm::workload::Vault;
 use quorate::Refused;
 use quorate::client::Reply;
 use quorate::codec::{Codec, NoRoom, Sink};

@@ -1,15 +1,15 @@
 //! Lies that violate a guarantee after the faults have ended: V1 to V8.
 
-use super::super::action::Act;
-use super::super::edit::Edit;
-use super::super::hosted::{Hosted, Input, Said};
-use super::super::marks::Mark;
-use super::super::options::Options;
-use super::super::oracle::Verdict;
-use super::super::schedule::Schedule;
-use super::super::vault::Vault;
 use super::liar::{Liar, Lie, use_lie};
-use super::{Bare, assert_caught, calm};
+use super::{RaftOnly, assert_caught, calm};
+use crate::swarm::action::Act;
+use crate::swarm::coverage::Mark;
+use crate::swarm::edit::Edit;
+use crate::swarm::faults::schedule::Schedule;
+use crate::swarm::hosted::{Hosted, Input, Said};
+use crate::swarm::options::Options;
+use crate::swarm::oracle::Verdict;
+use crate::swarm::workload::Vault;
 use quorate::id::{EntryId, Members, Slot};
 use quorate::limits::Limit;
 use quorate::raft::{Change, Message};
@@ -44,14 +44,14 @@ impl<H: Hosted> Lie<H> for SendsNoVotes {
 
 #[test]
 fn a_group_that_elects_no_leader_is_detected() {
-    assert_caught::<Bare, SendsNoVotes>(calm(), "V1", "no leader that its core follows");
+    assert_caught::<RaftOnly, SendsNoVotes>(calm(), "V1", "no leader that its core follows");
 }
 
 #[test]
 fn a_group_without_a_majority_need_not_elect_a_leader() {
     let settled = |lost: usize| {
-        use_lie::<Bare, SendsNoVotes>();
-        let mut schedule = Schedule::<Liar<Bare>>::new(1, calm());
+        use_lie::<RaftOnly, SendsNoVotes>();
+        let mut schedule = Schedule::<Liar<RaftOnly>>::new(1, calm());
         schedule.world.members[..lost].iter_mut().for_each(|member| {
             (member.is_lost, member.machine) = (true, None);
         });
@@ -83,7 +83,7 @@ impl<H: Hosted> Lie<H> for RefusesProposals {
 
 #[test]
 fn a_group_that_commits_nothing_is_detected() {
-    assert_caught::<Bare, RefusesProposals>(calm(), "V2", "nothing is decided");
+    assert_caught::<RaftOnly, RefusesProposals>(calm(), "V2", "nothing is decided");
 }
 
 /// Never serves a read.
@@ -136,7 +136,7 @@ impl<H: Hosted> Lie<H> for AppliesNothingAsFollower {
 
 #[test]
 fn a_member_that_does_not_apply_all_entries_is_detected() {
-    assert_caught::<Bare, AppliesNothingAsFollower>(calm(), "V3", "are applied, and");
+    assert_caught::<RaftOnly, AppliesNothingAsFollower>(calm(), "V3", "are applied, and");
 }
 
 /// Reports a state that differs from that of the others.
@@ -153,7 +153,7 @@ impl<H: Hosted> Lie<H> for ReportsOtherState {
 
 #[test]
 fn members_whose_states_differ_are_detected() {
-    assert_caught::<Bare, ReportsOtherState>(calm(), "V3", "their states differ");
+    assert_caught::<RaftOnly, ReportsOtherState>(calm(), "V3", "their states differ");
 }
 
 /// Steps down after some time as leader, and never starts an election again.
@@ -190,7 +190,7 @@ impl<H: Hosted> Lie<H> for GivesUpLeading {
 
 #[test]
 fn a_leader_that_steps_down_without_a_fault_is_detected() {
-    assert_caught::<Bare, GivesUpLeading>(calm(), "V4", "elections without a fault");
+    assert_caught::<RaftOnly, GivesUpLeading>(calm(), "V4", "elections without a fault");
 }
 
 /// Steps down after some time as leader and is then elected again, because the others never start a
@@ -228,7 +228,7 @@ impl<H: Hosted> Lie<H> for LeavesAndReturns {
 
 #[test]
 fn a_leader_that_steps_down_and_is_elected_again_is_detected() {
-    assert_caught::<Bare, LeavesAndReturns>(calm(), "V4", "1 elections without a fault");
+    assert_caught::<RaftOnly, LeavesAndReturns>(calm(), "V4", "1 elections without a fault");
 }
 
 /// Sends every message eight times.
@@ -260,7 +260,7 @@ impl<H: Hosted> Lie<H> for RepeatsMessages {
 
 #[test]
 fn members_that_send_too_many_messages_are_detected() {
-    assert_caught::<Bare, RepeatsMessages>(calm(), "V6", "messages in 30 quiet timeouts");
+    assert_caught::<RaftOnly, RepeatsMessages>(calm(), "V6", "messages in 30 quiet timeouts");
 }
 
 /// Sends two pre-votes for each reply to a pre-vote, and sends no votes.
@@ -299,7 +299,7 @@ impl<H: Hosted> Lie<H> for RepeatsPreVotes {
 
 #[test]
 fn a_flood_of_messages_ends_the_run_early() {
-    assert_caught::<Bare, RepeatsPreVotes>(calm(), "V6", "timeouts of waiting");
+    assert_caught::<RaftOnly, RepeatsPreVotes>(calm(), "V6", "timeouts of waiting");
 }
 
 /// Sends no snapshots.
@@ -323,14 +323,14 @@ impl<H: Hosted> Lie<H> for SendsNoSnapshots {
 #[test]
 fn a_member_that_does_not_catch_up_is_detected() {
     let lagging = Options { lag: 1, ..calm() };
-    assert_caught::<Bare, SendsNoSnapshots>(lagging, "V7", "did not reach");
+    assert_caught::<RaftOnly, SendsNoSnapshots>(lagging, "V7", "did not reach");
 }
 
 #[test]
 fn a_half_connected_member_does_not_excuse_the_others() {
     let options = Options { outsider: 1, members: 5, ..calm() };
-    assert_eq!(super::report::<Bare>(options.clone()).violation, None);
-    assert_caught::<Bare, RefusesProposals>(options, "V2", "nothing is decided");
+    assert_eq!(super::report::<RaftOnly>(options.clone()).violation, None);
+    assert_caught::<RaftOnly, RefusesProposals>(options, "V2", "nothing is decided");
 }
 
 /// Refuses to leave a joint configuration.
@@ -374,8 +374,8 @@ fn settled_from_joint<H: Hosted>() -> Verdict {
 
 #[test]
 fn a_joint_configuration_that_is_not_left_is_detected() {
-    assert_eq!(settled_from_joint::<Bare>(), Ok(()));
-    use_lie::<Bare, StaysInJointConfiguration>();
-    let caught = settled_from_joint::<Liar<Bare>>().expect_err("the violation is detected");
+    assert_eq!(settled_from_joint::<RaftOnly>(), Ok(()));
+    use_lie::<RaftOnly, StaysInJointConfiguration>();
+    let caught = settled_from_joint::<Liar<RaftOnly>>().expect_err("the violation is detected");
     assert_eq!(caught.oracle, "V8", "{caught}");
 }

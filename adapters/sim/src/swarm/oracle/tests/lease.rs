@@ -1,8 +1,8 @@
 //! Leases in the order of the log: LS1 and LS2.
 
-use super::super::super::vault::{Command, LEASES, Response};
 use super::super::{Leases, Verdict};
 use super::assert_breaks;
+use crate::swarm::workload::{Command, LEASES, Response};
 use quorate::Position;
 use quorate::hlc::Stamp;
 use quorate::id::{EntryId, Index, Term};

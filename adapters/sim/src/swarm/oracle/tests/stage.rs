@@ -1,10 +1,10 @@
 //! Three members that run real Raft, under a test host that can misreport what they do to the
 //! oracle.
 
-use super::super::super::hash::fold;
-use super::super::super::hosted::{Answer, Hosted, Input as HostInput, Said, Setup, Work};
-use super::super::super::vault::{Command, Found, Query};
-use super::super::{Books, Change, Glance, Verdict};
+use super::super::{Change, Glance, RaftOracle, Verdict};
+use crate::swarm::hash::fold;
+use crate::swarm::hosted::{Answer, Hosted, Input as HostInput, Said, Setup, Work};
+use crate::swarm::workload::{Command, Found, Query};
 use quorate::client::{Reply, What};
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, EntryId, Index, Members, Slot, Term};
@@ -49,7 +49,7 @@ impl TestMember {
 
 /// The members, their disks, and the oracle.
 pub(super) struct Stage {
-    pub(super) books: Books<Item>,
+    pub(super) books: RaftOracle<Item>,
     pub(super) members: Vec<TestMember>,
     /// A member that neither sends nor receives messages.
     pub(super) apart: Option<usize>,
@@ -128,7 +128,7 @@ impl Stage {
             )
         };
         let mut stage = Self {
-            books: Books::new(3, Members::first(3), false, Span::millis(250)),
+            books: RaftOracle::new(3, Members::first(3), false, Span::millis(250)),
             members: (0..3).map(member).collect(),
             apart: None,
             slow: None,

@@ -1,9 +1,9 @@
 //! The state that the log produces, and the replies to clients: R12 and E1.
 
-use super::super::super::hosted::Bytes;
-use super::super::super::vault::{Command, Response, Vault};
 use super::super::Reference;
 use super::assert_breaks;
+use crate::swarm::hosted::Bytes;
+use crate::swarm::workload::{Command, Response, Vault};
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, EntryId, Index, Term};
 use quorate::limits::{BOARD, Limits};

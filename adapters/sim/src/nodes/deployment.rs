@@ -5,11 +5,11 @@ use super::Kind;
 use super::application::{Guests, Replicas};
 use super::caller::{Callers, Client};
 use super::counter::Counter;
+use super::coverage::Marks;
 use super::directory::Directory;
 use super::files::{File, Opener};
 use super::liar::Liar;
 use super::lines::Lines;
-use super::marks::Marks;
 use super::node::Node;
 use super::operator::Operator;
 use super::platform::name_of;
@@ -74,7 +74,7 @@ impl Settings {
     }
 }
 
-pub(super) struct Site {
+pub(super) struct Deployment {
     /// TCP hides lost and repeated packets, so only the splits of its network count. Its queue also numbers processes, jobs and connections.
     pub(super) world: World<IpAddr, Due>,
     /// How much of the time has passed while all machines were off.
@@ -111,9 +111,9 @@ pub(super) struct Site {
     pub(super) marks: Marks,
 }
 
-impl Site {
-    pub(super) fn new(seed: u64, kind: Kind, with_story: bool) -> Self {
-        let mut world = World::new(Choices::new(seed ^ 0x6e6f_6465), with_story);
+impl Deployment {
+    pub(super) fn new(seed: u64, kind: Kind, with_log: bool) -> Self {
+        let mut world = World::new(Choices::new(seed ^ 0x6e6f_6465), with_log);
         (world.now, world.hash) = (0, seed);
         Self {
             skipped: 0,

@@ -1,8 +1,8 @@
 //! The data folder of a member: the shipped store on simulated disks, which can fail in every way that
 //! real disks can.
 
-use super::oracle::Change;
 use crate::disk::SimDisk;
+use crate::swarm::oracle::Change;
 use quorate::id::{Members, Slot};
 use quorate::limits::Limits;
 use quorate::membership::roster::MemberId;

@@ -1,7 +1,7 @@
 //! Whether a part of the group can still elect a leader.
 
-use super::group::SimulatedGroup;
-use super::hosted::Hosted;
+use crate::swarm::group::SimulatedGroup;
+use crate::swarm::hosted::Hosted;
 use quorate::id::{Members, Slot};
 use quorate::raft::{Configuration, Raft};
 
@@ -60,7 +60,7 @@ impl<H: Hosted> SimulatedGroup<H> {
 
     /// Whether the group tolerates the loss of a member's disk, in addition to the disks that are
     /// lost already, by every configuration that a member uses.
-    pub(super) fn can_spare(&self, slot: u8) -> bool {
+    pub(crate) fn can_spare(&self, slot: u8) -> bool {
         let left = self.alive().without(Slot::new(slot));
         let mut in_force = left.iter().map(|slot| self.books.in_force(slot.position()));
         let is_held = |it: &Configuration| it.voters().is_empty() || is_held_by(it, left);
@@ -71,7 +71,7 @@ impl<H: Hosted> SimulatedGroup<H> {
 
     /// The members that have a disk and are not leaving, including founders that are not in the
     /// roster yet.
-    pub(super) fn staying(&self) -> Members {
+    pub(crate) fn staying(&self) -> Members {
         let register = &self.owners.register;
         let staying = register.staying().and(register.strangers(u64::MAX)).shared(self.alive());
         staying.iter().filter(|slot| !self.is_leaving(slot.position())).collect()

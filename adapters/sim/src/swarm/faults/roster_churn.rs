@@ -3,11 +3,11 @@
 //! to a leader.
 
 use super::action::{Act, Admission};
-use super::group::SimulatedGroup;
-use super::hosted::Hosted;
 use super::options::Options;
-use super::oracle::{Verdict, Violation, founder_at};
 use super::schedule::Schedule;
+use crate::swarm::group::SimulatedGroup;
+use crate::swarm::hosted::Hosted;
+use crate::swarm::oracle::{Verdict, Violation, founder_at};
 use quorate::id::{Incarnation, Members, NodeId, Slot};
 use quorate::membership::Roster;
 use quorate::membership::roster::{Command, Member, MemberId};
@@ -17,7 +17,7 @@ const NEWCOMERS: u64 = 100;
 
 impl<H: Hosted> Schedule<H> {
     /// Makes a random request that concerns the roster.
-    pub(super) fn change_roster(&mut self) -> Verdict {
+    pub(crate) fn change_roster(&mut self) -> Verdict {
         let Some(asked) = self.whom_to_ask() else { return Ok(()) };
         let Some(roster) = roster_of(&self.world, asked) else { return Ok(()) };
         let members: Vec<(Slot, Member)> =
@@ -132,7 +132,7 @@ impl<H: Hosted> Schedule<H> {
     ///
     /// The load must not be the reason that a member lags for ever, so it is reduced if the first wait
     /// was in vain.
-    pub(super) fn settle_roster(&mut self) -> Verdict {
+    pub(crate) fn settle_roster(&mut self) -> Verdict {
         let mut until = self.now + BELONGS * self.options.timeout;
         let mut is_reduced = false;
         loop {

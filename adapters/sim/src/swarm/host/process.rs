@@ -3,7 +3,7 @@
 
 use super::clock::Clocks;
 use super::hosted::{Answer, Work};
-use super::vault::{Command, Found, Query, Response};
+use super::workload::{Command, Found, Query, Response};
 use quorate::Machine;
 use quorate::client::{self, Client, Kind, Outcome, Reply, What};
 use quorate::id::ClientId;
@@ -337,6 +337,6 @@ impl Process {
 }
 
 /// The name of the scope with this number.
-pub(super) fn scope_of(number: u8) -> Name {
+pub(crate) fn scope_of(number: u8) -> Name {
     Name::new(&format!("scope {number}")).expect("a short name")
 }

@@ -3,15 +3,15 @@
 
 use super::action::Act;
 use super::edit::Edit;
-use super::hosted::Hosted;
-use super::oracle::Verdict;
 use super::schedule::Schedule;
+use crate::swarm::hosted::Hosted;
+use crate::swarm::oracle::Verdict;
 use quorate::id::{Members, Slot};
 use quorate::raft::{Change, Configuration};
 
 impl<H: Hosted> Schedule<H> {
     /// Asks a member to change the configuration.
-    pub(super) fn change(&mut self) -> Verdict {
+    pub(crate) fn change(&mut self) -> Verdict {
         let Some(slot) = self.whom_to_ask() else { return Ok(()) };
         let machine = self.world.members[slot].machine.as_ref();
         let Some(now) = machine.map(|machine| *machine.raft().configuration()) else {
@@ -25,7 +25,7 @@ impl<H: Hosted> Schedule<H> {
     }
 
     /// Asks a member to transfer leadership.
-    pub(super) fn transfer(&mut self) -> Verdict {
+    pub(crate) fn transfer(&mut self) -> Verdict {
         let Some(slot) = self.whom_to_ask() else { return Ok(()) };
         let to = self.pick(self.world.members.len()) as u8;
         self.act(Act::Transfer(slot as u8, to), None, slot as u8)
@@ -33,7 +33,7 @@ impl<H: Hosted> Schedule<H> {
 
     /// The member that receives a request: a leader in most cases. None if the member's process is
     /// paused.
-    pub(super) fn whom_to_ask(&mut self) -> Option<usize> {
+    pub(crate) fn whom_to_ask(&mut self) -> Option<usize> {
         let leads = |slot: &usize| {
             self.world.members[*slot].machine.as_ref().is_some_and(|machine| machine.raft().leads())
         };
@@ -59,7 +59,7 @@ impl<H: Hosted> Schedule<H> {
     }
 
     /// A joint configuration that is left automatically, and with which the group stays available.
-    pub(super) fn draw_joint(&mut self, now: &Configuration) -> Option<Edit> {
+    pub(crate) fn draw_joint(&mut self, now: &Configuration) -> Option<Edit> {
         let edit = Edit::Joint(true, self.draw_changes(now));
         edit.of(now).is_ok_and(|next| self.can_go_on_with(&next)).then_some(edit)
     }

@@ -1,11 +1,11 @@
 //! The host's work for clients: it passes their requests to the machine, and sends exactly one
 //! reply to each.
 
-use super::action::Action;
 use super::group::{Asked, Content, Effect, SimulatedGroup, member_machine};
 use super::hosted::{Answer, Hosted, Input, Work};
-use super::marks::Mark;
-use super::oracle::Verdict;
+use crate::swarm::action::Action;
+use crate::swarm::coverage::Mark;
+use crate::swarm::oracle::Verdict;
 use quorate::Refused;
 use quorate::client::{Reply, What};
 use quorate::id::{Index, Slot};
@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 
 impl<H: Hosted> SimulatedGroup<H> {
-    pub(super) fn answer_applied(&mut self, me: usize, index: Index) -> Verdict {
+    pub(crate) fn answer_applied(&mut self, me: usize, index: Index) -> Verdict {
         while let Some((_, asked)) = next_if(&mut self.members[me].waiting, |(at, _)| *at <= index)
         {
             let Some((client, sequence)) = asked.session else {
@@ -30,7 +30,7 @@ impl<H: Hosted> SimulatedGroup<H> {
         Ok(())
     }
 
-    pub(super) fn serve_reads(&mut self, me: usize, read: Read) -> Verdict {
+    pub(crate) fn serve_reads(&mut self, me: usize, read: Read) -> Verdict {
         self.marks.hit(Mark::ReadServed);
         if read.round == 0 {
             self.marks.hit(Mark::ReadAtFollower);
@@ -53,7 +53,7 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 
     /// The leader did not confirm the reads in time. The clients must ask again.
-    pub(super) fn fail_reads(&mut self, me: usize, read: Read) {
+    pub(crate) fn fail_reads(&mut self, me: usize, read: Read) {
         self.marks.hit(Mark::ReadInVain);
         while let Some((_, asked, _)) =
             next_if(&mut self.members[me].reading, |(name, ..)| *name <= read)
@@ -62,7 +62,7 @@ impl<H: Hosted> SimulatedGroup<H> {
         }
     }
 
-    pub(super) fn fail_pending(&mut self, me: usize) {
+    pub(crate) fn fail_pending(&mut self, me: usize) {
         for (_, asked) in std::mem::take(&mut self.members[me].waiting) {
             self.reply(asked, Reply::Unknown);
         }
@@ -71,7 +71,7 @@ impl<H: Hosted> SimulatedGroup<H> {
         }
     }
 
-    pub(super) fn reply(&mut self, asked: Asked, reply: Reply<Answer>) {
+    pub(crate) fn reply(&mut self, asked: Asked, reply: Reply<Answer>) {
         if asked.client == NO_CLIENT {
             self.counts.ended += 1;
             return;
@@ -82,7 +82,7 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 
     /// A client's request arrives at a member.
-    pub(super) fn request(
+    pub(crate) fn request(
         &mut self,
         action: &Action,
         slot: u8,
@@ -130,7 +130,7 @@ impl<H: Hosted> SimulatedGroup<H> {
         Ok(())
     }
 
-    pub(super) fn propose(&mut self, action: &Action, slot: u8, count: u8) -> Verdict {
+    pub(crate) fn propose(&mut self, action: &Action, slot: u8, count: u8) -> Verdict {
         let first = self.proposal;
         let requests: Vec<_> = (first..first + u64::from(count)).filter_map(H::numbered).collect();
         if requests.is_empty() {

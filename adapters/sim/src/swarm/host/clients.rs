@@ -1,12 +1,12 @@
 //! The operations of clients, and the guarantees of the leases that they hold.
 
 use super::group::{Content, SimulatedGroup};
-use super::hash::fold;
 use super::hosted::{Answer, Hosted};
-use super::marks::Mark;
-use super::oracle::{Verdict, ensure};
 use super::process::{Call, Came, Process};
-use super::vault::{LEASES, Response};
+use super::workload::{LEASES, Response};
+use crate::swarm::coverage::Mark;
+use crate::swarm::hash::fold;
+use crate::swarm::oracle::{Verdict, ensure};
 use crate::trace::What as Shape;
 use quorate::client::Outcome;
 use quorate::lease::Name;
@@ -14,7 +14,7 @@ use quorate::time::Span;
 use std::rc::Rc;
 
 impl<H: Hosted> SimulatedGroup<H> {
-    pub(super) fn call(&mut self, lane: u8, call: Call) -> Verdict {
+    pub(crate) fn call(&mut self, lane: u8, call: Call) -> Verdict {
         if call == Call::Use {
             return self.use_resource(lane);
         }
@@ -23,7 +23,7 @@ impl<H: Hosted> SimulatedGroup<H> {
 
     /// A client uses the resource that its lease protects. It does so even if the lease has
     /// expired, to test the fence.
-    pub(super) fn use_resource(&mut self, lane: u8) -> Verdict {
+    pub(crate) fn use_resource(&mut self, lane: u8) -> Verdict {
         let process = &self.processes[usize::from(lane) - self.members.len()];
         let Some((scope, token)) = process.token else { return Ok(()) };
         let (fence, highest) = self.fences.entry(scope).or_default();
@@ -40,7 +40,7 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 
     /// Lets a client take a step, sends its request, and checks a lease that it received.
-    pub(super) fn with_process(
+    pub(crate) fn with_process(
         &mut self,
         lane: u8,
         step: impl FnOnce(&mut Process, u64) -> Came,
@@ -75,7 +75,7 @@ impl<H: Hosted> SimulatedGroup<H> {
         }
     }
 
-    pub(super) fn outcome(&mut self, lane: u8, outcome: &Outcome<Answer>) {
+    pub(crate) fn outcome(&mut self, lane: u8, outcome: &Outcome<Answer>) {
         match outcome {
             Outcome::Done(answer) => {
                 self.counts.answered += 1;
@@ -94,7 +94,7 @@ impl<H: Hosted> SimulatedGroup<H> {
 
     /// A client holds a lease from now on. No other client may believe that it holds the same
     /// scope.
-    pub(super) fn held(
+    pub(crate) fn held(
         &mut self,
         place: usize,
         scope: Name,

@@ -1,16 +1,16 @@
 //! The event log of a run.
 
-use super::action::PacketId;
 use super::group::{Content, SimulatedGroup, member_machine};
 use super::hosted::Hosted;
-use super::oracle::Glance;
 use crate::raft::{Packet as Shown, Record};
+use crate::swarm::action::PacketId;
+use crate::swarm::oracle::Glance;
 use crate::trace::{Moment, What as Shape};
 use quorate::replica::Output;
 
 /// The lane of faults that concern the whole group. No member or client has it, and a diagram draws
 /// such a fault across all lanes.
-pub(super) const ALL_LANES: u8 = u8::MAX;
+pub(crate) const ALL_LANES: u8 = u8::MAX;
 
 impl<H: Hosted> SimulatedGroup<H> {
     /// Adds a line to the event log, if one is wanted.
@@ -22,18 +22,18 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 
     /// The name of a lane: `n` for members, `c` for clients.
-    pub(super) fn lane(&self, lane: u8) -> String {
+    pub(crate) fn lane(&self, lane: u8) -> String {
         match usize::from(lane).checked_sub(self.members.len()) {
             Some(client) => format!("c{client}"),
             None => format!("n{lane}"),
         }
     }
 
-    pub(super) fn fault(&mut self, lane: u8, words: &str) {
+    pub(crate) fn fault(&mut self, lane: u8, words: &str) {
         self.tell(lane, Shape::Fault, || words.to_owned());
     }
 
-    pub(super) fn tell_outputs(&mut self, slot: u8, before: Glance, outputs: &[Output]) {
+    pub(crate) fn tell_outputs(&mut self, slot: u8, before: Glance, outputs: &[Output]) {
         let after = Glance::at(member_machine(&self.members, usize::from(slot)));
         for output in outputs {
             match output {
@@ -57,11 +57,11 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 }
 
-pub(super) const fn name(id: PacketId) -> u64 {
+pub(crate) const fn name(id: PacketId) -> u64 {
     id.origin << 20 | (id.place as u64) << 8 | id.to as u64
 }
 
-pub(super) fn shown<E>(content: &Content<E>) -> String {
+pub(crate) fn shown<E>(content: &Content<E>) -> String {
     match content {
         Content::Member(header, entries, _) => {
             let early = if header.early { " (too early)" } else { "" };

@@ -6,12 +6,12 @@
 //! had, as far as the sender knows. The host of the receiver drops a packet that is meant for an
 //! earlier owner, or that comes from one.
 
-use super::action::{Action, Admission};
 use super::group::{Packet, SimulatedGroup};
 use super::hosted::{Hosted, Input};
-use super::marks::Mark;
-use super::oracle::{Register, Verdict, ensure, founder_at};
 use super::store::{Owner, Store};
+use crate::swarm::action::{Action, Admission};
+use crate::swarm::coverage::Mark;
+use crate::swarm::oracle::{Register, Verdict, ensure, founder_at};
 use quorate::id::{Members, Slot, Term};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
@@ -20,22 +20,22 @@ use std::collections::BTreeSet;
 
 /// The owner of each slot.
 #[derive(Debug)]
-pub(super) struct SlotOwners {
+pub(crate) struct SlotOwners {
     /// How many earlier owners each slot had; and how many of them each member knows about.
     earlier_owners: Vec<u32>,
     known: Vec<Vec<u32>>,
     /// Slots with a new owner that must be started.
-    pub(super) arrived: Vec<u8>,
+    pub(crate) arrived: Vec<u8>,
     /// Incarnations that were asked to leave or were replaced; and those of them that were leader
     /// at that time.
     leaving: BTreeSet<MemberId>,
     leaving_leaders: BTreeSet<MemberId>,
     /// The record of all rosters.
-    pub(super) register: Register,
+    pub(crate) register: Register,
 }
 
 impl SlotOwners {
-    pub(super) fn new(members: u8, founders: Members) -> Self {
+    pub(crate) fn new(members: u8, founders: Members) -> Self {
         Self {
             earlier_owners: vec![0; usize::from(members)],
             known: vec![vec![0; usize::from(members)]; usize::from(members)],
@@ -48,20 +48,20 @@ impl SlotOwners {
 
     /// How many earlier owners the slots of a packet's sender and receiver had, as far as the
     /// sender knows.
-    pub(super) fn ends(&self, from: u8, to: u8) -> (u32, u32) {
+    pub(crate) fn ends(&self, from: u8, to: u8) -> (u32, u32) {
         let (from, to) = (usize::from(from), usize::from(to));
         let known = self.known.get(from).and_then(|known| known.get(to));
         (self.earlier_owners.get(from).copied().unwrap_or(0), known.copied().unwrap_or(0))
     }
 
     /// Whether a member knows the current owner of a slot.
-    pub(super) fn reaches(&self, from: u8, to: u8) -> bool {
+    pub(crate) fn reaches(&self, from: u8, to: u8) -> bool {
         self.ends(from, to).1 == self.earlier_owners[usize::from(to)]
     }
 
     /// Whether a member's host accepts a packet. If so, the host now knows the sender's owner
     /// count.
-    pub(super) fn takes<E>(&mut self, packet: &Packet<E>) -> bool {
+    pub(crate) fn takes<E>(&mut self, packet: &Packet<E>) -> bool {
         let (from, to) = (usize::from(packet.from), usize::from(packet.id.to));
         let known = &mut self.known[to][from];
         let takes = packet.sittings.1 == self.earlier_owners[to] && packet.sittings.0 >= *known;
@@ -81,7 +81,7 @@ impl SlotOwners {
 }
 
 impl<H: Hosted> SimulatedGroup<H> {
-    pub(super) fn admit(&mut self, action: &Action, slot: u8, admission: Admission) -> Verdict {
+    pub(crate) fn admit(&mut self, action: &Action, slot: u8, admission: Admission) -> Verdict {
         let Admission { life, founder, replaces, place } = admission;
         let address = Address::new([place; Address::BYTES]);
         let input = Input::Admit { life, address, founder, replaces };
@@ -96,7 +96,7 @@ impl<H: Hosted> SimulatedGroup<H> {
         Ok(())
     }
 
-    pub(super) fn dismiss(&mut self, action: &Action, slot: u8, life: MemberId) -> Verdict {
+    pub(crate) fn dismiss(&mut self, action: &Action, slot: u8, life: MemberId) -> Verdict {
         if self.step(action, slot, Input::Dismiss(life), None)?.is_ok() {
             self.fault(slot, &format!("is asked to remove {life}"));
             self.owners.leaving.insert(life);
@@ -110,7 +110,7 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 
     /// Checks the roster of a member after a step, and starts the new owners of slots.
-    pub(super) fn check_roster(&mut self, slot: u8) -> Verdict {
+    pub(crate) fn check_roster(&mut self, slot: u8) -> Verdict {
         let me = usize::from(slot);
         let Some(machine) = self.members[me].machine.as_ref() else { return Ok(()) };
         let Some(roster) = machine.roster().filter(|_| self.setup.roster.is_some()) else {
@@ -184,19 +184,19 @@ impl<H: Hosted> SimulatedGroup<H> {
 
     /// The last owner of a slot that any member knows from its roster. For a founder's slot, the
     /// founder.
-    pub(super) fn owner_of(&self, slot: usize) -> Option<MemberId> {
+    pub(crate) fn owner_of(&self, slot: usize) -> Option<MemberId> {
         let at = Slot::new(slot as u8);
         let last = self.owners.register.since(at).last().map(|(_, life)| *life);
         last.or_else(|| (at.number() < self.setup.founders).then(|| founder_at(at)))
     }
 
     /// Whether the owner of a slot was asked to leave, even if no member has applied that yet.
-    pub(super) fn is_leaving(&self, slot: usize) -> bool {
+    pub(crate) fn is_leaving(&self, slot: usize) -> bool {
         self.owner_of(slot).is_some_and(|life| self.owners.leaving.contains(&life))
     }
 
     /// M4, for a leader that has appended a configuration. Also counts marks.
-    pub(super) fn check_configured(&mut self, slot: u8, before: &Configured) -> Verdict {
+    pub(crate) fn check_configured(&mut self, slot: u8, before: &Configured) -> Verdict {
         let me = usize::from(slot);
         let Some(machine) = self.members[me].machine.as_ref() else { return Ok(()) };
         let (raft, roster) = (machine.raft(), machine.roster());
@@ -224,7 +224,7 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 
     /// Whether all members of the group know that this member was removed.
-    pub(super) fn is_removed(&self, from: u8) -> bool {
+    pub(crate) fn is_removed(&self, from: u8) -> bool {
         if self.setup.roster.is_none() || usize::from(from) >= self.members.len() {
             return false;
         }
@@ -233,14 +233,14 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 
     /// The term of a member, and whether it is the leader.
-    pub(super) fn term_and_role(&self, slot: u8) -> Option<(Term, bool)> {
+    pub(crate) fn term_and_role(&self, slot: u8) -> Option<(Term, bool)> {
         let raft = self.members[usize::from(slot)].machine.as_ref()?.raft();
         Some((raft.term(), raft.leads()))
     }
 
     /// M6: a member that all others know to be removed must not change a member's term or
     /// leadership. It may only pass on a term that another member has, in memory or on disk.
-    pub(super) fn check_disturbance(
+    pub(crate) fn check_disturbance(
         &self,
         packet: &Packet<H::Entry>,
         before: Option<(Term, bool)>,

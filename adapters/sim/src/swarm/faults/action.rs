@@ -2,8 +2,8 @@
 //! list with some actions left out is a valid run too.
 
 use super::edit::Edit;
-use super::process::Call;
-use super::store::{Kept, Trouble};
+use crate::swarm::host::process::Call;
+use crate::swarm::host::store::{Kept, Trouble};
 use quorate::id::{Incarnation, Slot};
 use quorate::membership::roster::MemberId;
 use std::fmt;

@@ -1,9 +1,9 @@
 //! Checks that the history of each register is linearizable.
 
-use super::oracle::Violation;
-use super::process::{Call, End, Operation, Process};
-use super::vault::append;
 use crate::history::{self, History, Model, Step};
+use crate::swarm::host::process::{Call, End, Operation, Process};
+use crate::swarm::oracle::Violation;
+use crate::swarm::workload::append;
 use std::collections::BTreeSet;
 
 /// The most steps of the search for one register. A history with many unknown outcomes can need far

@@ -1,9 +1,9 @@
 //! Raft alone, without the replica. The host stores the payloads itself: one number for each entry.
 //! The state is a hash of all numbers in order.
 
-use super::hash::fold;
 use super::hosted::{Answer, Hosted, Input, Said, Setup, Work};
-use super::vault::{Command, Found, Query};
+use super::workload::{Command, Found, Query};
+use crate::swarm::hash::fold;
 use quorate::client::{Reply, What};
 use quorate::codec::{Codec, NoRoom, Sink, digest};
 use quorate::hlc::Stamp;
@@ -16,7 +16,7 @@ use std::collections::VecDeque;
 
 /// A member that runs Raft with a minimal host.
 #[derive(Clone, Debug)]
-pub struct Bare {
+pub struct RaftOnly {
     raft: Raft,
     /// The payloads of the entries in the log.
     window: VecDeque<u64>,
@@ -42,7 +42,7 @@ const PADDING: usize = 600;
 /// Is shown each step of Raft: the machine after the step, the input, the outputs and the events.
 type Watch<'a> = &'a mut dyn FnMut(&Raft, &raft::Input, &[raft::Output], &[Event]);
 
-impl Bare {
+impl RaftOnly {
     /// Takes a step as [`Hosted::step`] does, and shows each step of Raft in it to `watch`. The
     /// example `trace_raft` writes its traces with this.
     #[doc(hidden)]
@@ -338,7 +338,7 @@ impl Outbox<raft::Output> for RaftOutputs {
     }
 }
 
-impl Hosted for Bare {
+impl Hosted for RaftOnly {
     type Entry = u64;
     type Request = u64;
 
@@ -352,7 +352,7 @@ impl Hosted for Bare {
         let base = snapshot.map(|(snapshot, bytes)| base_of(snapshot, bytes));
         let raft = Raft::recover(setup.raft(me, life), base).map_err(|error| error.to_string())?;
         let floor = raft.log().start().index;
-        let mut bare = Self {
+        let mut member = Self {
             raft,
             window: VecDeque::new(),
             floor,
@@ -365,35 +365,35 @@ impl Hosted for Bare {
             received: None,
         };
         if let Some((snapshot, bytes)) = snapshot {
-            bare.restore(snapshot, bytes);
-            bare.held = Some((snapshot, bytes.to_vec()));
+            member.restore(snapshot, bytes);
+            member.held = Some((snapshot, bytes.to_vec()));
         }
         for (write, payloads) in writes {
-            bare.raft.replay(write);
+            member.raft.replay(write);
             if let Write::Rebase { base, .. } = write {
-                if base.snapshot.boundary.index > bare.applied.index {
+                if base.snapshot.boundary.index > member.applied.index {
                     return Err("the snapshot of the log is missing".into());
                 }
-                bare.window.clear();
+                member.window.clear();
             }
             if let Some((first, last)) = write.entries() {
-                let log = bare.raft.log();
-                bare.window.truncate(first.previous().above(bare.floor) as usize);
+                let log = member.raft.log();
+                member.window.truncate(first.previous().above(member.floor) as usize);
                 for (place, payload) in payloads.iter().enumerate() {
                     let index = first.plus(place as u64);
-                    let is_next = index == bare.floor.plus(bare.window.len() as u64).next();
+                    let is_next = index == member.floor.plus(member.window.len() as u64).next();
                     if is_next && index <= last && log.term_at(index).is_some() {
-                        bare.window.push_back(*payload);
+                        member.window.push_back(*payload);
                     }
                 }
             }
-            let last = bare.raft.log().last().index;
-            bare.window.truncate(last.above(bare.floor) as usize);
+            let last = member.raft.log().last().index;
+            member.window.truncate(last.above(member.floor) as usize);
         }
-        if bare.raft.stopped().is_some() || bare.last() != bare.raft.log().last().index {
+        if member.raft.stopped().is_some() || member.last() != member.raft.log().last().index {
             return Err("the log does not fit its writes".into());
         }
-        Ok(bare)
+        Ok(member)
     }
 
     fn step(&mut self, now: Now, input: Input<'_, Self>, said: &mut Said) -> Result<(), Refused> {

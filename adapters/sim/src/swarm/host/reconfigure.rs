@@ -1,18 +1,18 @@
 //! Requests to change the configuration or to transfer leadership, and the marks for changes of the
 //! configuration.
 
-use super::action::Action;
-use super::edit::Edit;
 use super::group::SimulatedGroup;
 use super::hosted::{Hosted, Input};
-use super::marks::Mark;
-use super::oracle::Verdict;
+use crate::swarm::action::Action;
+use crate::swarm::coverage::Mark;
+use crate::swarm::edit::Edit;
+use crate::swarm::oracle::Verdict;
 use quorate::Refused;
 use quorate::id::Slot;
 use quorate::raft::{Change, Configuration, Configured};
 
 impl<H: Hosted> SimulatedGroup<H> {
-    pub(super) fn transfer(&mut self, action: &Action, slot: u8, to: u8) -> Verdict {
+    pub(crate) fn transfer(&mut self, action: &Action, slot: u8, to: u8) -> Verdict {
         let asked = self.step(action, slot, Input::Transfer(Slot::new(to)), None)?;
         if asked == Err(Refused::Meaningless) {
             self.marks.hit(Mark::TransferRefused);
@@ -20,7 +20,7 @@ impl<H: Hosted> SimulatedGroup<H> {
         Ok(())
     }
 
-    pub(super) fn change(&mut self, action: &Action, slot: u8, edit: Edit) -> Verdict {
+    pub(crate) fn change(&mut self, action: &Action, slot: u8, edit: Edit) -> Verdict {
         let Some(machine) = &self.members[usize::from(slot)].machine else { return Ok(()) };
         let now = *machine.raft().configuration();
         let Ok(next) = edit.of(&now) else {
@@ -63,7 +63,7 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 
     /// Compares a member's configuration before and after a step.
-    pub(super) fn mark_change(&mut self, slot: u8, before: &Configured) {
+    pub(crate) fn mark_change(&mut self, slot: u8, before: &Configured) {
         let Some(machine) = &self.members[usize::from(slot)].machine else { return };
         let (raft, me) = (machine.raft(), Slot::new(slot));
         let now = raft.log().configured();

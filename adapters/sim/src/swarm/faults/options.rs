@@ -4,8 +4,8 @@
 //! that is always present hides the bugs that appear only without it (Groce et al., *Swarm
 //! Testing*, ISSTA 2012).
 
-use super::hash::fold;
-use super::hosted::Setup;
+use crate::swarm::hash::fold;
+use crate::swarm::hosted::Setup;
 use quorate::limits::{BOARD, Limits};
 use quorate::membership::roster;
 use quorate::rng::Rng;
@@ -132,7 +132,7 @@ impl Network {
     }
 
     /// Changes options to those of this network.
-    pub(super) fn under(self, options: Options) -> Options {
+    pub(crate) fn under(self, options: Options) -> Options {
         let (least, jitter, lost) = match self {
             Self::Lan => (100, 900, 0),
             Self::Wan => (40_000, 210_000, 10),
@@ -144,7 +144,7 @@ impl Network {
 }
 
 /// Three members and two clients, without faults of networks, disks and clocks.
-pub(super) fn calm() -> Options {
+pub(crate) fn calm() -> Options {
     Options {
         members: 3,
         clients: 2,
@@ -271,14 +271,14 @@ impl Options {
 
     /// The least mean time between two proposals at which a follower that is far behind catches up:
     /// it must receive a whole snapshot before the log after the snapshot is full again.
-    pub(super) const fn bearable_load(&self) -> u64 {
+    pub(crate) const fn bearable_load(&self) -> u64 {
         let transfer = (self.snapshot / self.chunk + 4) * 6 * (self.latency + self.disk);
         transfer * 4 / self.entries
     }
 
     /// The same for a follower that keeps up: it must receive the entries of one proposal before the
     /// next.
-    pub(super) const fn steady_load(&self) -> u64 {
+    pub(crate) const fn steady_load(&self) -> u64 {
         (self.batch + 1).div_ceil(self.window) * 4 * (self.latency + self.disk)
     }
 
@@ -301,7 +301,7 @@ impl Options {
     /// members without a slot start empty, and the configuration changes only through the roster.
     /// Members come and go, and the voters with wrong clocks must stay a minority. Therefore all
     /// clocks are right.
-    pub(super) fn with_roster(self, can: bool) -> Self {
+    pub(crate) fn with_roster(self, can: bool) -> Self {
         if self.roster == 0 || !can {
             return Self { roster: 0, wanted: 0, evict: 0, least_voters: 0, ..self };
         }

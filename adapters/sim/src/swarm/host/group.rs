@@ -4,19 +4,19 @@
 //! This module makes no random choices: every choice is part of the [`Action`]. The same list of
 //! actions therefore gives the same run, and a list with some actions left out is a valid run too.
 
-use super::action::{Act, Action, PacketId};
 use super::clock::Clocks;
-use super::counts::Counts;
-use super::forward::forward;
-use super::hash::fold;
+use super::event_log::{name, shown};
 use super::hosted::{Answer, Hosted, Input, Said, Setup, Work};
-use super::marks::{Mark, Marks};
-use super::oracle::{Books, Change, Reference, Verdict, Violation, ensure, founder_at};
 use super::owners::SlotOwners;
 use super::process::Process;
-use super::states::{Mismatch, StateLog};
 use super::store::{Found, Kept, Owner, Store, Task};
-use super::story::{name, shown};
+use crate::swarm::action::{Act, Action, PacketId};
+use crate::swarm::counts::Counts;
+use crate::swarm::coverage::{Mark, Marks};
+use crate::swarm::faults::clock_jump::forward;
+use crate::swarm::hash::fold;
+use crate::swarm::oracle::{Change, RaftOracle, Reference, Verdict, Violation, ensure, founder_at};
+use crate::swarm::states::{Mismatch, StateLog};
 use crate::trace::{Trace, What as Shape};
 use quorate::client::{Reply, What};
 use quorate::id::{ClientId, Index, Slot, Term};
@@ -60,10 +60,10 @@ pub enum Content<E> {
 
 /// A client that waits for a reply.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Asked {
-    pub(super) client: u8,
-    pub(super) attempt: u64,
-    pub(super) session: Option<(ClientId, u64)>,
+pub(crate) struct Asked {
+    pub(crate) client: u8,
+    pub(crate) attempt: u64,
+    pub(crate) session: Option<(ClientId, u64)>,
 }
 
 /// A member and its host.
@@ -78,18 +78,18 @@ pub struct Member<H> {
     /// How often it was started.
     pub lives: u64,
     /// The wall clock at the time of the last crash.
-    pub(super) showed: Option<Wall>,
-    /// How far its wall clock had been set forward when it started: see `forward`.
-    pub(super) started_forward: i64,
+    pub(crate) showed: Option<Wall>,
+    /// How far its wall clock had been set forward when it started: see `clock_jump`.
+    pub(crate) started_forward: i64,
     /// Whether its disk is destroyed or damaged, so that it cannot start again.
     pub is_lost: bool,
-    pub(super) waiting: VecDeque<(Index, Asked)>,
-    pub(super) reading: VecDeque<(Read, Asked, Option<Work>)>,
+    pub(crate) waiting: VecDeque<(Index, Asked)>,
+    pub(crate) reading: VecDeque<(Read, Asked, Option<Work>)>,
 }
 
 /// A task that a host performs for one output of a member.
 #[derive(Debug)]
-pub(super) enum Effect<E> {
+pub(crate) enum Effect<E> {
     Disk(Task),
     Send(Slot, Rc<Content<E>>),
     Reply(u8, Rc<Content<E>>),
@@ -105,18 +105,18 @@ pub struct SimulatedGroup<H: Hosted> {
     /// The clients; their lanes follow those of the members.
     pub processes: Vec<Process>,
     /// The size of a log segment file.
-    pub(super) segment_bytes: u64,
+    pub(crate) segment_bytes: u64,
     /// The messages that the last action sent.
     pub sent: Vec<Packet<H::Entry>>,
     /// The oracle for the guarantees of Raft.
-    pub books: Books<H::Entry>,
-    pub(super) reference: Reference,
+    pub books: RaftOracle<H::Entry>,
+    pub(crate) reference: Reference,
     /// The states of a user's state machine, and what was found wrong with one of them.
-    pub(super) state_log: StateLog,
-    pub(super) mismatch: Option<Mismatch>,
-    pub(super) fences: BTreeMap<Name, (Fence, Token)>,
+    pub(crate) state_log: StateLog,
+    pub(crate) mismatch: Option<Mismatch>,
+    pub(crate) fences: BTreeMap<Name, (Fence, Token)>,
     /// The owner of each slot.
-    pub(super) owners: SlotOwners,
+    pub(crate) owners: SlotOwners,
     /// Which events happened, and how often.
     pub marks: Marks,
     /// Totals of the run.
@@ -129,20 +129,20 @@ pub struct SimulatedGroup<H: Hosted> {
     pub is_wild: bool,
     /// The last member that started an election because its leader transferred leadership to it,
     /// and the term.
-    pub(super) successor: Option<(usize, Term)>,
+    pub(crate) successor: Option<(usize, Term)>,
     /// Whether a leader steps down in the current step because it is no longer a voter.
-    pub(super) has_retired: bool,
+    pub(crate) has_retired: bool,
     /// The event log, if one is wanted.
     pub trace: Option<Trace>,
-    pub(super) now: u64,
-    pub(super) said: Said,
-    pub(super) changes: Vec<Change>,
-    pub(super) effects: Vec<Effect<H::Entry>>,
+    pub(crate) now: u64,
+    pub(crate) said: Said,
+    pub(crate) changes: Vec<Change>,
+    pub(crate) effects: Vec<Effect<H::Entry>>,
     /// The number of the current action, and how many messages it has sent.
-    pub(super) number: u64,
-    pub(super) place: u16,
+    pub(crate) number: u64,
+    pub(crate) place: u16,
     /// The number of the next proposal that no client makes.
-    pub(super) proposal: u64,
+    pub(crate) proposal: u64,
 }
 
 impl<H: Hosted> SimulatedGroup<H> {
@@ -177,7 +177,12 @@ impl<H: Hosted> SimulatedGroup<H> {
             Process::new(u32::from(number), setup.members, seed, margin, timeout)
         };
         Self {
-            books: Books::new(setup.members, setup.founders(), setup.informed, setup.max_offset),
+            books: RaftOracle::new(
+                setup.members,
+                setup.founders(),
+                setup.informed,
+                setup.max_offset,
+            ),
             reference: Reference::new(setup.limits),
             state_log: StateLog::default(),
             mismatch: None,
@@ -206,7 +211,7 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 
     /// Starts all members for the first time. A start from an empty disk cannot fail.
-    pub(super) fn begin(&mut self) {
+    pub(crate) fn begin(&mut self) {
         for slot in 0..self.setup.members {
             let started = self.start(slot);
             debug_assert!(started.is_ok(), "{started:?}");
@@ -350,7 +355,7 @@ impl<H: Hosted> SimulatedGroup<H> {
         }
     }
 
-    pub(super) fn clocks(&mut self, lane: u8) -> &mut Clocks {
+    pub(crate) fn clocks(&mut self, lane: u8) -> &mut Clocks {
         let (lane, members) = (usize::from(lane), self.members.len());
         match self.members.get_mut(lane) {
             Some(member) => &mut member.clocks,
@@ -359,7 +364,7 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 
     /// Starts a member from its disk, unless the disk is destroyed or damaged.
-    pub(super) fn start(&mut self, slot: u8) -> Verdict {
+    pub(crate) fn start(&mut self, slot: u8) -> Verdict {
         let me = usize::from(slot);
         let member = &mut self.members[me];
         if member.machine.is_some() || member.is_lost {
@@ -415,13 +420,13 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 
     /// Marks a member as lost, because its disk cannot be used any more.
-    pub(super) fn give_up(&mut self, slot: u8, why: &str) {
+    pub(crate) fn give_up(&mut self, slot: u8, why: &str) {
         self.members[usize::from(slot)].is_lost = true;
         self.fault(slot, why);
     }
 
     /// Crashes a member.
-    pub(super) fn crash(&mut self, slot: u8, kept: Kept) {
+    pub(crate) fn crash(&mut self, slot: u8, kept: Kept) {
         let member = &mut self.members[usize::from(slot)];
         if member.machine.take().is_none() {
             return;
@@ -456,7 +461,7 @@ impl<H: Hosted> SimulatedGroup<H> {
         self.members.iter().map(|member| member.waiting.len() + member.reading.len()).sum()
     }
 
-    pub(super) fn send(&mut self, from: u8, to: u8, content: &Rc<Content<H::Entry>>) {
+    pub(crate) fn send(&mut self, from: u8, to: u8, content: &Rc<Content<H::Entry>>) {
         let id = PacketId { origin: self.number, place: self.place, to };
         self.place += 1;
         let life = self.members.get(usize::from(from)).map_or(0, |member| member.lives);
@@ -469,7 +474,7 @@ impl<H: Hosted> SimulatedGroup<H> {
         self.sent.push(Packet { id, from, life, sittings, is_out, content: Rc::clone(content) });
     }
 
-    pub(super) fn deliver(&mut self, action: &Action, packet: &Packet<H::Entry>) -> Verdict {
+    pub(crate) fn deliver(&mut self, action: &Action, packet: &Packet<H::Entry>) -> Verdict {
         let (lane, from) = (packet.id.to, packet.from);
         if self.trace.is_some() {
             let alive = self.members.get(usize::from(lane)).is_none_or(|m| m.machine.is_some());
@@ -504,7 +509,7 @@ impl<H: Hosted> SimulatedGroup<H> {
 
     /// Delivers a copy of a frame to another group, and a damaged copy to this group. Both must be
     /// refused.
-    pub(super) fn corrupt(&mut self, packet: &Packet<H::Entry>, seed: u64) -> Verdict {
+    pub(crate) fn corrupt(&mut self, packet: &Packet<H::Entry>, seed: u64) -> Verdict {
         use quorate_host::wire::frame::{self, Kind};
         let Content::Member(header, entries, chunk) = &*packet.content else { return Ok(()) };
         let group = quorate::id::GroupId::new(1);
@@ -532,6 +537,6 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 }
 
-pub(super) fn member_machine<H>(members: &[Member<H>], me: usize) -> &H {
+pub(crate) fn member_machine<H>(members: &[Member<H>], me: usize) -> &H {
     members[me].machine.as_ref().expect("a member that took a step lives")
 }

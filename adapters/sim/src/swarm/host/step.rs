@@ -4,14 +4,14 @@
 //! This is not the shipped driver, which always uses one order. Programs with event loops of their own use
 //! others, so the core must be correct in all of them. [`nodes`](crate::nodes) runs the shipped driver.
 
-use super::action::Action;
 use super::clock::Clocks;
 use super::group::{Asked, Content, Effect, SimulatedGroup, member_machine};
-use super::hash::fold;
 use super::hosted::{Hosted, Input};
-use super::marks::Mark;
-use super::oracle::{Change, Glance, Verdict, Violation, ensure};
 use super::store::{Done, Kept, Task, Trouble};
+use crate::swarm::action::Action;
+use crate::swarm::coverage::Mark;
+use crate::swarm::hash::fold;
+use crate::swarm::oracle::{Change, Glance, Verdict, Violation, ensure};
 use crate::trace::What as Shape;
 use quorate::event::SteppedDown;
 use quorate::raft::{Message, Write};
@@ -24,7 +24,7 @@ use std::rc::Rc;
 impl<H: Hosted> SimulatedGroup<H> {
     /// Gives a member one input, checks the outputs, and performs them. The action decides the
     /// order, and whether the member crashes before the last one.
-    pub(super) fn step(
+    pub(crate) fn step(
         &mut self,
         action: &Action,
         slot: u8,
@@ -93,7 +93,7 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 
     /// Checks that the timestamps of newly committed entries are not ahead of every correct clock.
-    pub(super) fn check_commit_times(&self, count: usize) -> Verdict {
+    pub(crate) fn check_commit_times(&self, count: usize) -> Verdict {
         let committed = self.books.committed_after(self.reference.at() - count as u64);
         let offset = self.setup.max_offset.as_micros();
         let right = Clocks::civil(self.now) + self.forward() as u64;
@@ -107,7 +107,7 @@ impl<H: Hosted> SimulatedGroup<H> {
         Ok(())
     }
 
-    pub(super) fn record_events(&mut self, slot: u8) {
+    pub(crate) fn record_events(&mut self, slot: u8) {
         for event in std::mem::take(&mut self.said.events) {
             self.marks.event(&event);
             match event {
@@ -136,7 +136,7 @@ impl<H: Hosted> SimulatedGroup<H> {
 
     /// Turns the outputs of a step into tasks for the host. Must run before the next step, because
     /// outputs refer to the current state of the machine.
-    pub(super) fn encode(&mut self, slot: u8, before: Glance, mut asked: Option<Asked>) -> Verdict {
+    pub(crate) fn encode(&mut self, slot: u8, before: Glance, mut asked: Option<Asked>) -> Verdict {
         let me = usize::from(slot);
         let outputs = std::mem::take(&mut self.said.outputs);
         let mut changes = std::mem::take(&mut self.changes).into_iter();
@@ -233,7 +233,7 @@ impl<H: Hosted> SimulatedGroup<H> {
 
     /// Performs the tasks of a step in the order that the action decides, and crashes the member in
     /// between if the action requires it.
-    pub(super) fn perform(&mut self, action: &Action, slot: u8) {
+    pub(crate) fn perform(&mut self, action: &Action, slot: u8) {
         let mut effects = std::mem::take(&mut self.effects);
         if effects.len() > 1 {
             shuffle_but_writes(&mut effects, &mut Rng::new(action.order));
@@ -263,7 +263,7 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 
     /// Performs the pending tasks of a member's disk.
-    pub(super) fn disk(
+    pub(crate) fn disk(
         &mut self,
         action: &Action,
         slot: u8,
@@ -300,7 +300,7 @@ impl<H: Hosted> SimulatedGroup<H> {
     }
 
     /// Reports completed disk tasks to a member.
-    pub(super) fn confirm(&mut self, action: &Action, slot: u8) -> Verdict {
+    pub(crate) fn confirm(&mut self, action: &Action, slot: u8) -> Verdict {
         let me = usize::from(slot);
         let mut newest = None;
         let mut persisted = 0;

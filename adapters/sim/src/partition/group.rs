@@ -1,8 +1,8 @@
 //! The simulated group: members with their disks and clocks, and the packets under way.
 
 use super::clients::Clients;
+use super::coverage::{Limit, Mark};
 use super::faults::Ambush;
-use super::marks::{Limit, Mark};
 use super::member::{Disk, Member, Process, Tenure};
 use super::oracle::Oracle;
 use super::settings::Settings;
@@ -33,7 +33,7 @@ const CALM: Network =
     Network { latency: Delay::with_jitter(500, 1_000), repeated: Some(0), ..Network::INSTANT };
 
 #[derive(Debug)]
-pub(super) struct Site {
+pub(super) struct DegradedGroup {
     pub(super) settings: Settings,
     pub(super) world: World<usize, Flight>,
     pub(super) all: Vec<Member>,
@@ -44,12 +44,12 @@ pub(super) struct Site {
     pub(super) ambush: Option<Ambush>,
 }
 
-impl Site {
+impl DegradedGroup {
     pub(super) fn new(
         settings: Settings,
         mut rng: Choices,
         members: usize,
-        with_story: bool,
+        with_log: bool,
     ) -> Self {
         let member = |slot| Member {
             slot,
@@ -63,17 +63,17 @@ impl Site {
             crashes_before: None,
             full_until: 0,
         };
-        let mut site = Self {
+        let mut group = Self {
             settings,
             all: Members::first(members).iter().map(member).collect(),
-            world: World::new(rng, with_story),
+            world: World::new(rng, with_log),
             clients: Clients::default(),
             oracle: Oracle::new(settings),
             first: Traced::new(settings.first_state(), settings),
             ambush: None,
         };
-        site.calm();
-        site
+        group.calm();
+        group
     }
 
     /// Ends the loss, the repetition and the long delays of packets and writes.

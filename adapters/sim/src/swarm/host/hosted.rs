@@ -1,7 +1,7 @@
 //! The interface between the simulator and a machine under test, which stores its own payloads.
 
-use super::states::{Mismatch, StateLog};
-use super::vault::{Found, Query, Response, Vault};
+use super::workload::{Found, Query, Response, Vault};
+use crate::swarm::states::{Mismatch, StateLog};
 use quorate::client::{Reply, What};
 use quorate::hlc::{self, Stamp};
 use quorate::id::{ClientId, EntryId, Incarnation, Index, Members, Slot};
@@ -129,7 +129,7 @@ pub enum Input<'a, H: Hosted> {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Work {
     /// A command, which changes the state once.
-    Command(super::vault::Command),
+    Command(super::workload::Command),
     /// A query, which changes nothing.
     Query(Query),
 }
@@ -206,7 +206,7 @@ pub trait Hosted: Sized + Debug {
         Span::ZERO
     }
     /// The entry in the form that the oracles for leases and registers understand, if it has one.
-    fn body(entry: &Self::Entry) -> Option<&Entry<super::vault::Command>>;
+    fn body(entry: &Self::Entry) -> Option<&Entry<super::workload::Command>>;
     /// The request for a client's attempt. None for a query.
     fn request(what: What, work: Option<&Work>) -> Option<Self::Request>;
     /// The outcome of a client's request.
@@ -259,8 +259,8 @@ impl<O: Into<Output>> Outbox<O> for Said {
 }
 
 impl Hosted for Replica<Vault> {
-    type Entry = Entry<super::vault::Command>;
-    type Request = Request<super::vault::Command>;
+    type Entry = Entry<super::workload::Command>;
+    type Request = Request<super::workload::Command>;
 
     fn boot(
         setup: &Setup,
@@ -354,7 +354,7 @@ impl Hosted for Replica<Vault> {
     fn held_back(&self, now: Now) -> Span {
         self.held_back(now)
     }
-    fn body(entry: &Self::Entry) -> Option<&Entry<super::vault::Command>> {
+    fn body(entry: &Self::Entry) -> Option<&Entry<super::workload::Command>> {
         Some(entry)
     }
     fn request(what: What, work: Option<&Work>) -> Option<Self::Request> {

@@ -7,15 +7,15 @@
 
 use super::action::Act;
 use super::edit::Edit;
-use super::group::SimulatedGroup;
-use super::hash::fold;
-use super::hosted::Hosted;
-use super::marks::Mark;
-use super::oracle::{Verdict, ensure};
 use super::schedule::Schedule;
-use super::store::Kept;
-use super::story::ALL_LANES;
 use crate::choices::Choices;
+use crate::swarm::coverage::Mark;
+use crate::swarm::group::SimulatedGroup;
+use crate::swarm::hash::fold;
+use crate::swarm::host::event_log::ALL_LANES;
+use crate::swarm::host::store::Kept;
+use crate::swarm::hosted::Hosted;
+use crate::swarm::oracle::{Verdict, ensure};
 use crate::trace::What as Shape;
 use quorate::id::{Members, Slot};
 
@@ -145,11 +145,11 @@ impl<H: Hosted> Schedule<H> {
 
     /// Runs until a condition holds, but at most for this number of election timeouts. Returns
     /// whether it holds.
-    pub(super) fn until(
+    pub(crate) fn until(
         &mut self,
         timeouts: u64,
         is_so: impl Fn(&SimulatedGroup<H>) -> bool,
-    ) -> Result<bool, super::oracle::Violation> {
+    ) -> Result<bool, crate::swarm::oracle::Violation> {
         let until = self.timeouts(timeouts);
         let most = self.world.counts.events + STORM;
         self.run(until, most, &is_so)?;
@@ -165,7 +165,7 @@ impl<H: Hosted> Schedule<H> {
     }
 
     /// Waits for a leader. Returns false if full logs make an election impossible.
-    fn find_leader(&mut self, rest: Members) -> Result<bool, super::oracle::Violation> {
+    fn find_leader(&mut self, rest: Members) -> Result<bool, crate::swarm::oracle::Violation> {
         let found = self.until(LEADER, |group| led_by(group, rest).is_some())?;
         let out_of_room = self.world.out_of_runs(rest) || self.world.uninformed(rest);
         ensure(found || out_of_room, "V1", || {
@@ -202,7 +202,7 @@ impl<H: Hosted> Schedule<H> {
 
     /// Crashes a leader soon after it has entered a joint configuration that is left automatically.
     /// Returns whether there is another leader.
-    fn interrupt(&mut self, rest: Members) -> Result<bool, super::oracle::Violation> {
+    fn interrupt(&mut self, rest: Members) -> Result<bool, crate::swarm::oracle::Violation> {
         let Some(leader) = led_by(&self.world, rest) else { return Ok(true) };
         let now = self.world.books.in_force(leader);
         let Some(edit) = self.draw_joint(&now) else { return Ok(true) };
@@ -298,7 +298,7 @@ impl<H: Hosted> Schedule<H> {
         })?;
         self.is_loaded = false;
         let over = self.until(DECIDED, |group| {
-            group.processes.iter().all(super::process::Process::is_idle)
+            group.processes.iter().all(crate::swarm::host::process::Process::is_idle)
                 && group.open_questions() == 0
         })?;
         ensure(over, "V2", || {
@@ -335,7 +335,7 @@ impl<H: Hosted> Schedule<H> {
     fn stay_quiet(&mut self, rest: Members, outsider: Option<Slot>) -> Verdict {
         let leader = led_by(&self.world, rest);
         let core = leader.map_or(Members::NONE, |leader| core_of(&self.world, leader, rest));
-        let super::counts::Counts { elections, messages, commits, .. } = self.world.counts;
+        let crate::swarm::counts::Counts { elections, messages, commits, .. } = self.world.counts;
         let until = self.timeouts(QUIET);
         self.run(until, u64::MAX, |_| false)?;
         self.wait_until(until);
@@ -363,7 +363,7 @@ impl<H: Hosted> Schedule<H> {
 }
 
 /// The leader, once it has committed an entry of its term and its whole core follows it.
-pub(super) fn led_by<H: Hosted>(group: &SimulatedGroup<H>, rest: Members) -> Option<usize> {
+pub(crate) fn led_by<H: Hosted>(group: &SimulatedGroup<H>, rest: Members) -> Option<usize> {
     let leader = group.leader().filter(|leader| rest.contains(Slot::new(*leader as u8)))?;
     let raft = |slot: usize| group.members[slot].machine.as_ref().map(Hosted::raft);
     let term = raft(leader)?.term();
@@ -401,7 +401,7 @@ fn applied<H: Hosted>(group: &SimulatedGroup<H>, slot: usize) -> u64 {
     group.members[slot].machine.as_ref().map_or(0, |machine| machine.applied().index.number())
 }
 
-pub(super) fn roles<H: Hosted>(group: &SimulatedGroup<H>, rest: Members) -> Vec<String> {
+pub(crate) fn roles<H: Hosted>(group: &SimulatedGroup<H>, rest: Members) -> Vec<String> {
     rest.iter().map(|slot| role(group, slot.position())).collect()
 }
 

@@ -2,18 +2,18 @@
 //! and wrong clocks.
 
 use super::action::Act;
-use super::hosted::Hosted;
-use super::marks::Mark;
 use super::options::Options;
-use super::oracle::Verdict;
 use super::schedule::{Due, Schedule};
-use super::store::Kept;
-use super::story::ALL_LANES;
+use crate::swarm::coverage::Mark;
+use crate::swarm::host::event_log::ALL_LANES;
+use crate::swarm::host::store::Kept;
+use crate::swarm::hosted::Hosted;
+use crate::swarm::oracle::Verdict;
 use crate::trace::What as Shape;
 
 /// How a fault ends.
 #[derive(Clone, Debug)]
-pub(super) enum Mend {
+pub(crate) enum Mend {
     /// These directions of links work again.
     Cuts(Vec<usize>),
     /// This direction is no longer slowed by this time.
@@ -80,7 +80,7 @@ const KINDS: [Kind; 19] = [
 
 impl<H: Hosted> Schedule<H> {
     /// Plans the first fault of each kind.
-    pub(super) fn plan_faults(&mut self) {
+    pub(crate) fn plan_faults(&mut self) {
         for (kind, (rate, _)) in KINDS.iter().enumerate() {
             let rate = rate(&self.options);
             if rate > 0 {
@@ -91,7 +91,7 @@ impl<H: Hosted> Schedule<H> {
     }
 
     /// Performs a fault, and plans the next of its kind.
-    pub(super) fn fault(&mut self, kind: u8) -> Verdict {
+    pub(crate) fn fault(&mut self, kind: u8) -> Verdict {
         if !self.is_safety {
             return Ok(());
         }
@@ -154,7 +154,7 @@ impl<H: Hosted> Schedule<H> {
     }
 
     /// Lets a member's host suspect the leader; or the member `other`, if it knows no leader.
-    pub(super) fn suspect(&mut self, lane: u8, other: u8) -> Verdict {
+    pub(crate) fn suspect(&mut self, lane: u8, other: u8) -> Verdict {
         let machine = self.world.members[usize::from(lane)].machine.as_ref();
         let leader = machine.and_then(|machine| machine.raft().leader());
         let of = leader.map_or(other, |leader| leader.number());
@@ -215,7 +215,7 @@ impl<H: Hosted> Schedule<H> {
     }
 
     /// Ends a fault.
-    pub(super) fn mend(&mut self, place: u32) -> Verdict {
+    pub(crate) fn mend(&mut self, place: u32) -> Verdict {
         match std::mem::replace(&mut self.mending[place as usize], Mend::Nothing) {
             Mend::Cuts(links) => links.iter().for_each(|link| self.cuts[*link] -= 1),
             Mend::Slow(link, by) => self.slow[link] -= by,
@@ -373,7 +373,7 @@ impl<H: Hosted> Schedule<H> {
     }
 
     /// Sets the wall clock of a member back while the member is down, in some cases.
-    pub(super) fn set_back(&mut self, slot: u8) -> Verdict {
+    pub(crate) fn set_back(&mut self, slot: u8) -> Verdict {
         if !self.is_safety || self.options.civil == 0 || self.rng.below(3) > 0 {
             return Ok(());
         }
@@ -420,7 +420,7 @@ impl<H: Hosted> Schedule<H> {
     }
 
     /// Adds a fault that concerns the whole group to the event log.
-    pub(super) fn log_fault(&mut self, words: &str) {
+    pub(crate) fn log_fault(&mut self, words: &str) {
         self.world.tell(ALL_LANES, Shape::Fault, || words.to_owned());
     }
 }

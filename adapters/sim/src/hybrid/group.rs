@@ -1,9 +1,9 @@
 //! The simulated group: members with their disks and clocks, and the packets under way.
 
 use super::clients::Clients;
+use super::coverage::{Mark, Marks};
 use super::ledger::LARGEST;
 use super::liar::Lies;
-use super::marks::{Mark, Marks};
 use super::member::{Disk, Effect, Founding, Member, Packet, Process, Request, Task};
 use super::oracle::Oracle;
 use crate::choices::Choices;
@@ -31,7 +31,7 @@ pub(super) struct Flight {
 }
 
 #[derive(Debug)]
-pub(super) struct Site {
+pub(super) struct HybridGroup {
     pub(super) world: World<Slot, Flight>,
     /// The newest members that were decided.
     pub(super) members: Members,
@@ -86,12 +86,12 @@ impl<O> Outbox<O> for Outputs<O> {
     }
 }
 
-impl Site {
-    pub(super) fn new(seed: u64, members: u8, liars: usize, with_story: bool) -> Self {
+impl HybridGroup {
+    pub(super) fn new(seed: u64, members: u8, liars: usize, with_log: bool) -> Self {
         let members = Members::first(members.into());
         let correct = members.len() - liars;
-        let mut site = Self {
-            world: World::new(Choices::new(seed), with_story),
+        let mut group = Self {
+            world: World::new(Choices::new(seed), with_log),
             members,
             all: Vec::new(),
             change: None,
@@ -109,12 +109,12 @@ impl Site {
             oracle: Oracle::new(liars > 0),
             marks: Marks::default(),
         };
-        site.calm();
+        group.calm();
         let founding = Founding { generation: 0, members, floor: None };
         for slot in Members::first(members.len() + SPARES).iter() {
-            let offset = site.world.rng.below(100_000) as i64 - 50_000;
+            let offset = group.world.rng.below(100_000) as i64 - 50_000;
             let founding = members.contains(slot).then_some(founding);
-            site.all.push(Member {
+            group.all.push(Member {
                 slot,
                 process: None,
                 disk: Disk { founding, ..Disk::default() },
@@ -126,7 +126,7 @@ impl Site {
                 is_dead: false,
             });
         }
-        site
+        group
     }
 
     /// Gives the network and the disks the latencies of a local network, without loss.

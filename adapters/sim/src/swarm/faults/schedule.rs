@@ -4,15 +4,15 @@
 //! The simulated group performs them.
 
 use super::action::{Act, Action};
-use super::group::{Packet, SimulatedGroup};
-use super::hash::fold;
-use super::hosted::Hosted;
-use super::marks::Mark;
 use super::options::Options;
-use super::oracle::Verdict;
-use super::process::{Call, scope_of};
-use super::store::Trouble;
 use crate::choices::Choices;
+use crate::swarm::coverage::Mark;
+use crate::swarm::group::{Packet, SimulatedGroup};
+use crate::swarm::hash::fold;
+use crate::swarm::host::process::{Call, scope_of};
+use crate::swarm::host::store::Trouble;
+use crate::swarm::hosted::Hosted;
+use crate::swarm::oracle::Verdict;
 use quorate::lease::holder;
 use quorate::time::Span;
 use std::cmp::Ordering;
@@ -20,7 +20,7 @@ use std::collections::BinaryHeap;
 
 /// An event in the queue.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Due {
+pub(crate) enum Due {
     /// The arrival of a packet, by its place in `flights`; and the arrival of a damaged copy.
     Packet(u32),
     Corrupt(u32),
@@ -88,8 +88,8 @@ pub struct Schedule<H: Hosted> {
     pub options: Options,
     /// Every action so far, if they are recorded.
     pub actions: Option<Vec<Action>>,
-    pub(super) rng: Choices,
-    pub(super) now: u64,
+    pub(crate) rng: Choices,
+    pub(crate) now: u64,
     queue: BinaryHeap<Planned>,
     order: u64,
     actions_made: u64,
@@ -102,30 +102,30 @@ pub struct Schedule<H: Hosted> {
     start_is_due: Vec<bool>,
     end_is_due: Vec<bool>,
     /// The seed of all random choices.
-    pub(super) seed: u64,
+    pub(crate) seed: u64,
     /// Old packets that may be delivered again.
     old: Vec<Packet<H::Entry>>,
     /// For each link and direction: how many faults cut it, and by how much it is slowed.
-    pub(super) cuts: Vec<u32>,
-    pub(super) slow: Vec<u64>,
+    pub(crate) cuts: Vec<u32>,
+    pub(crate) slow: Vec<u64>,
     /// Until when each lane is paused, and each disk does not respond.
-    pub(super) asleep: Vec<u64>,
+    pub(crate) asleep: Vec<u64>,
     /// Events that wait for paused lanes.
     slept: Vec<(usize, Due)>,
-    pub(super) stuck: Vec<u64>,
-    pub(super) mending: Vec<super::chaos::Mend>,
+    pub(crate) stuck: Vec<u64>,
+    pub(crate) mending: Vec<super::chaos::Mend>,
     /// Whether faults still happen.
-    pub(super) is_safety: bool,
+    pub(crate) is_safety: bool,
     /// Whether clients still make requests.
-    pub(super) is_loaded: bool,
+    pub(crate) is_loaded: bool,
     value: u64,
 }
 
 impl<H: Hosted> Schedule<H> {
     /// The group and the clients of a seed, with all members just started.
-    pub(super) fn group_of(seed: u64, options: &Options) -> SimulatedGroup<H> {
+    pub(crate) fn group_of(seed: u64, options: &Options) -> SimulatedGroup<H> {
         let setup = options.setup(seed);
-        let guard = super::vault::LEASES.guard;
+        let guard = crate::swarm::workload::LEASES.guard;
         let margin = holder::Config::beside(guard, Span::micros(options.max_offset));
         let clients = if H::numbered(0).is_some() { 0 } else { options.clients as u8 };
         let mut group = SimulatedGroup::new(setup, clients, options.segment, margin);
@@ -141,7 +141,7 @@ impl<H: Hosted> Schedule<H> {
     }
 
     /// The same, with another source of choices.
-    pub(super) fn with_choices(seed: u64, options: Options, rng: Choices) -> Self {
+    pub(crate) fn with_choices(seed: u64, options: Options, rng: Choices) -> Self {
         let group = Self::group_of(seed, &options);
         let mut schedule = Self { rng, ..Self::beside(group, seed, options) };
         for slot in 0..schedule.world.members.len() as u8 {
@@ -153,7 +153,7 @@ impl<H: Hosted> Schedule<H> {
     }
 
     /// Continues a run from the state of its group. No packets are in transit.
-    pub(super) fn going_on(group: SimulatedGroup<H>, seed: u64, options: Options) -> Self {
+    pub(crate) fn going_on(group: SimulatedGroup<H>, seed: u64, options: Options) -> Self {
         let mut schedule = Self::beside(group, seed, options);
         schedule.now = schedule.world.now();
         schedule.plan_load();
@@ -203,18 +203,18 @@ impl<H: Hosted> Schedule<H> {
         }
     }
 
-    pub(super) fn lanes(&self) -> usize {
+    pub(crate) fn lanes(&self) -> usize {
         self.world.members.len() + self.world.processes.len()
     }
 
-    pub(super) fn push(&mut self, at: u64, due: Due) {
+    pub(crate) fn push(&mut self, at: u64, due: Due) {
         self.order += 1;
         let key = u128::from(at) << 64 | u128::from(self.order);
         self.queue.push(Planned { key, due });
     }
 
     /// A random duration with this mean. Most are shorter, some are much longer.
-    pub(super) fn mean(&mut self, mean: u64) -> u64 {
+    pub(crate) fn mean(&mut self, mean: u64) -> u64 {
         let coarse = self.rng.below(mean + 1);
         match self.rng.below(8) {
             0 => coarse / 8,
@@ -224,7 +224,7 @@ impl<H: Hosted> Schedule<H> {
         }
     }
 
-    pub(super) fn pick(&mut self, bound: usize) -> usize {
+    pub(crate) fn pick(&mut self, bound: usize) -> usize {
         self.rng.below(bound as u64) as usize
     }
 
@@ -257,13 +257,13 @@ impl<H: Hosted> Schedule<H> {
     }
 
     /// The time at which the last packet in transit arrives.
-    pub(super) fn last_arrival(&self) -> u64 {
+    pub(crate) fn last_arrival(&self) -> u64 {
         let packets = self.queue.iter().filter(|planned| matches!(planned.due, Due::Packet(_)));
         packets.map(|planned| planned.at()).max().unwrap_or(0).max(self.now)
     }
 
     /// Advances the time. No event may be due before `at`.
-    pub(super) fn wait_until(&mut self, at: u64) {
+    pub(crate) fn wait_until(&mut self, at: u64) {
         self.now = self.now.max(at);
     }
 
@@ -291,7 +291,7 @@ impl<H: Hosted> Schedule<H> {
             }
             Due::End(slot) => {
                 self.end_is_due[usize::from(slot)] = false;
-                self.act(Act::Crash(slot, super::store::Kept::All), None, slot)
+                self.act(Act::Crash(slot, crate::swarm::host::store::Kept::All), None, slot)
             }
             Due::Load(load) => self.load(load),
             Due::Wake(lane) => {
@@ -308,7 +308,7 @@ impl<H: Hosted> Schedule<H> {
 
     /// Ends the pause of a lane if it is over, and delivers the events that waited. A random sender
     /// comes first.
-    pub(super) fn wake(&mut self, lane: usize) {
+    pub(crate) fn wake(&mut self, lane: usize) {
         if self.asleep[lane] > self.now {
             return;
         }
@@ -328,7 +328,7 @@ impl<H: Hosted> Schedule<H> {
     }
 
     /// Lets all disks continue that did not respond.
-    pub(super) fn unstick(&mut self) {
+    pub(crate) fn unstick(&mut self) {
         self.stuck.fill(0);
         for slot in 0..self.world.members.len() {
             if self.disk_is_due[slot] {
@@ -369,7 +369,7 @@ impl<H: Hosted> Schedule<H> {
     }
 
     /// Performs an action, and plans the events that follow from it in a lane.
-    pub(super) fn act(&mut self, act: Act, packet: Option<&Packet<H::Entry>>, lane: u8) -> Verdict {
+    pub(crate) fn act(&mut self, act: Act, packet: Option<&Packet<H::Entry>>, lane: u8) -> Verdict {
         self.actions_made += 1;
         let order = self.rng.draw();
         let cut = (self.is_safety && self.rng.below(1_000_000) < self.options.cut)
@@ -384,7 +384,7 @@ impl<H: Hosted> Schedule<H> {
     }
 
     /// Plans the next events of a lane, and puts the packets that it sent in transit.
-    pub(super) fn follow(&mut self, lane: u8) {
+    pub(crate) fn follow(&mut self, lane: u8) {
         let mut sent = std::mem::take(&mut self.world.sent);
         sent.drain(..).for_each(|packet| self.send_packet(packet));
         self.world.sent = sent;
