@@ -1,3 +1,5 @@
+//! Tests of the order of events, and of the network.
+
 use super::*;
 
 fn world() -> World<u8, char> {

@@ -10,28 +10,22 @@
 //! kept here by identity, once for all nodes, because two entries with one identity are the same
 //! entry.
 
+mod member;
+mod network;
+
+pub(super) use member::Member;
+pub(super) use network::Packet;
+
 use super::language::{Command, MOST_NODES, Messages, Node, Transition};
 use super::print;
-use crate::raft::{Outputs, Setup};
+use member::{Disk, ELECTION_TIMEOUT, HEARTBEAT, Pending};
 use quorate::Machine;
 use quorate::event::{Event, Ignored};
 use quorate::id::{EntryId, Index, Members, Slot, Term};
 use quorate::limits::Limits;
-use quorate::raft::{
-    Base, Change, Configuration, Input, Message, Output, Raft, Receipt, Snapshot, Write,
-};
-use quorate::time::{Instant, Now, Span};
+use quorate::raft::{Base, Change, Configuration, Input, Message, Raft, Snapshot, Write};
+use quorate::time::Instant;
 use std::collections::BTreeMap;
-
-/// As in etcd's tests, the election timeout is three heartbeat intervals.
-const ELECTION_TIMEOUT: Span = Span::millis(150);
-const HEARTBEAT: Span = Span::millis(50);
-
-/// `stabilize` gives up after so many rounds.
-const MOST_ROUNDS: usize = 10_000;
-
-/// The most messages in flight. Messages that are sent beyond that are lost.
-const MOST_PACKETS: usize = 10_000;
 
 /// The most messages that `status` lists.
 const MOST_SHOWN: usize = 100;
@@ -51,46 +45,6 @@ pub(super) struct ScriptRun {
     is_loyal: bool,
     /// Whether nodes hold a pre-vote before an election.
     pre_vote: bool,
-}
-
-/// A message in flight.
-#[derive(Clone, Copy)]
-pub(super) struct Packet {
-    pub(super) from: Node,
-    pub(super) to: Node,
-    pub(super) message: Message,
-}
-
-/// A node: its machine while it runs, and what survives a crash.
-pub(super) struct Member {
-    me: Node,
-    pub(super) machine: Option<Raft>,
-    /// The state on its disk, while it is down.
-    stopped: Option<Raft>,
-    /// The voters of an empty log.
-    voters: Members,
-    limits: Limits,
-    disk: Disk,
-    now: Instant,
-    starts: u64,
-    /// The outputs of the machine that were not carried out yet.
-    pub(super) pending: Vec<Pending>,
-    /// The last entry that the machine reported as committed.
-    pub(super) applied: Index,
-}
-
-#[derive(Default)]
-struct Disk {
-    base: Option<Base>,
-    writes: Vec<Write>,
-}
-
-/// An output that waits. A `Rebase` is replaced at once by the writes that it stands for.
-pub(super) enum Pending {
-    Write { receipt: Receipt, writes: Vec<Write>, replaces_all: bool },
-    Send { to: Members, message: Message },
-    Store(Snapshot),
-    Report(Output),
 }
 
 impl ScriptRun {
@@ -448,140 +402,6 @@ impl ScriptRun {
         }
     }
 
-    /// Carries out all outputs of a node, including those that this causes.
-    fn process(&mut self, node: Node, lines: &mut Vec<String>) {
-        while let Some(member) = self.nodes.get_mut(&node).filter(|it| !it.pending.is_empty()) {
-            let pending = std::mem::take(&mut member.pending);
-            let (mut newest, mut stored) = (None, Vec::new());
-            for pending in pending {
-                match pending {
-                    Pending::Write { receipt, writes, replaces_all } => {
-                        lines.extend(writes.iter().map(|write| {
-                            format!(". {node} writes {}", print::write(&self.texts, write))
-                        }));
-                        newest = Some(receipt);
-                        if let Some(member) = self.nodes.get_mut(&node) {
-                            if replaces_all {
-                                member.disk.writes.clear();
-                            }
-                            member.disk.writes.extend(writes);
-                        }
-                    }
-                    Pending::Send { to, message } => {
-                        for to in to.iter().map(Slot::number) {
-                            let packet = Packet { from: node, to, message };
-                            if self.network.len() < MOST_PACKETS {
-                                lines.push(format!(". sends {}", self.describe(&packet)));
-                                self.network.push(packet);
-                            } else {
-                                let words = self.describe(&packet);
-                                lines.push(format!(". loses {words}: the network is full"));
-                            }
-                        }
-                    }
-                    Pending::Store(snapshot) => {
-                        stored.extend(self.snapshots.get(&snapshot.boundary).copied());
-                    }
-                    Pending::Report(output) => self.report(node, output, lines),
-                }
-            }
-            for base in stored {
-                self.store(node, base, lines);
-            }
-            if let Some(receipt) = newest {
-                self.step(node, Input::Persisted(receipt), lines);
-            }
-        }
-    }
-
-    fn report(&mut self, node: Node, output: Output, lines: &mut Vec<String>) {
-        match output {
-            Output::Committed { index } => {
-                let Some(member) = self.nodes.get_mut(&node) else { return };
-                // Entries that the snapshot covers were applied with the snapshot.
-                let start =
-                    member.machine.as_ref().map_or(Index::ZERO, |it| it.log().start().index);
-                let first = member.applied.max(start).next();
-                member.applied = member.applied.max(index);
-                if first <= index {
-                    lines.push(format!(". {node} applies {}", print::span(first, index)));
-                }
-            }
-            Output::NotTransferred { to } => {
-                lines.push(format!(". {node} gives up handing over to {to}"));
-            }
-            _ => {}
-        }
-    }
-
-    /// Delivers these messages, oldest first. The outputs that they cause wait.
-    fn deliver(&mut self, which: &Messages, lines: &mut Vec<String>) {
-        let waiting = std::mem::take(&mut self.network);
-        let (selected, rest) = waiting.into_iter().partition(|it: &Packet| is_selected(which, it));
-        self.network = rest;
-        for packet in selected {
-            self.arrive(&packet, lines);
-        }
-    }
-
-    fn arrive(&mut self, packet: &Packet, lines: &mut Vec<String>) {
-        let Packet { from, to, message } = *packet;
-        let why = match self.nodes.get(&to) {
-            None => Some("no such node"),
-            Some(member) if member.machine.is_none() => Some("it is down"),
-            Some(_) if self.part_of(from) != self.part_of(to) => Some("the network is parted"),
-            Some(_) => None,
-        };
-        if let Some(why) = why {
-            return lines.push(format!(". loses {}: {why}", self.describe(packet)));
-        }
-        lines.push(format!(". hears {}", self.describe(packet)));
-        self.step(to, Input::Message { from: Slot::new(from), message }, lines);
-    }
-
-    fn lose(&mut self, which: &Messages, lines: &mut Vec<String>) {
-        let waiting = std::mem::take(&mut self.network);
-        let (lost, kept): (Vec<_>, _) =
-            waiting.into_iter().partition(|it: &Packet| is_selected(which, it));
-        lines.extend(lost.iter().map(|it| format!(". drops {}", self.describe(it))));
-        self.network = kept;
-    }
-
-    /// Processes and delivers in turns until nothing is left to do.
-    fn stabilize(&mut self, nodes: &[Node], lines: &mut Vec<String>) {
-        for _ in 0..MOST_ROUNDS {
-            let before = lines.len();
-            nodes.iter().for_each(|node| self.process(*node, lines));
-            for node in nodes {
-                self.deliver(&Messages { to: vec![*node], ..Messages::default() }, lines);
-            }
-            if lines.len() == before {
-                // Messages to nodes that do not exist are lost.
-                if nodes.len() == self.nodes.len() {
-                    self.deliver(&Messages::default(), lines);
-                }
-                return;
-            }
-        }
-        lines.push("! it does not become quiet".to_owned());
-    }
-
-    /// The part of the network that a node is in.
-    fn part_of(&self, node: Node) -> Option<usize> {
-        self.parts.iter().position(|part| part.contains(&node))
-    }
-
-    fn part_list(&self) -> String {
-        let rest: Vec<Node> =
-            self.nodes.keys().copied().filter(|node| self.part_of(*node).is_none()).collect();
-        let parts = self.parts.iter().chain(Some(&rest)).filter(|part| !part.is_empty());
-        parts.map(|part| print::node_list(part)).collect::<Vec<_>>().join(" ")
-    }
-
-    fn describe(&self, packet: &Packet) -> String {
-        print::packet(&self.texts, packet)
-    }
-
     pub(super) fn machine(&self, node: Node) -> Option<&Raft> {
         self.nodes.get(&node)?.machine.as_ref()
     }
@@ -600,79 +420,10 @@ fn is_down(node: Node) -> String {
     format!("! {node} is down")
 }
 
-fn is_selected(which: &Messages, packet: &Packet) -> bool {
-    which.from.is_none_or(|from| from == packet.from)
-        && (which.to.is_empty() || which.to.contains(&packet.to))
-        && which.kind.as_ref().is_none_or(|kind| print::is_kind(kind, &packet.message))
-}
-
 /// The start of a log after a snapshot. In scripts, the last entry identifies a snapshot.
 const fn base_at(boundary: EntryId, configuration: Configuration) -> Base {
     let digest = boundary.index.number();
     Base { snapshot: Snapshot { boundary, size: 1, digest }, configuration }
-}
-
-impl Member {
-    fn leads(&self) -> bool {
-        self.machine.as_ref().is_some_and(Raft::leads)
-    }
-
-    /// The machine, or, while the node is down, the state on its disk.
-    pub(super) fn shown(&self) -> Option<&Raft> {
-        self.machine.as_ref().or(self.stopped.as_ref())
-    }
-
-    /// Recovers the state on the disk: a machine that has not taken a step.
-    fn on_disk(&self) -> Option<Raft> {
-        let (voters, limits) = (self.voters, self.limits);
-        let setup = Setup {
-            voters,
-            limits,
-            election_timeout: ELECTION_TIMEOUT,
-            heartbeat: HEARTBEAT,
-            ..Setup::of(1)
-        };
-        let config = setup.config(Slot::new(self.me), self.starts);
-        let mut machine = Raft::recover(config, self.disk.base).ok()?;
-        self.disk.writes.iter().for_each(|write| machine.replay(write));
-        Some(machine)
-    }
-
-    /// Starts from the disk. A first tick sets the clock.
-    fn start(&mut self) {
-        self.starts += 1;
-        (self.machine, self.stopped) = (self.on_disk(), None);
-        self.applied =
-            self.machine.as_ref().map_or(Index::ZERO, |machine| machine.log().start().index);
-        // The state line shows the result of the first step.
-        let _ = self.step(Input::Tick);
-    }
-
-    /// Takes a step. Its outputs wait.
-    fn step(&mut self, input: Input) -> Result<Vec<Event>, String> {
-        let Some(machine) = &mut self.machine else { return Err(is_down(self.me)) };
-        let mut out = Outputs::with_room(machine.max_outputs());
-        let now = Now { mono: self.now, wall: None };
-        let taken = machine.step(now, input, &mut out);
-        taken.map_err(|why| format!("! {} refuses: {why}", self.me))?;
-        for output in out.outputs {
-            self.pending.push(match output {
-                Output::Persist { receipt, write: Write::Rebase { .. } } => {
-                    let writes = machine.image().collect();
-                    Pending::Write { receipt, writes, replaces_all: true }
-                }
-                Output::Persist { receipt, write } => {
-                    Pending::Write { receipt, writes: vec![write], replaces_all: false }
-                }
-                Output::Send { to, message } => Pending::Send { to, message },
-                Output::SnapshotReceived { snapshot } => Pending::Store(snapshot),
-                Output::Committed { .. } | Output::NotTransferred { .. } => Pending::Report(output),
-                // The state line shows them.
-                _ => continue,
-            });
-        }
-        Ok(out.events)
-    }
 }
 
 /// The line for an event of a machine, unless another line already shows it.

@@ -1,15 +1,16 @@
-//! The schedule of a run: a queue of events in simulated time, and the network.
+//! The schedule of a run: a queue of events in simulated time.
 //!
 //! The schedule makes all random choices of a run from its seed, and turns them into [`Action`]s.
 //! The simulated group performs them.
 
+mod load;
+mod network;
+
 use super::action::{Act, Action};
 use super::options::Options;
 use crate::choices::Choices;
-use crate::swarm::coverage::Mark;
 use crate::swarm::group::{Packet, SimulatedGroup};
 use crate::swarm::hash::fold;
-use crate::swarm::host::process::{Call, scope_of};
 use crate::swarm::host::store::Trouble;
 use crate::swarm::hosted::Hosted;
 use crate::swarm::oracle::Verdict;
@@ -161,13 +162,6 @@ impl<H: Hosted> Schedule<H> {
             schedule.follow(lane);
         }
         schedule
-    }
-
-    fn plan_load(&mut self) {
-        for load in 0..self.world.processes.len().max(1) as u8 {
-            let at = self.now + self.options.timeout + self.mean(self.options.load);
-            self.push(at, Due::Load(load));
-        }
     }
 
     fn beside(group: SimulatedGroup<H>, seed: u64, options: Options) -> Self {
@@ -461,114 +455,6 @@ impl<H: Hosted> Schedule<H> {
         }
     }
 
-    /// Puts a packet in transit, or loses it.
-    fn send_packet(&mut self, packet: Packet<H::Entry>) {
-        let (from, to) = (usize::from(packet.from), usize::from(packet.id.to));
-        let members = self.world.members.len();
-        if self.is_safety {
-            let is_frame = from < members && to < members;
-            if is_frame && self.rng.below(1_000) < self.options.corrupted {
-                let place = self.hold(packet.clone());
-                self.push(self.now, Due::Corrupt(place));
-            }
-            // A request of a client is never delivered twice, because the client protocol requires
-            // that of its connections: after a refusal, the client relies on it. Such a request is
-            // delayed instead.
-            let is_attempt = from >= members;
-            if self.rng.below(1_000) < self.options.replayed {
-                if is_attempt {
-                    self.world.marks.hit(Mark::LateAttempt);
-                    self.replay_later(packet);
-                    return;
-                }
-                self.replay_later(packet.clone());
-            }
-            if !is_attempt && self.rng.below(1_000) < self.options.twice {
-                self.world.marks.hit(Mark::Duplicated);
-                self.put_in_transit(packet.clone());
-            }
-            if self.rng.below(1_000) < self.options.lost {
-                self.world.marks.hit(Mark::Lost);
-                return;
-            }
-        }
-        if self.cuts[from * self.lanes() + to] > 0 {
-            return;
-        }
-        if to < members && from >= members && self.world.members[to].machine.is_none() {
-            let took = self.latency(from, to);
-            self.push(self.now + took, Due::Unreachable(packet.from, packet.id.to));
-            return;
-        }
-        self.put_in_transit(packet);
-    }
-
-    fn put_in_transit(&mut self, packet: Packet<H::Entry>) {
-        let took = self.latency(usize::from(packet.from), usize::from(packet.id.to));
-        let place = self.hold(packet);
-        self.push(self.now + took, Due::Packet(place));
-    }
-
-    /// Stores a packet that is in transit.
-    fn hold(&mut self, packet: Packet<H::Entry>) -> u32 {
-        match self.free.pop() {
-            Some(place) => {
-                self.flights[place as usize] = Some(packet);
-                place
-            }
-            None => {
-                self.flights.push(Some(packet));
-                self.flights.len() as u32 - 1
-            }
-        }
-    }
-
-    fn latency(&mut self, from: usize, to: usize) -> u64 {
-        let Options { least, jitter, .. } = self.options;
-        let took = match jitter {
-            0 => self.options.latency / 2 + self.mean(self.options.latency),
-            _ => least + self.rng.below(jitter + 1),
-        };
-        let took = took + self.slow[from * self.lanes() + to];
-        if self.options.coarse > 0 { took.next_multiple_of(1_000) } else { took }
-    }
-
-    /// Plans to deliver a packet again: either within some election timeouts, when another leader
-    /// may have been elected, or when 64 later packets push it out of the memory.
-    fn replay_later(&mut self, packet: Packet<H::Entry>) {
-        if self.rng.below(2) == 0 {
-            let at = self.now + self.rng.below(12 * self.options.timeout);
-            let place = self.hold(packet);
-            self.world.marks.hit(Mark::Replayed);
-            self.push(at, Due::Packet(place));
-        } else if self.old.len() < 64 {
-            self.old.push(packet);
-        } else {
-            let place = self.pick(64);
-            // The packet that is replaced is delivered now.
-            let again = std::mem::replace(&mut self.old[place], packet);
-            self.world.marks.hit(Mark::Replayed);
-            self.put_in_transit(again);
-        }
-    }
-
-    fn arrive(&mut self, place: u32) -> Verdict {
-        let Some(packet) = self.flights[place as usize].take() else { return Ok(()) };
-        self.free.push(place);
-        let (from, to) = (usize::from(packet.from), usize::from(packet.id.to));
-        if self.cuts[from * self.lanes() + to] > 0 {
-            return Ok(());
-        }
-        self.act(Act::Deliver(packet.id), Some(&packet), packet.id.to)
-    }
-
-    fn corrupt(&mut self, place: u32) -> Verdict {
-        let Some(packet) = self.flights[place as usize].take() else { return Ok(()) };
-        self.free.push(place);
-        let seed = self.rng.draw();
-        self.act(Act::Corrupt(packet.id, seed), Some(&packet), packet.id.to)
-    }
-
     fn disk(&mut self, slot: u8) -> Verdict {
         let place = usize::from(slot);
         if self.stuck[place] > self.now && self.is_safety {
@@ -595,63 +481,5 @@ impl<H: Hosted> Schedule<H> {
             self.push(self.now + wait, Due::Mark(slot));
         }
         self.act(Act::Disk(slot, count, trouble), None, slot)
-    }
-
-    /// The next operation of a client, or the next proposal.
-    fn load(&mut self, load: u8) -> Verdict {
-        if !self.is_loaded {
-            return Ok(());
-        }
-        let wait = self.mean(self.options.load);
-        self.push(self.now + wait + 1, Due::Load(load));
-        if self.world.processes.is_empty() {
-            return self.propose();
-        }
-        let lane = load + self.world.members.len() as u8;
-        let call = self.next_call(load);
-        let is_idle = self.world.processes[usize::from(load)].is_idle();
-        if is_idle || call == Call::Use {
-            self.act(Act::Call(lane, call), None, lane)
-        } else {
-            Ok(())
-        }
-    }
-
-    fn next_call(&mut self, load: u8) -> Call {
-        self.value += 1;
-        let value = self.value << 8 | u64::from(load) | 1 << 40;
-        let key = self.rng.below(self.options.keys) as u8;
-        if self.rng.below(100) >= self.options.leasing {
-            return match self.rng.below(8) {
-                0..3 => Call::Read(key),
-                3..5 => Call::Write(key, value),
-                5 => Call::Append(key, value),
-                _ => Call::Cas(key, value),
-            };
-        }
-        let scope = self.rng.below(self.options.scopes) as u8;
-        let process = &self.world.processes[usize::from(load)];
-        let holds = process.believes(self.now, scope_of(scope)) || process.token.is_some();
-        let millis = [50, 100, 200, 500, 1_000, 3_000][self.pick(6)];
-        match self.rng.below(8) {
-            0 | 1 if holds => Call::Release,
-            2 | 3 if holds => Call::Use,
-            4 => Call::Ask(scope),
-            _ => Call::Acquire(scope, millis),
-        }
-    }
-
-    fn propose(&mut self) -> Verdict {
-        let members = self.world.members.len();
-        let count = match self.rng.below(4) {
-            0 => 0,
-            _ => 1 + self.rng.below(self.options.batch + 1) as u8,
-        };
-        // Followers serve reads too, so more of the reads than of the proposals go to other
-        // members.
-        let elsewhere = if count == 0 { 4 } else { 16 };
-        let leader = self.world.leader().filter(|_| self.rng.below(elsewhere) > 0);
-        let slot = leader.unwrap_or_else(|| self.pick(members)) as u8;
-        self.process_event(Due::Asked(slot, count))
     }
 }
