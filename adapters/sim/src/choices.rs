@@ -60,6 +60,16 @@ impl Choices {
         of[self.below(N as u64) as usize]
     }
 
+    /// Chooses among cases that are tried one after another. Call the result with the weight of each, out of `total`, until it returns true.
+    pub(crate) fn roll(&mut self, total: u64) -> impl FnMut(u64) -> bool + use<> {
+        let mut roll = self.below(total);
+        move |weight| {
+            let is_meant = roll < weight;
+            roll = roll.saturating_sub(weight);
+            is_meant
+        }
+    }
+
     /// What a byte does to a packet: an extra delay for each copy that arrives, in microseconds. Without a byte, or if
     /// the packet does not cross the network, one copy arrives on time.
     pub(crate) fn copies(&mut self, crosses: bool) -> impl Iterator<Item = u64> + use<> {

@@ -65,6 +65,22 @@ pub struct Packet<C> {
 #[derive(Clone, Debug)]
 pub struct Record<C>(pub Vec<(Write, Vec<Entry<C>>)>);
 
+impl<C: Clone> Record<C> {
+    /// The record for a write of a replica, and whether it replaces all records before it. Call this before the next step.
+    pub(crate) fn of<S: StateMachine<Command = C>>(
+        replica: &Replica<S>,
+        write: Write,
+    ) -> (Self, bool) {
+        let with_entries = |write: Write| {
+            let entries = write.entries().map(|(first, last)| replica.entries(first, last));
+            (write, entries.into_iter().flatten().cloned().collect())
+        };
+        let rebase = matches!(write, Write::Rebase { .. });
+        let writes = if rebase { replica.image().collect() } else { vec![write] };
+        (Self(writes.into_iter().map(with_entries).collect()), rebase)
+    }
+}
+
 impl<S: StateMachine + Clone + Debug> Subject for Replica<S> {
     type Setup = Setup<S>;
     type Ask = Ask<S::Command>;
@@ -126,13 +142,7 @@ impl<S: StateMachine + Clone + Debug> Encode for Replica<S> {
     fn encode(&self, output: Output) -> Effect<Self> {
         match output {
             Output::Persist { receipt, write } => {
-                let entries_of = |write: Write| {
-                    let entries = write.entries().map(|(first, last)| self.entries(first, last));
-                    (write, entries.into_iter().flatten().cloned().collect())
-                };
-                let rebase = matches!(write, Write::Rebase { .. });
-                let writes = if rebase { self.image().collect() } else { vec![write] };
-                let record = Record(writes.into_iter().map(entries_of).collect());
+                let (record, rebase) = Record::of(self, write);
                 Effect::Persist { receipt, record, rebase }
             }
             Output::Send { to, header } => {

@@ -68,7 +68,7 @@ impl Hosted for Traced {
     }
 
     fn step(&mut self, now: Now, input: Input<'_, Self>, said: &mut Said) -> Result<(), Refused> {
-        let (me, input) = (self.raft().config().me, for_inner(input));
+        let (me, input) = (self.raft().config().me, input.for_inner::<RaftOnly>());
         OBSERVER.with_borrow_mut(|Observer { trace, members, events_left }| {
             let Some(member) = members.get_mut(&me).filter(|_| *events_left > 0) else {
                 return self.0.step(now, input, said);
@@ -147,28 +147,5 @@ impl Hosted for Traced {
     }
     fn can_witness() -> bool {
         RaftOnly::can_witness()
-    }
-}
-
-/// The same input, with the type that the machine inside takes.
-fn for_inner(input: Input<'_, Traced>) -> Input<'_, RaftOnly> {
-    match input {
-        Input::Tick => Input::Tick,
-        Input::Message { from, header, entries, chunk } => {
-            Input::Message { from, header, entries, chunk }
-        }
-        Input::Submit(payloads) => Input::Submit(payloads),
-        Input::Read => Input::Read,
-        Input::Persisted(receipt) => Input::Persisted(receipt),
-        Input::PersistFailed => Input::PersistFailed,
-        Input::Stored(snapshot) => Input::Stored(snapshot),
-        Input::Suspect(slot) => Input::Suspect(slot),
-        Input::StepDown => Input::StepDown,
-        Input::Transfer(to) => Input::Transfer(to),
-        Input::Reconfigure(to) => Input::Reconfigure(to),
-        Input::Admit { life, address, founder, replaces } => {
-            Input::Admit { life, address, founder, replaces }
-        }
-        Input::Dismiss(life) => Input::Dismiss(life),
     }
 }

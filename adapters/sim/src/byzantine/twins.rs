@@ -16,6 +16,7 @@
 use super::oracle::{Broken, Oracle, Verdict};
 use crate::cluster::{Disk, Effect, Stimulus, Subject};
 use crate::pbft::{Ask, Packet, Peer, Setup, payload};
+use crate::world::Clocks;
 use quorate::id::{Members, Slot};
 use quorate::pbft::Output;
 use quorate::time::{Instant, Now, Wall};
@@ -174,7 +175,7 @@ impl TwinGroup {
 
     fn step(&mut self, at: usize, input: Stimulus<Peer>) -> Verdict {
         self.found.steps += 1;
-        let wall = Wall::from_micros(1_790_000_000_000_000 + self.now);
+        let wall = Wall::from_micros(Clocks::civil(self.now));
         let now = Now::both(Instant::from_micros(self.now), wall);
         let (slot, mut effects) = (self.peers[at].0, Vec::new());
         let is_correct = !self.twins.contains(slot);

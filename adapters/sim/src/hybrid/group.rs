@@ -9,11 +9,11 @@ use super::oracle::Oracle;
 use crate::choices::Choices;
 use crate::swarm::oracle::{Verdict, ensure};
 use crate::world::{Clocks, Delay, Network, Next, Timer, World};
+use quorate::Machine;
 use quorate::id::{Digest, Members, Slot, View};
 use quorate::pbft::ViewChange;
 use quorate::rules::RulesNumber;
 use quorate::time::{Now, Span};
-use quorate::{Event, Machine, Outbox};
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
@@ -56,34 +56,6 @@ pub(super) struct HybridGroup {
     pub(super) clients: Clients,
     pub(super) oracle: Oracle,
     pub(super) marks: Marks,
-}
-
-/// Collects the outputs and the events of a step.
-#[derive(Debug)]
-pub(super) struct Outputs<O> {
-    pub(super) outputs: Vec<O>,
-    pub(super) events: Vec<Event>,
-}
-
-impl<O> Default for Outputs<O> {
-    fn default() -> Self {
-        Self { outputs: Vec::new(), events: Vec::new() }
-    }
-}
-
-impl<O> Outbox<O> for Outputs<O> {
-    fn is_empty(&self) -> bool {
-        self.outputs.is_empty()
-    }
-    fn room(&self) -> usize {
-        usize::MAX
-    }
-    fn push(&mut self, output: O) {
-        self.outputs.push(output);
-    }
-    fn event(&mut self, event: Event) {
-        self.events.push(event);
-    }
 }
 
 impl HybridGroup {

@@ -2,15 +2,16 @@
 
 use super::ledger::Ledger;
 use super::oracle::Moment;
-use crate::world::Clocks;
+use crate::replica::Record;
+use crate::world::{Clocks, ReplicaDisk};
 use quorate::council::{self, Council};
 use quorate::group::{CertifiedState, Charter, Decree, Fetch, Group, Segment, council_interval};
 use quorate::hlc;
-use quorate::id::{ClientId, Digest, EntryId, Index, Members, Slot, View};
+use quorate::id::{ClientId, Digest, Index, Members, Slot, View};
 use quorate::limits::SERVER;
 use quorate::membership::roster;
 use quorate::pbft::{self, Stable, ViewChange};
-use quorate::raft::{self, Snapshot, Write};
+use quorate::raft::{self, Snapshot};
 use quorate::replica::{self, Entry, Header, Replica};
 use quorate::rules::RulesNumber;
 use quorate_host::signing::LogHash;
@@ -54,7 +55,7 @@ pub(super) struct Founding {
 pub(super) enum Task {
     Log {
         receipt: raft::Receipt,
-        records: Vec<Record>,
+        record: Record<u64>,
         replaces: bool,
     },
     Snapshot(Snapshot, Vec<u8>),
@@ -64,16 +65,12 @@ pub(super) enum Task {
     Founding(Founding),
 }
 
-/// A record of Raft's log, with its entries.
-pub(super) type Record = (Write, Vec<Entry<u64>>);
-
 /// What is durable.
 #[derive(Clone, Default, Debug)]
 pub(super) struct Disk {
     /// How far the group's time was behind the civil clock.
     pub(super) held_back: quorate::time::Span,
-    pub(super) log: Vec<Record>,
-    pub(super) snapshots: Vec<(Snapshot, Vec<u8>)>,
+    pub(super) replica: ReplicaDisk<u64>,
     pub(super) council: Vec<pbft::Write>,
     pub(super) council_state: Option<pbft::Checkpoint>,
     /// None before the member joins.
@@ -83,17 +80,8 @@ pub(super) struct Disk {
 impl Disk {
     pub(super) fn store(&mut self, task: Task) {
         match task {
-            Task::Log { records, replaces, .. } => {
-                if replaces {
-                    self.log.clear();
-                }
-                self.log.extend(records);
-                let base = self.base();
-                if replaces {
-                    self.snapshots.retain(|(it, _)| Some(it.boundary) >= base);
-                }
-            }
-            Task::Snapshot(snapshot, bytes) => self.snapshots.push((snapshot, bytes)),
+            Task::Log { record, replaces, .. } => self.replica.store(record, replaces),
+            Task::Snapshot(snapshot, bytes) => self.replica.snapshots.push((snapshot, bytes)),
             Task::Council(_, _, write) => self.council.push(write),
             Task::CouncilState(_, checkpoint) => self.council_state = Some(checkpoint),
             Task::Founding(founding) => {
@@ -102,14 +90,6 @@ impl Disk {
                 self.founding = Some(founding);
             }
         }
-    }
-
-    /// The entry after which the log continues, if it has a snapshot.
-    fn base(&self) -> Option<EntryId> {
-        self.log.iter().find_map(|(write, _)| match write {
-            Write::Rebase { base, .. } => Some(base.snapshot.boundary),
-            _ => None,
-        })
     }
 }
 
@@ -156,16 +136,18 @@ impl Process {
             clock: hlc::Config::default(),
             roster: roster::Config::default(),
         };
-        let base = disk.base();
-        let snapshot = disk.snapshots.iter().find(|(it, _)| Some(it.boundary) == base);
+        let base = disk.replica.base();
+        let snapshot = disk.replica.snapshots.iter().find(|(it, _)| Some(it.boundary) == base);
         let snapshot = snapshot.map(|(snapshot, bytes)| (*snapshot, &**bytes));
         let mut replica =
             Replica::recover(config, Ledger::new(rules), snapshot).expect("the snapshot is whole");
-        for (write, entries) in &disk.log {
+        for (write, entries) in &disk.replica.log {
             replica.replay(write, entries).expect("the log is whole");
         }
         let mut group = Group::new(replica).expect("the configuration is valid");
-        if let Some((_, bytes)) = disk.snapshots.last().filter(|it| Some(it.0.boundary) != base) {
+        if let Some((_, bytes)) =
+            disk.replica.snapshots.last().filter(|it| Some(it.0.boundary) != base)
+        {
             group = group.with_snapshot(bytes);
         }
         Self {

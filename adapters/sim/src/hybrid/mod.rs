@@ -134,12 +134,7 @@ fn inject_faults(group: &mut HybridGroup) -> Verdict {
         let any = group.world.rng.below(group.all.len() as u64) as usize;
         let [one, other] =
             [(); 2].map(|()| Slot::new(group.world.rng.below(group.all.len() as u64) as u8));
-        let mut roll = group.world.rng.below(200);
-        let mut happens = |rate: u64| {
-            let is_meant = roll < rate;
-            roll = roll.saturating_sub(rate);
-            is_meant
-        };
+        let mut happens = group.world.rng.roll(200);
         if group.is_correct(any) && happens(rates[0]) {
             group.crash(any);
         } else if group.is_correct(any) && happens(rates[1]) {

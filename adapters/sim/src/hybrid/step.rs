@@ -1,9 +1,11 @@
 //! One step of a member: its host gives a machine an input, and encodes the outputs.
 
 use super::coverage::Mark;
-use super::group::{Flight, HybridGroup, Outputs};
+use super::group::{Flight, HybridGroup};
 use super::liar::false_report;
 use super::member::{Effect, Packet, Request, Task};
+use crate::raft::Outputs;
+use crate::replica::Record;
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Verdict, ensure};
 use quorate::council::{self, Work};
@@ -11,7 +13,7 @@ use quorate::event::Event;
 use quorate::group::{Answer, Decree, Input, Output, client_of};
 use quorate::id::{Digest, Slot};
 use quorate::pbft::{self, Message, NewView, Phase, Verified};
-use quorate::raft::{Receipt, Snapshot, Write};
+use quorate::raft::{Receipt, Snapshot};
 use quorate::replica::{self, Outcome};
 use quorate::{Machine, Refused};
 use quorate_host::signing::{LogHash, payload_digest, state_digest};
@@ -190,7 +192,7 @@ impl HybridGroup {
         let is_correct = self.is_correct(at);
         let slot = self.all[at].slot;
         let Some(process) = &mut self.all[at].process else { return Ok(Err(Refused::Stopped)) };
-        let mut out = Outputs::default();
+        let mut out = Outputs::with_room(usize::MAX);
         let most = process.group.max_outputs();
         let result = process.group.step(now, input, &mut out);
         self.world.hash = fold(self.world.hash, &(slot, now.mono, &out.outputs));
@@ -251,20 +253,8 @@ impl HybridGroup {
             match *output {
                 Output::Replica(output) => match output {
                     replica::Output::Persist { receipt, write } => {
-                        let replica = group.replica();
-                        let record = |write: Write| {
-                            let entries = write.entries().map(|(first, last)| {
-                                replica.entries(first, last).cloned().collect()
-                            });
-                            (write, entries.unwrap_or_default())
-                        };
-                        let replaces = matches!(write, Write::Rebase { .. });
-                        let records = if replaces {
-                            replica.image().map(record).collect()
-                        } else {
-                            vec![record(write)]
-                        };
-                        effects.push(Effect::Disk(Task::Log { receipt, records, replaces }));
+                        let (record, replaces) = Record::of(group.replica(), write);
+                        effects.push(Effect::Disk(Task::Log { receipt, record, replaces }));
                     }
                     replica::Output::Send { to, header } => {
                         let entries = group.replica().entries_of(&header).cloned().collect();
@@ -414,7 +404,7 @@ impl HybridGroup {
         let now = self.time_of(at);
         let Some(process) = &mut self.all[at].process else { return Ok(()) };
         let before = process.council.executed();
-        let mut out = Outputs::default();
+        let mut out = Outputs::with_room(usize::MAX);
         if let Err(refused) = process.council.step(now, input, &mut out) {
             self.world.log(|| format!("n{at} refuses an input for its council: {refused}"));
             return Ok(());
@@ -485,11 +475,10 @@ impl HybridGroup {
                     }
                 }
                 council::Output::Snapshot { index, stamp } => {
-                    let mut bytes = Bytes(Vec::new());
+                    let mut bytes = Vec::new();
                     let _ = council.snapshot(&mut bytes);
-                    let checkpoint =
-                        pbft::Checkpoint { index, state: state_digest(&bytes.0), stamp };
-                    self.states.insert(checkpoint.state, bytes.0);
+                    let checkpoint = pbft::Checkpoint { index, state: state_digest(&bytes), stamp };
+                    self.states.insert(checkpoint.state, bytes);
                     effects.push(Effect::Disk(Task::CouncilState(generation, checkpoint)));
                 }
                 council::Output::Fetch(stable) => {
@@ -529,13 +518,4 @@ const fn is_of_council(packet: &Packet) -> bool {
             | Packet::Payload(_)
             | Packet::CouncilState(_)
     )
-}
-
-struct Bytes(Vec<u8>);
-
-impl quorate::codec::Sink for Bytes {
-    fn put(&mut self, bytes: &[u8]) -> Result<(), quorate::codec::NoRoom> {
-        self.0.extend_from_slice(bytes);
-        Ok(())
-    }
 }

@@ -105,12 +105,8 @@ impl Deployment {
             self.run(pause)?;
             self.act(false)?;
             self.count_at_random();
-            let (at, mut draw) = (self.any_node(), self.world.rng.below(8_000));
-            let fault = rates.iter().find(|(_, rate)| {
-                let is_it = draw < *rate;
-                draw = draw.saturating_sub(*rate);
-                is_it
-            });
+            let (at, mut happens) = (self.any_node(), self.world.rng.roll(8_000));
+            let fault = rates.iter().find(|(_, rate)| happens(*rate));
             match fault {
                 Some((fault, _)) => self.fault(*fault, at)?,
                 None => self.repair(at)?,

@@ -71,12 +71,7 @@ impl DegradedGroup {
     fn inject_one(&mut self, rates: [u64; 8]) -> Verdict {
         let members = self.all.len();
         let any = self.world.rng.below(members as u64) as usize;
-        let mut roll = self.world.rng.below(120);
-        let mut happens = |rate: u64| {
-            let is_meant = roll < rate;
-            roll = roll.saturating_sub(rate);
-            is_meant
-        };
+        let mut happens = self.world.rng.roll(120);
         if happens(2) {
             let sides = 2 + self.world.rng.below(2);
             let sides: Vec<_> = (0..members).map(|_| self.world.rng.below(sides)).collect();

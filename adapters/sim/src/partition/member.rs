@@ -4,23 +4,22 @@ use super::oracle::Request;
 use super::settings::Settings;
 use super::step::Task;
 use super::traced::Traced;
-use crate::world::Clocks;
+use crate::world::{Clocks, ReplicaDisk};
 use quorate::codec::decode_all;
 use quorate::crdt::{Actor, Document};
 use quorate::data::{Command, Data, Place, Text};
 use quorate::group::Degraded;
 use quorate::id::{EntryId, Index, Members, Slot};
 use quorate::limits::{Limits, SERVER};
-use quorate::raft::{self, Snapshot, Write};
-use quorate::replica::{self, Body, Entry, Replica};
+use quorate::raft;
+use quorate::replica::{self, Body, Replica};
 use quorate::{hlc, membership::roster};
 use std::collections::VecDeque;
 
 /// What is durable.
 #[derive(Clone, Default, Debug)]
 pub(super) struct Disk {
-    pub(super) log: Vec<(Write, Vec<Entry<Command>>)>,
-    pub(super) snapshots: Vec<(Snapshot, Vec<u8>)>,
+    pub(super) replica: ReplicaDisk<Command>,
     /// The records of [`Degraded`]: the document, and changes that follow it.
     pub(super) document: Option<Vec<u8>>,
     pub(super) changes: Vec<Vec<u8>>,
@@ -31,17 +30,8 @@ pub(super) struct Disk {
 impl Disk {
     pub(super) fn store(&mut self, task: Task) {
         match task {
-            Task::Log { records, replaces, .. } => {
-                if replaces {
-                    self.log.clear();
-                }
-                self.log.extend(records);
-                let base = self.base();
-                if replaces {
-                    self.snapshots.retain(|(it, _)| Some(it.boundary) >= base);
-                }
-            }
-            Task::Snapshot(snapshot, bytes) => self.snapshots.push((snapshot, bytes)),
+            Task::Log { record, replaces, .. } => self.replica.store(record, replaces),
+            Task::Snapshot(snapshot, bytes) => self.replica.snapshots.push((snapshot, bytes)),
             Task::Document { bytes, .. } => {
                 (self.document, self.changes) = (Some(bytes), Vec::new())
             }
@@ -50,14 +40,6 @@ impl Disk {
             }
             Task::Change { bytes, .. } => self.changes.push(bytes),
         }
-    }
-
-    /// The entry after which the log continues, if it has a snapshot.
-    fn base(&self) -> Option<EntryId> {
-        self.log.iter().find_map(|(write, _)| match write {
-            Write::Rebase { base, .. } => Some(base.snapshot.boundary),
-            _ => None,
-        })
     }
 
     /// The document, with the changes that follow it.
@@ -98,11 +80,11 @@ impl Process {
         let (clock, roster) = (hlc::Config::default(), roster::Config::default());
         let disk = &member.disk;
         // A member acknowledges a snapshot once that is durable, before its log names it.
-        let snapshot = disk.snapshots.iter().max_by_key(|(it, _)| it.boundary.index);
+        let snapshot = disk.replica.snapshots.iter().max_by_key(|(it, _)| it.boundary.index);
         let snapshot = snapshot.map(|(snapshot, bytes)| (*snapshot, &**bytes));
         let config = replica::Config { raft, clock, roster };
         let mut replica = Replica::recover(config, first, snapshot).expect("the snapshot is whole");
-        for (write, entries) in &disk.log {
+        for (write, entries) in &disk.replica.log {
             replica.replay(write, entries).expect("the log is whole");
         }
         let mut degraded =

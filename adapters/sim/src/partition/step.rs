@@ -5,6 +5,7 @@ use super::group::{DegradedGroup, Flight};
 use super::member::{Process, Tenure};
 use super::oracle::{Request, Taker};
 use super::traced::Traced;
+use crate::replica::Record;
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
 use quorate::codec::{Codec, decode_all};
@@ -14,9 +15,9 @@ use quorate::group::Mergeable;
 use quorate::group::degraded::{Happened, Input, Output, Present};
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, Index};
-use quorate::raft::{Receipt, Snapshot, Write};
+use quorate::raft::{Receipt, Snapshot};
 use quorate::reconcile::Message;
-use quorate::replica::{self, Entry, Outcome};
+use quorate::replica::{self, Outcome};
 use quorate::{Machine, Refused};
 use std::rc::Rc;
 
@@ -33,7 +34,7 @@ pub(super) enum Packet {
 pub(super) enum Task {
     Log {
         receipt: Receipt,
-        records: Vec<(Write, Vec<Entry<Command>>)>,
+        record: Record<Command>,
         replaces: bool,
     },
     Snapshot(Snapshot, Vec<u8>),
@@ -208,19 +209,8 @@ impl DegradedGroup {
         for output in outputs {
             match *output {
                 replica::Output::Persist { receipt, write } => {
-                    let record = |write: Write| {
-                        let entries = write
-                            .entries()
-                            .map(|(first, last)| replica.entries(first, last).cloned().collect());
-                        (write, entries.unwrap_or_default())
-                    };
-                    let replaces = matches!(write, Write::Rebase { .. });
-                    let records = if replaces {
-                        replica.image().map(record).collect()
-                    } else {
-                        vec![record(write)]
-                    };
-                    effects.push(Effect::Disk(Task::Log { receipt, records, replaces }));
+                    let (record, replaces) = Record::of(replica, write);
+                    effects.push(Effect::Disk(Task::Log { receipt, record, replaces }));
                 }
                 replica::Output::Send { to, header } => {
                     let packet = Rc::new(Packet::Raft(replica.packet(&header)));

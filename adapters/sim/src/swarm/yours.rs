@@ -153,26 +153,7 @@ impl<S: Workload> Hosted for Yours<S> {
 
     fn step(&mut self, now: Now, input: Input<'_, Self>, said: &mut Said) -> Result<(), Refused> {
         let requests = if let Input::Submit(requests) = input { requests } else { &[] };
-        let input = match input {
-            Input::Tick => replica::Input::Tick,
-            Input::Message { from, header, entries, chunk } => {
-                replica::Input::Message { from, header, entries, chunk }
-            }
-            Input::Submit(requests) => replica::Input::Submit { requests },
-            Input::Read => replica::Input::Read,
-            Input::Persisted(receipt) => replica::Input::Persisted(receipt),
-            Input::PersistFailed => replica::Input::PersistFailed,
-            Input::Stored(snapshot) => replica::Input::Stored(snapshot),
-            Input::Suspect(slot) => replica::Input::Suspect(slot),
-            Input::StepDown => replica::Input::StepDown,
-            Input::Transfer(to) => replica::Input::Transfer(to),
-            Input::Reconfigure(to) => replica::Input::Reconfigure(to),
-            Input::Admit { life, address, founder, replaces } => {
-                replica::Input::Admit { life, address, founder, replaces }
-            }
-            Input::Dismiss(life) => replica::Input::Dismiss(life),
-        };
-        Machine::step(&mut self.0, now, input, said)?;
+        Machine::step(&mut self.0, now, input.for_replica(), said)?;
         let submitted = said.outputs.iter().find_map(|output| match output {
             Output::Submitted { first, .. } => Some(*first),
             _ => None,

@@ -7,6 +7,7 @@
 
 mod network;
 mod queue;
+mod replica_disk;
 #[cfg(test)]
 mod tests;
 
@@ -14,6 +15,7 @@ pub(crate) use crate::swarm::counters::{counters, situations};
 pub(crate) use crate::swarm::host::clock::Clocks;
 pub(crate) use network::{Delay, Network, Splits};
 pub(crate) use queue::Queue;
+pub(crate) use replica_disk::ReplicaDisk;
 
 use crate::choices::Choices;
 use crate::cluster::shuffle_but_writes;

@@ -125,6 +125,56 @@ pub enum Input<'a, H: Hosted> {
     Dismiss(MemberId),
 }
 
+impl<'a, H: Hosted> Input<'a, H> {
+    /// The same input for a machine that `H` wraps.
+    pub fn for_inner<I: Hosted<Entry = H::Entry, Request = H::Request>>(self) -> Input<'a, I> {
+        match self {
+            Input::Tick => Input::Tick,
+            Input::Message { from, header, entries, chunk } => {
+                Input::Message { from, header, entries, chunk }
+            }
+            Input::Submit(requests) => Input::Submit(requests),
+            Input::Read => Input::Read,
+            Input::Persisted(receipt) => Input::Persisted(receipt),
+            Input::PersistFailed => Input::PersistFailed,
+            Input::Stored(snapshot) => Input::Stored(snapshot),
+            Input::Suspect(slot) => Input::Suspect(slot),
+            Input::StepDown => Input::StepDown,
+            Input::Transfer(to) => Input::Transfer(to),
+            Input::Reconfigure(to) => Input::Reconfigure(to),
+            Input::Admit { life, address, founder, replaces } => {
+                Input::Admit { life, address, founder, replaces }
+            }
+            Input::Dismiss(life) => Input::Dismiss(life),
+        }
+    }
+
+    pub(crate) fn for_replica<C>(self) -> replica::Input<'a, C>
+    where
+        H: Hosted<Entry = Entry<C>, Request = Request<C>>,
+    {
+        match self {
+            Input::Tick => replica::Input::Tick,
+            Input::Message { from, header, entries, chunk } => {
+                replica::Input::Message { from, header, entries, chunk }
+            }
+            Input::Submit(requests) => replica::Input::Submit { requests },
+            Input::Read => replica::Input::Read,
+            Input::Persisted(receipt) => replica::Input::Persisted(receipt),
+            Input::PersistFailed => replica::Input::PersistFailed,
+            Input::Stored(snapshot) => replica::Input::Stored(snapshot),
+            Input::Suspect(slot) => replica::Input::Suspect(slot),
+            Input::StepDown => replica::Input::StepDown,
+            Input::Transfer(to) => replica::Input::Transfer(to),
+            Input::Reconfigure(to) => replica::Input::Reconfigure(to),
+            Input::Admit { life, address, founder, replaces } => {
+                replica::Input::Admit { life, address, founder, replaces }
+            }
+            Input::Dismiss(life) => replica::Input::Dismiss(life),
+        }
+    }
+}
+
 /// The content of a client's request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Work {
@@ -284,26 +334,7 @@ impl Hosted for Replica<Vault> {
     }
 
     fn step(&mut self, now: Now, input: Input<'_, Self>, said: &mut Said) -> Result<(), Refused> {
-        let input = match input {
-            Input::Tick => replica::Input::Tick,
-            Input::Message { from, header, entries, chunk } => {
-                replica::Input::Message { from, header, entries, chunk }
-            }
-            Input::Submit(requests) => replica::Input::Submit { requests },
-            Input::Read => replica::Input::Read,
-            Input::Persisted(receipt) => replica::Input::Persisted(receipt),
-            Input::PersistFailed => replica::Input::PersistFailed,
-            Input::Stored(snapshot) => replica::Input::Stored(snapshot),
-            Input::Suspect(slot) => replica::Input::Suspect(slot),
-            Input::StepDown => replica::Input::StepDown,
-            Input::Transfer(to) => replica::Input::Transfer(to),
-            Input::Reconfigure(to) => replica::Input::Reconfigure(to),
-            Input::Admit { life, address, founder, replaces } => {
-                replica::Input::Admit { life, address, founder, replaces }
-            }
-            Input::Dismiss(life) => replica::Input::Dismiss(life),
-        };
-        Machine::step(self, now, input, said)
+        Machine::step(self, now, input.for_replica(), said)
     }
 
     fn max_outputs(&self) -> usize {

@@ -3,9 +3,10 @@
 
 use super::hosted::{Answer, Hosted, Input, Said, Setup, Work};
 use super::workload::{Command, Found, Query};
+use crate::raft::Outputs;
 use crate::swarm::hash::fold;
 use quorate::client::{Reply, What};
-use quorate::codec::{Codec, NoRoom, Sink, digest};
+use quorate::codec::{Codec, digest};
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, EntryId, Index, Slot};
 use quorate::raft::{self, Base, Configuration, Message, Raft, Read, Snapshot, Write};
@@ -105,7 +106,7 @@ impl RaftOnly {
         let mut bytes = self.state.to_le_bytes().to_vec();
         bytes.extend(self.applied.term.number().to_le_bytes());
         let configuration = self.raft.log().configuration_at(self.applied.index);
-        let _ = configuration.encode(&mut Bytes(&mut bytes));
+        let _ = configuration.encode(&mut bytes);
         bytes.extend((0..PADDING).map(|n| n as u8));
         bytes
     }
@@ -134,8 +135,7 @@ impl RaftOnly {
         said: &mut Said,
         watch: Watch<'_>,
     ) -> Result<(), Refused> {
-        let mut told =
-            RaftOutputs { outputs: Vec::new(), events: Vec::new(), most: self.raft.max_outputs() };
+        let mut told = Outputs::with_room(self.raft.max_outputs());
         self.raft.step(now, input, &mut told)?;
         watch(&self.raft, &input, &told.outputs, &told.events);
         told.events.into_iter().for_each(|event| Outbox::<Output>::event(said, event));
@@ -303,39 +303,6 @@ impl RaftOnly {
 fn base_of(snapshot: Snapshot, bytes: &[u8]) -> Base {
     let configuration = bytes.get(16..).and_then(|mut rest| Configuration::decode(&mut rest).ok());
     Base { snapshot, configuration: configuration.unwrap_or_default() }
-}
-
-/// A byte vector that the library's codec can write to.
-struct Bytes<'a>(&'a mut Vec<u8>);
-
-impl Sink for Bytes<'_> {
-    fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
-        self.0.extend_from_slice(bytes);
-        Ok(())
-    }
-}
-
-/// The outputs and events of one step of Raft.
-struct RaftOutputs {
-    outputs: Vec<raft::Output>,
-    events: Vec<Event>,
-    most: usize,
-}
-
-impl Outbox<raft::Output> for RaftOutputs {
-    fn is_empty(&self) -> bool {
-        self.outputs.is_empty()
-    }
-    fn room(&self) -> usize {
-        self.most - self.outputs.len()
-    }
-    fn push(&mut self, output: raft::Output) {
-        assert!(self.outputs.len() < self.most, "more outputs than max_outputs");
-        self.outputs.push(output);
-    }
-    fn event(&mut self, event: Event) {
-        self.events.push(event);
-    }
 }
 
 impl Hosted for RaftOnly {

@@ -106,26 +106,7 @@ impl<H: Hosted + 'static> Hosted for Liar<H> {
     }
 
     fn step(&mut self, now: Now, input: Input<'_, Self>, said: &mut Said) -> Result<(), Refused> {
-        let input = match input {
-            Input::Tick => Input::Tick,
-            Input::Message { from, header, entries, chunk } => {
-                Input::Message { from, header, entries, chunk }
-            }
-            Input::Submit(requests) => Input::Submit(requests),
-            Input::Read => Input::Read,
-            Input::Persisted(receipt) => Input::Persisted(receipt),
-            Input::PersistFailed => Input::PersistFailed,
-            Input::Stored(snapshot) => Input::Stored(snapshot),
-            Input::Suspect(slot) => Input::Suspect(slot),
-            Input::StepDown => Input::StepDown,
-            Input::Transfer(to) => Input::Transfer(to),
-            Input::Reconfigure(to) => Input::Reconfigure(to),
-            Input::Admit { life, address, founder, replaces } => {
-                Input::Admit { life, address, founder, replaces }
-            }
-            Input::Dismiss(life) => Input::Dismiss(life),
-        };
-        self.lie.step(&mut self.machine, now, input, said)
+        self.lie.step(&mut self.machine, now, input.for_inner(), said)
     }
 
     fn max_outputs(&self) -> usize {

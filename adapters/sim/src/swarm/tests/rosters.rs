@@ -13,7 +13,7 @@ use crate::swarm::oracle::{Register, founder_at};
 use crate::swarm::workload::Vault;
 use quorate::Refused;
 use quorate::client::Reply;
-use quorate::codec::{Codec, NoRoom, Sink};
+use quorate::codec::{Codec, NoRoom};
 use quorate::id::{Incarnation, Index, Members, NodeId, Slot, Term};
 use quorate::membership::roster::MemberId;
 use quorate::membership::{Address, Roster};
@@ -22,24 +22,15 @@ use quorate::replica::{Header, Replica};
 use quorate::time::Now;
 use std::rc::Rc;
 
-struct Bytes(Vec<u8>);
-
-impl Sink for Bytes {
-    fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
-        self.0.extend_from_slice(bytes);
-        Ok(())
-    }
-}
-
 /// A member of a roster: slot, node, incarnation, the index since which it has the slot, and
 /// whether it is leaving.
 type Listed = (u8, u64, u64, u64, bool);
 
 /// The roster that the entry at `changed` produced.
 fn roster(changed: u64, members: &[Listed]) -> Roster {
-    let mut to = Bytes(Vec::new());
+    let mut to = Vec::new();
     let slots: Members = members.iter().map(|member| Slot::new(member.0)).collect();
-    let mut put = |part: &dyn Fn(&mut Bytes) -> Result<(), NoRoom>| part(&mut to).unwrap();
+    let mut put = |part: &dyn Fn(&mut Vec<u8>) -> Result<(), NoRoom>| part(&mut to).unwrap();
     put(&|to| Index::new(changed).encode(to));
     put(&|to| slots.encode(to));
     for &(_, node, incarnation, since, leaves) in members {
@@ -49,7 +40,7 @@ fn roster(changed: u64, members: &[Listed]) -> Roster {
         put(&|to| Index::new(since).encode(to));
         put(&|to| u8::from(leaves).encode(to));
     }
-    Roster::decode(&mut &to.0[..]).expect("the roster is valid")
+    Roster::decode(&mut &to[..]).expect("the roster is valid")
 }
 
 /// The result for a group with two founders whose members report these rosters one after another.

@@ -16,11 +16,11 @@ use crate::swarm::hosted::Hosted;
 use crate::swarm::oracle::Verdict;
 use quorate::lease::holder;
 use quorate::time::Span;
-use std::cmp::Ordering;
+use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 /// An event in the queue.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Due {
     /// The arrival of a packet, by its place in `flights`; and the arrival of a damaged copy.
     Packet(u32),
@@ -46,41 +46,6 @@ pub(crate) enum Due {
     Asked(u8, u8),
 }
 
-/// An event with its time. The earliest comes first; of two at the same time, the one that was
-/// planned first.
-#[derive(Clone, Copy, Debug)]
-struct Planned {
-    /// The time in the upper 64 bits, and the number of the plan in the lower.
-    key: u128,
-    due: Due,
-}
-
-impl Planned {
-    const fn at(self) -> u64 {
-        (self.key >> 64) as u64
-    }
-}
-
-impl PartialEq for Planned {
-    fn eq(&self, other: &Self) -> bool {
-        self.key == other.key
-    }
-}
-
-impl Eq for Planned {}
-
-impl PartialOrd for Planned {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Planned {
-    fn cmp(&self, other: &Self) -> Ordering {
-        other.key.cmp(&self.key)
-    }
-}
-
 /// A run in progress.
 pub struct Schedule<H: Hosted> {
     /// The simulated group.
@@ -91,7 +56,8 @@ pub struct Schedule<H: Hosted> {
     pub actions: Option<Vec<Action>>,
     pub(crate) rng: Choices,
     pub(crate) now: u64,
-    queue: BinaryHeap<Planned>,
+    /// The events, each after its time and its number. Of two at the same time, the one that was planned first comes first.
+    queue: BinaryHeap<Reverse<(u64, u64, Due)>>,
     order: u64,
     actions_made: u64,
     flights: Vec<Option<Packet<H::Entry>>>,
@@ -203,8 +169,7 @@ impl<H: Hosted> Schedule<H> {
 
     pub(crate) fn push(&mut self, at: u64, due: Due) {
         self.order += 1;
-        let key = u128::from(at) << 64 | u128::from(self.order);
-        self.queue.push(Planned { key, due });
+        self.queue.push(Reverse((at, self.order, due)));
     }
 
     /// A random duration with this mean. Most are shorter, some are much longer.
@@ -232,8 +197,7 @@ impl<H: Hosted> Schedule<H> {
         events: u64,
         mut over: impl FnMut(&SimulatedGroup<H>) -> bool,
     ) -> Verdict {
-        while let Some(planned) = self.queue.peek().copied() {
-            let (at, due) = (planned.at(), planned.due);
+        while let Some(&Reverse((at, _, due))) = self.queue.peek() {
             if at > until || self.world.counts.events >= events || over(&self.world) {
                 break;
             }
@@ -252,8 +216,8 @@ impl<H: Hosted> Schedule<H> {
 
     /// The time at which the last packet in transit arrives.
     pub(crate) fn last_arrival(&self) -> u64 {
-        let packets = self.queue.iter().filter(|planned| matches!(planned.due, Due::Packet(_)));
-        packets.map(|planned| planned.at()).max().unwrap_or(0).max(self.now)
+        let packets = self.queue.iter().filter(|it| matches!(it.0.2, Due::Packet(_)));
+        packets.map(|it| it.0.0).max().unwrap_or(0).max(self.now)
     }
 
     /// Advances the time. No event may be due before `at`.
