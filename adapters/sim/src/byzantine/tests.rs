@@ -1,8 +1,8 @@
 //! Tests that some seeds pass, that each oracle detects a violation of its guarantee, and that more
 //! liars than tolerated cause one.
 
+use super::coverage::{Mark, Marks};
 use super::group::ByzantineGroup;
-use super::marks::{Mark, Marks};
 use super::options::{Lie, Options};
 use super::oracle::{Oracle, Verdict};
 use super::received::Received;
@@ -58,10 +58,10 @@ fn executed_with_a_slow_primary(turn: Option<u64>) -> u64 {
         ..calm
     };
     let mut group = ByzantineGroup::new(0, options, false);
-    let (end, all, mut served) = (group.now + 60 * SECOND, group.members(), 0);
-    while group.now < end {
+    let (end, all, mut served) = (group.world.now + 60 * SECOND, group.members(), 0);
+    while group.world.now < end {
         group.request(served, all);
-        while group.now < end && !group.oracle.is_executed(payload(served)) {
+        while group.world.now < end && !group.oracle.is_executed(payload(served)) {
             group.run(1_000).expect("no violation");
         }
         served += 1;

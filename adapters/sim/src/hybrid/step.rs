@@ -1,9 +1,11 @@
 //! One step of a member: its host gives a machine an input, and encodes the outputs.
 
+use super::coverage::Mark;
+use super::group::{Flight, HybridGroup};
 use super::liar::false_report;
-use super::marks::Mark;
 use super::member::{Effect, Packet, Request, Task};
-use super::site::{Flight, Outputs, Site};
+use crate::raft::Outputs;
+use crate::replica::Record;
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Verdict, ensure};
 use quorate::council::{self, Work};
@@ -11,7 +13,7 @@ use quorate::event::Event;
 use quorate::group::{Answer, Decree, Input, Output, client_of};
 use quorate::id::{Digest, Slot};
 use quorate::pbft::{self, Message, NewView, Phase, Verified};
-use quorate::raft::{Receipt, Snapshot, Write};
+use quorate::raft::{Receipt, Snapshot};
 use quorate::replica::{self, Outcome};
 use quorate::{Machine, Refused};
 use quorate_host::signing::{LogHash, payload_digest, state_digest};
@@ -23,11 +25,11 @@ pub(super) fn digest_of(requests: &[Request]) -> Digest {
     payload_digest(format!("{requests:?}").as_bytes())
 }
 
-impl Site {
+impl HybridGroup {
     pub(super) fn tick(&mut self, at: usize) -> Verdict {
         let Some(process) = &self.all[at].process else { return Ok(()) };
         let is_due = |deadline: Option<quorate::time::Instant>| {
-            deadline.is_some_and(|it| it.as_micros() <= self.now)
+            deadline.is_some_and(|it| it.as_micros() <= self.world.now)
         };
         let (group, council) =
             (is_due(process.group.deadline()), is_due(process.council.deadline()));
@@ -159,7 +161,7 @@ impl Site {
     /// Records the packets that are about openings.
     fn log_packet(&mut self, from: Slot, to: Slot, packet: &Packet) {
         let what = match packet {
-            _ if self.story.is_none() => return,
+            _ if self.world.event_log.is_none() => return,
             Packet::Fetch(it) => format!("{it:?}"),
             Packet::Segment(it, _) => format!("{it:?}"),
             Packet::StateWanted(it) => format!("asks for the state at {}", it.at.entry),
@@ -167,7 +169,7 @@ impl Site {
             Packet::Request(it) => format!("request {} of {:?}", it.sequence, it.client),
             _ => return,
         };
-        self.log(|| format!("n{to} receives from n{from}: {what}"));
+        self.world.log(|| format!("n{to} receives from n{from}: {what}"));
     }
 
     /// Gives the group an input, and performs its outputs.
@@ -190,10 +192,10 @@ impl Site {
         let is_correct = self.is_correct(at);
         let slot = self.all[at].slot;
         let Some(process) = &mut self.all[at].process else { return Ok(Err(Refused::Stopped)) };
-        let mut out = Outputs::default();
+        let mut out = Outputs::with_room(usize::MAX);
         let most = process.group.max_outputs();
         let result = process.group.step(now, input, &mut out);
-        self.hash = fold(self.hash, &(slot, now.mono, &out.outputs));
+        self.world.hash = fold(self.world.hash, &(slot, now.mono, &out.outputs));
         ensure(out.outputs.len() <= most, "Q2", || format!("n{slot} makes too many outputs"))?;
         if let Some(why) = process.group.replica().raft().stopped().filter(|_| is_correct) {
             let what = format!("n{slot} has stopped: {why:?}");
@@ -230,7 +232,7 @@ impl Site {
             Event::Elected { .. } => self.marks.hit(Mark::Elected),
             _ => {}
         }
-        self.log(|| format!("n{slot} {event:?}"));
+        self.world.log(|| format!("n{slot} {event:?}"));
         Ok(())
     }
 
@@ -251,20 +253,8 @@ impl Site {
             match *output {
                 Output::Replica(output) => match output {
                     replica::Output::Persist { receipt, write } => {
-                        let replica = group.replica();
-                        let record = |write: Write| {
-                            let entries = write.entries().map(|(first, last)| {
-                                replica.entries(first, last).cloned().collect()
-                            });
-                            (write, entries.unwrap_or_default())
-                        };
-                        let replaces = matches!(write, Write::Rebase { .. });
-                        let records = if replaces {
-                            replica.image().map(record).collect()
-                        } else {
-                            vec![record(write)]
-                        };
-                        effects.push(Effect::Disk(Task::Log { receipt, records, replaces }));
+                        let (record, replaces) = Record::of(group.replica(), write);
+                        effects.push(Effect::Disk(Task::Log { receipt, record, replaces }));
                     }
                     replica::Output::Send { to, header } => {
                         let entries = group.replica().entries_of(&header).cloned().collect();
@@ -328,8 +318,8 @@ impl Site {
                     | Decree::EarlyReport { report, .. } = &mut decree
                     {
                         self.marks.hit(Mark::Reported);
-                        if is_liar && self.rng.below(4) > 0 {
-                            false_report(report, &mut self.rng);
+                        if is_liar && self.world.rng.below(4) > 0 {
+                            false_report(report, &mut self.world.rng);
                         }
                         let epoch = group.opening().epoch;
                         self.all[at].reported = Some(epoch);
@@ -352,7 +342,7 @@ impl Site {
                 Output::State(checkpoint) => {
                     let charter = process.council.state();
                     let others = charter.members().and(charter.former()).without(slot);
-                    let nth = self.rng.below(others.len() as u64) as usize;
+                    let nth = self.world.rng.below(others.len() as u64) as usize;
                     let packet = Rc::new(Packet::StateWanted(checkpoint));
                     effects.extend(others.iter().nth(nth).map(|to| Effect::Send(to, packet)));
                 }
@@ -414,13 +404,13 @@ impl Site {
         let now = self.time_of(at);
         let Some(process) = &mut self.all[at].process else { return Ok(()) };
         let before = process.council.executed();
-        let mut out = Outputs::default();
+        let mut out = Outputs::with_room(usize::MAX);
         if let Err(refused) = process.council.step(now, input, &mut out) {
-            self.log(|| format!("n{at} refuses an input for its council: {refused}"));
+            self.world.log(|| format!("n{at} refuses an input for its council: {refused}"));
             return Ok(());
         }
         for event in std::mem::take(&mut out.events) {
-            self.log(|| format!("n{at} council {event:?}"));
+            self.world.log(|| format!("n{at} council {event:?}"));
         }
         let Some(process) = &self.all[at].process else { return Ok(()) };
         let has_executed = process.council.executed() != before;
@@ -485,11 +475,10 @@ impl Site {
                     }
                 }
                 council::Output::Snapshot { index, stamp } => {
-                    let mut bytes = Bytes(Vec::new());
+                    let mut bytes = Vec::new();
                     let _ = council.snapshot(&mut bytes);
-                    let checkpoint =
-                        pbft::Checkpoint { index, state: state_digest(&bytes.0), stamp };
-                    self.states.insert(checkpoint.state, bytes.0);
+                    let checkpoint = pbft::Checkpoint { index, state: state_digest(&bytes), stamp };
+                    self.states.insert(checkpoint.state, bytes);
                     effects.push(Effect::Disk(Task::CouncilState(generation, checkpoint)));
                 }
                 council::Output::Fetch(stable) => {
@@ -529,13 +518,4 @@ const fn is_of_council(packet: &Packet) -> bool {
             | Packet::Payload(_)
             | Packet::CouncilState(_)
     )
-}
-
-struct Bytes(Vec<u8>);
-
-impl quorate::codec::Sink for Bytes {
-    fn put(&mut self, bytes: &[u8]) -> Result<(), quorate::codec::NoRoom> {
-        self.0.extend_from_slice(bytes);
-        Ok(())
-    }
 }

@@ -1,8 +1,8 @@
 //! The operator of a cluster: creates and removes groups, and replaces a node, with the requests of `quorate group`.
 
+use super::coverage::{Mark, ServerMark};
+use super::deployment::{Deployment, self_name};
 use super::lines::Who;
-use super::marks::{Mark, ServerMark};
-use super::site::{Site, self_name};
 use crate::swarm::oracle::{Verdict, ensure};
 use quorate::id::{ClientId, GroupId, NodeId};
 use quorate::replica;
@@ -53,7 +53,7 @@ impl Directory {
     }
 }
 
-impl Site {
+impl Deployment {
     /// Tells the cluster that a node has lost its data.
     pub(super) fn replace_in_directory(&mut self, at: usize) {
         self.directory.replaced = Some(at);
@@ -63,8 +63,8 @@ impl Site {
     /// Sends the first command that waits to any node. It has the same session each time, so it takes effect once.
     pub(super) fn change_directory(&mut self) {
         let Directory { waiting, done, send_at, .. } = &mut self.directory;
-        let Some(&command) = waiting.front().filter(|_| self.now >= *send_at) else { return };
-        *send_at = self.now + PAUSE;
+        let Some(&command) = waiting.front().filter(|_| self.world.now >= *send_at) else { return };
+        *send_at = self.world.now + PAUSE;
         let (number, client) = (*done + 1, ClientId::new(*done + 1));
         let at = self.any_node();
         for it in [
@@ -101,7 +101,7 @@ impl Site {
     fn finish_change(&mut self) -> Verdict {
         let command = self.directory.waiting.pop_front();
         self.directory.done += 1;
-        self.log(|| format!("the directory has performed {command:?}"));
+        self.world.log(|| format!("the directory has performed {command:?}"));
         self.marks.note(ServerMark::DirectoryChanged);
         let (Some(Command::Replace(_)), Some(at)) = (command, self.directory.replaced) else {
             return Ok(());

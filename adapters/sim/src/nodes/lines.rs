@@ -1,7 +1,7 @@
 //! The connections of clients and of the operator. They carry the same frames as those of the shipped clients.
 
-use super::marks::ServerMark;
-use super::site::{Site, self_name};
+use super::coverage::ServerMark;
+use super::deployment::{Deployment, self_name};
 use super::tcp::{End, Owner};
 use crate::swarm::oracle::{Verdict, Violation};
 use quorate::id::GroupId;
@@ -88,14 +88,14 @@ fn encoded(kind: Kind, group: GroupId, value: &impl Serialize) -> Vec<u8> {
     frame::encode(kind, group, value).expect("the frames of clients are short")
 }
 
-impl Site {
+impl Deployment {
     /// Opens a connection to a node, unless there is one. Returns its number.
     pub(super) fn line(&mut self, who: Who, at: usize, group: GroupId) -> u64 {
         if let Some((&number, line)) = self.lines.iter().find(|it| (it.1.who, it.1.at) == (who, at))
         {
             if line.is_greeted
                 || !matches!(who, Who::Signer(_))
-                || self.now < line.opened + PATIENCE
+                || self.world.now < line.opened + PATIENCE
             {
                 return number;
             }
@@ -115,7 +115,7 @@ impl Site {
         let first = if who == Who::Inquirer { FirstFrame::Inquiry } else { FirstFrame::Client };
         let is_silent = is_signed || matches!(who, Who::Stranger(_));
         let unsent = if is_silent { Vec::new() } else { encoded(Kind::Hello, group, &first) };
-        let (opened, unread) = (self.now, Vec::new());
+        let (opened, unread) = (self.world.now, Vec::new());
         self.lines
             .insert(number, Line { who, at, group, opened, is_greeted: false, unsent, unread });
         number

@@ -6,14 +6,14 @@ use super::script::{Action, Script, Step, Trouble};
 use super::subject::Subject;
 use super::watched::{Samples, Watched, What, watching};
 use crate::nodes::Kind;
+use crate::nodes::coverage::ServerMark;
+use crate::nodes::deployment::Deployment;
 use crate::nodes::faults::Fault;
 use crate::nodes::files::{File, GROUP};
 use crate::nodes::liar::Liar;
-use crate::nodes::marks::ServerMark;
 use crate::nodes::platform::Computer;
 use crate::nodes::recovery::PROGRESS_LIMIT;
 use crate::nodes::signed::SIGNED;
-use crate::nodes::site::Site;
 use crate::swarm::oracle::{Verdict, Violation};
 use crate::swarm::run::caught;
 use quorate::id::Slot;
@@ -49,19 +49,19 @@ pub(super) struct Played {
 
 /// Runs a script. The totals go on from these.
 pub(super) fn play(subject: &Rc<Subject>, script: &Script, totals: Totals) -> Played {
-    let mut site = site_for(subject, script);
-    site.guests.totals = totals;
+    let mut deployment = deployment_for(subject, script);
+    deployment.guests.totals = totals;
     let (verdict, mut notes) = watching(subject, || {
         let verdict = caught(|| {
-            site.found(script)?;
-            site.follow(subject, script)?;
-            site.converge(script.steps.len() as u32)
+            deployment.found(script)?;
+            deployment.follow(subject, script)?;
+            deployment.converge(script.steps.len() as u32)
         });
         // After a panic, the last commands have no place yet.
-        let _ = site.compare_replicas(site.stepping);
+        let _ = deployment.compare_replicas(deployment.stepping);
         verdict
     });
-    print!("{}", site.story.take().unwrap_or_default());
+    print!("{}", deployment.world.event_log.take().unwrap_or_default());
     let of_group = verdict.err().map(|Violation { oracle, what }| {
         let in_apply = notes.last.filter(|it| it.1).and_then(|it| script.steps.get(it.0 as usize));
         match (oracle, in_apply.map(|it| it.action)) {
@@ -75,23 +75,24 @@ pub(super) fn play(subject: &Rc<Subject>, script: &Script, totals: Totals) -> Pl
     });
     let step = notes.last.map(|it| it.0);
     let finding = notes.finding.take().or(of_group).map(|it| Finding { step, ..it });
-    let mut totals = site.guests.totals;
+    let mut totals = deployment.guests.totals;
     totals.runs += 1;
     totals.restored += notes.restored;
-    totals.lies += site.marks.count_of(ServerMark::Lied);
-    let told = script.told(subject, |step| site.replicas.outcome(step));
+    totals.lies += deployment.marks.count_of(ServerMark::Lied);
+    let told = script.told(subject, |step| deployment.replicas.outcome(step));
     Played { finding, told, samples: notes.samples, totals }
 }
 
-pub(super) fn site_for(subject: &Subject, script: &Script) -> Site {
-    let mut site = Site::new(script.seed, script.kind, std::env::var_os(STORY).is_some());
-    (site.has_application, site.opener) = (true, open);
+pub(super) fn deployment_for(subject: &Subject, script: &Script) -> Deployment {
+    let mut deployment =
+        Deployment::new(script.seed, script.kind, std::env::var_os(STORY).is_some());
+    (deployment.has_application, deployment.opener) = (true, open);
     // On a narrow connection, a long command or merge would take longer than an election timeout.
     let longest = subject.commands.iter().map(Vec::len).max().unwrap_or(0);
-    site.settings.window = (2 * MERGEABLE_BYTES).max(16 * longest);
-    let settings = site.settings;
-    site.log(|| format!("{settings:?}"));
-    site
+    deployment.settings.window = (2 * MERGEABLE_BYTES).max(16 * longest);
+    let settings = deployment.settings;
+    deployment.world.log(|| format!("{settings:?}"));
+    deployment
 }
 
 /// Recovers a node, as a program does with [`Builder::application`].
@@ -126,20 +127,21 @@ pub(super) fn open_with(
         .map_err(|error| error.to_string())
 }
 
-impl Site {
+impl Deployment {
     /// Creates the group, and lets it choose a leader.
     pub(super) fn found(&mut self, script: &Script) -> Verdict {
         self.add_group(0, script.nodes as u64);
         if let Some(config) = self.nodes[script.liar.unwrap_or(0)].file.council() {
-            (0..SIGNED).for_each(|_| self.signers.add(config, self.rng.draw()));
-            self.liar = script.liar.map(|_| Liar::new::<Command<Watched>>(config, self.rng.draw()));
+            (0..SIGNED).for_each(|_| self.signers.add(config, self.world.rng.draw()));
+            self.liar =
+                script.liar.map(|_| Liar::new::<Command<Watched>>(config, self.world.rng.draw()));
         }
         script.liar.into_iter().for_each(|it| self.nodes[it].lies = true);
         if script.kind == Kind::Cluster {
             self.directory.create(GROUP.number());
         }
         self.start_all()?;
-        self.pass(self.now + SETTLING)
+        self.pass(self.world.now + SETTLING)
     }
 
     fn start_all(&mut self) -> Verdict {
@@ -150,10 +152,10 @@ impl Site {
 
     /// Lets nodes and clients work until then.
     pub(super) fn pass(&mut self, until: u64) -> Verdict {
-        while self.now < until {
-            let before = self.now;
+        while self.world.now < until {
+            let before = self.world.now;
             self.run(TICK.min(until - before))?;
-            if self.now / RESTART > before / RESTART {
+            if self.world.now / RESTART > before / RESTART {
                 self.start_all()?;
             }
             self.change_directory();
@@ -172,7 +174,7 @@ impl Site {
             }
         }
         events.sort_unstable();
-        let (began, last) = (self.now, script.steps.last().map_or(0, |it| it.at * 1_000));
+        let (began, last) = (self.world.now, script.steps.last().map_or(0, |it| it.at * 1_000));
         // Faults that last longer than that test nothing more.
         for (at, step, ends) in events.into_iter().filter(|it| it.0 * 1_000 < last + 3 * SETTLING) {
             self.pass(began + at * 1_000)?;
@@ -192,7 +194,8 @@ impl Site {
                 Action::Fault(trouble, span) => self.trouble(trouble, node, span * 1_000)?,
             }
         }
-        let is_parted = !self.cut_off.is_empty() || !self.apart.is_empty();
+        let is_parted =
+            !self.world.splits.isolated.is_empty() || !self.world.splits.sides.is_empty();
         self.pass(began + last + if is_parted { 3 * SETTLING } else { SETTLING / 3 })
     }
 
@@ -201,7 +204,7 @@ impl Site {
         let fault = match trouble {
             Trouble::Split => {
                 let both = [at, (at + 1) % self.nodes.len()];
-                self.apart = both.iter().map(|it| self.nodes[*it].address.ip()).collect();
+                self.world.splits.separate(both.map(|it| self.nodes[it].address.ip()));
                 return Ok(());
             }
             Trouble::Outage => {
@@ -224,15 +227,17 @@ impl Site {
 
     /// A node ends, and is not started for so long.
     fn leave(&mut self, fault: Fault, at: usize, span: u64) -> Verdict {
-        self.nodes[at].absent_until = self.now + span;
+        self.nodes[at].absent_until = self.world.now + span;
         self.fault_for(fault, at, span)
     }
 
     fn end_trouble(&mut self, trouble: Trouble, at: usize) {
         let node = &self.nodes[at];
         match trouble {
-            Trouble::CutOff => drop(self.cut_off.remove(&node.address.ip())),
-            Trouble::Split if self.apart.contains(&node.address.ip()) => self.apart.clear(),
+            Trouble::CutOff => drop(self.world.splits.isolated.remove(&node.address.ip())),
+            Trouble::Split if self.world.splits.sides.contains_key(&node.address.ip()) => {
+                self.world.splits.sides.clear()
+            }
             Trouble::FillDisk | Trouble::FailSync => node.data.mend(),
             _ => {}
         }
@@ -243,9 +248,9 @@ impl Site {
         self.end_faults();
         self.guests.keep_queued(QUEUED);
         // Only the end of an epoch removes what a lying leader has told some members.
-        let (limit, is_critical) = (self.now + PROGRESS_LIMIT, self.liar.is_some());
+        let (limit, is_critical) = (self.world.now + PROGRESS_LIMIT, self.liar.is_some());
         while let Some(violation) = self.unconverged() {
-            if self.now >= limit {
+            if self.world.now >= limit {
                 return Err(violation);
             }
             if self.guests.are_idle() {
@@ -253,7 +258,7 @@ impl Site {
                 self.wish(step, node, Wish::Command(What::Probe { is_critical }))?;
                 step += 1;
             }
-            self.pass(self.now + PROBE)?;
+            self.pass(self.world.now + PROBE)?;
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use super::watched::{Applied, notes};
 use crate::nodes::Kind;
-use crate::nodes::site::{Site, self_name};
+use crate::nodes::deployment::{Deployment, self_name};
 use crate::swarm::oracle::{Verdict, ensure};
 use quorate::Position;
 use quorate::id::EntryId;
@@ -33,7 +33,7 @@ impl Replicas {
     }
 }
 
-impl Site {
+impl Deployment {
     /// Checks what a node has applied in the step that it has just taken.
     pub(in crate::nodes) fn compare_replicas(&mut self, node: usize) -> Verdict {
         if !self.has_application {
@@ -48,7 +48,7 @@ impl Site {
     fn compare(&mut self, node: usize, applied: Applied) -> Verdict {
         let Applied { step, at, class, state, merged } = applied;
         let (name, is_hybrid) = (node + 1, self.settings.kind == Kind::Hybrid);
-        self.log(|| format!("{} applies step {step} at {at:?}", self_name(node)));
+        self.world.log(|| format!("{} applies step {step} at {at:?}", self_name(node)));
         let Replicas { places, states, probed } = &mut self.replicas;
         let (first, by) = *places.entry(step).or_insert((at, node));
         ensure(!is_hybrid || class != Class::Critical || at.is_certified(), "N7", || {

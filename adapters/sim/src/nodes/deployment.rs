@@ -1,0 +1,230 @@
+//! Everything that is simulated: the machines, the network between them, and the clients. One queue
+//! holds what will happen, in the order of time.
+
+use super::Kind;
+use super::application::{Guests, Replicas};
+use super::caller::{Callers, Client};
+use super::counter::Counter;
+use super::coverage::Marks;
+use super::directory::Directory;
+use super::files::{File, Opener};
+use super::liar::Liar;
+use super::lines::Lines;
+use super::node::Node;
+use super::operator::Operator;
+use super::platform::name_of;
+use super::restores::Restores;
+use super::signed::Signers;
+use super::tcp::{Connections, End, Packet};
+use crate::choices::Choices;
+use crate::swarm::oracle::Verdict;
+use crate::world::{Delay, Next, Timer, World};
+use std::net::{IpAddr, SocketAddr};
+
+/// The number of the one timer of all clients that sign.
+const SIGNERS: usize = usize::MAX;
+
+/// Something that will happen.
+pub(super) enum Due {
+    Packet(End, Packet),
+    /// A job of a process does its work.
+    Job {
+        process: u64,
+        job: u64,
+    },
+    /// A job that has applied commands to a slow database ends.
+    Result(u64, Box<quorate_host::server::Input>),
+}
+
+/// What a seed chooses for a whole run.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Settings {
+    pub(super) kind: Kind,
+    /// About how many microseconds a packet takes, a job, and a process until it takes a step.
+    pub(super) network: u64,
+    pub(super) disk: u64,
+    pub(super) step: u64,
+    /// How many bytes a connection holds in each direction.
+    pub(super) window: usize,
+    /// Whether nodes take changes without a quorum.
+    pub(super) merges: bool,
+    /// Whether configuration files name machines, so that nodes must resolve the names.
+    pub(super) has_names: bool,
+    /// Whether clients reach nodes that are cut off.
+    pub(super) has_near_clients: bool,
+}
+
+impl Settings {
+    fn draw(kind: Kind, rng: &mut Choices) -> Self {
+        Self {
+            kind,
+            network: 100 + rng.below(20_000),
+            disk: 50 + rng.below(10_000),
+            step: [0, 100, 2_000][rng.below(3) as usize],
+            window: [1 << 10, 8 << 10, 256 << 10][rng.below(3) as usize],
+            merges: matches!(kind, Kind::Raft | Kind::Hybrid) && rng.below(2) == 0,
+            has_names: rng.below(4) == 0,
+            has_near_clients: rng.below(2) == 0,
+        }
+    }
+
+    /// How a configuration file gives the address of a member.
+    pub(super) fn written(self, address: SocketAddr) -> String {
+        if self.has_names { name_of(address) } else { address.to_string() }
+    }
+}
+
+pub(super) struct Deployment {
+    /// TCP hides lost and repeated packets, so only the splits of its network count. Its queue also numbers processes, jobs and connections.
+    pub(super) world: World<IpAddr, Due>,
+    /// How much of the time has passed while all machines were off.
+    pub(super) skipped: u64,
+    pub(super) settings: Settings,
+    pub(super) nodes: Vec<Node>,
+    pub(super) connections: Connections,
+    pub(super) lines: Lines,
+    pub(super) callers: Callers,
+    pub(super) signers: Signers,
+    pub(super) counter: Counter,
+    pub(super) operator: Operator,
+    pub(super) directory: Directory,
+    pub(super) restores: Restores,
+    pub(super) liar: Option<Liar>,
+    pub(super) opener: Opener,
+    /// If the nodes have databases: these, and about how many microseconds each takes for a command.
+    pub(super) databases: Option<(super::database::Databases, u64)>,
+    /// Whether clients ask for reads by lease.
+    pub(super) reads_by_lease: bool,
+    /// Whether the nodes run an [application](super::application). Its clients, and what the nodes have applied.
+    pub(super) has_application: bool,
+    pub(super) guests: Guests,
+    pub(super) replicas: Replicas,
+    /// The place of the node whose server was called last.
+    pub(super) stepping: usize,
+    /// Whether packets, jobs and steps take just the time that the settings say.
+    pub(super) is_exact: bool,
+    /// How far all civil clocks were set forward, in microseconds.
+    pub(super) forward: i64,
+    /// Whether leases may overlap, because a leader could not notice that all civil clocks were set forward, or two
+    /// restored groups could not reach each other.
+    pub(super) is_wild: bool,
+    pub(super) marks: Marks,
+}
+
+impl Deployment {
+    pub(super) fn new(seed: u64, kind: Kind, with_log: bool) -> Self {
+        let mut world = World::new(Choices::new(seed ^ 0x6e6f_6465), with_log);
+        (world.now, world.hash) = (0, seed);
+        Self {
+            skipped: 0,
+            settings: Settings::draw(kind, &mut world.rng),
+            world,
+            nodes: Vec::new(),
+            connections: Connections::new(),
+            lines: Lines::new(),
+            callers: Callers::default(),
+            signers: Signers::default(),
+            counter: Counter::default(),
+            operator: Operator::default(),
+            directory: Directory::default(),
+            restores: Restores::default(),
+            liar: None,
+            opener: File::open,
+            databases: None,
+            reads_by_lease: false,
+            has_application: false,
+            guests: Guests::default(),
+            replicas: Replicas::default(),
+            stepping: 0,
+            is_exact: false,
+            forward: 0,
+            is_wild: false,
+            marks: Marks::default(),
+        }
+    }
+
+    /// A random delay around this one.
+    pub(super) fn about(&mut self, delay: u64) -> u64 {
+        1 + if self.is_exact { delay } else { Delay::around(delay).draw(&mut self.world.rng) }
+    }
+
+    /// The place of any node.
+    pub(super) fn any_node(&mut self) -> usize {
+        self.world.rng.below(self.nodes.len() as u64) as usize
+    }
+
+    /// The node with this process.
+    pub(super) fn node_of(&self, process: u64) -> Option<usize> {
+        let runs = |node: &Node| node.process.as_ref().is_some_and(|it| it.number == process);
+        self.nodes.iter().position(runs)
+    }
+
+    /// Runs everything that happens until then.
+    pub(super) fn run(&mut self, span: u64) -> Verdict {
+        let end = self.world.now + span;
+        while let Some(next) = self.world.advance(end, self.first_timer()) {
+            match next {
+                Next::Event(Due::Packet(end, packet)) => self.deliver(end, packet)?,
+                Next::Event(Due::Job { process, job }) => self.run_job(process, job),
+                Next::Event(Due::Result(process, result)) => self.end_job(process, *result),
+                Next::Timer(Timer::Disk { .. }) => {}
+                Next::Timer(Timer::Member(at)) => self.turn(at)?,
+                Next::Timer(Timer::Client(SIGNERS)) => self.tick_signers()?,
+                Next::Timer(Timer::Client(caller)) => self.tick_caller(caller)?,
+            }
+        }
+        Ok(())
+    }
+
+    fn first_timer(&self) -> Option<(u64, Timer)> {
+        let steps = self.nodes.iter().enumerate().filter_map(|(at, it)| {
+            Some((it.process.as_ref()?.step_at.max(it.frozen_until), Timer::Member(at)))
+        });
+        let (caller, tick_at) = self.callers.next;
+        let clients =
+            [(tick_at, Timer::Client(caller)), (self.signers.tick_at, Timer::Client(SIGNERS))];
+        steps.chain(clients).min()
+    }
+
+    /// Lets the operator and the clients go on. Call this every few milliseconds. Unless `is_eager`, clients make pauses.
+    pub(super) fn act(&mut self, is_eager: bool) -> Verdict {
+        self.operate()?;
+        self.change_directory();
+        self.watch_idlers();
+        for caller in 0..self.callers.all.len() {
+            if self.callers.all[caller].process.is_idle()
+                && (is_eager || self.world.rng.below(3) > 0)
+            {
+                self.call_at_random(caller)?;
+            }
+        }
+        self.sign_at_random(is_eager)
+    }
+
+    /// Writes the state of all Raft members into the event log.
+    pub(super) fn log_nodes(&mut self) {
+        for at in 0..self.nodes.len() {
+            let Some(raft) = self.nodes[at].raft() else { continue };
+            let line = format!(
+                "{} is {} of term {}, last {:?}, commit {:?}, {:?}",
+                self_name(at),
+                raft.role(),
+                raft.term().number(),
+                raft.log().last(),
+                raft.commit(),
+                raft.configuration(),
+            );
+            self.world.log(|| line);
+        }
+    }
+
+    /// The clients that share a history.
+    pub(super) fn clients(&self, history: usize) -> impl Iterator<Item = &Client> {
+        self.callers.all.iter().filter(move |it| it.history == history)
+    }
+}
+
+/// The name of a node in the event log: its place among all nodes of all groups.
+pub(super) fn self_name(at: usize) -> String {
+    format!("node #{at}")
+}
