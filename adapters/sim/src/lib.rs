@@ -2,7 +2,7 @@
 //! that exist only in memory. Everything that it chooses comes from a seed, so the same seed always
 //! gives the same run.
 //!
-//! Begin with `Simulation`, which needs the feature `swarm`. It runs your `Application` in whole servers of every kind, with crashes,
+//! Begin with `Simulation`, which needs the feature `swarm` and the default features. It runs your `Application` in whole servers of every kind, with crashes,
 //! partitions, faulty disks and a lying member. A failure names the mistake, and lists the few commands that show it.
 //!
 #![cfg_attr(feature = "swarm", doc = "```")]
@@ -104,5 +104,5 @@ mod world;
 #[doc(hidden)]
 #[deprecated(note = "renamed to `detection`")]
 pub use detection as sensing;
-#[cfg(feature = "swarm")]
+#[cfg(all(feature = "swarm", feature = "applications"))]
 pub use nodes::application::Simulation;

@@ -1,6 +1,6 @@
 //! An application in whole servers: a correct one passes, and each usual mistake is named with a short run.
 
-#![cfg(feature = "swarm")]
+#![cfg(all(feature = "swarm", feature = "applications"))]
 #![expect(clippy::disallowed_types, reason = "a `HashMap` is one of the mistakes")]
 
 #[path = "../examples/shop/shop.rs"]

@@ -179,6 +179,7 @@ impl Database for Simulated {
 }
 
 /// The [`Opener`](super::files::Opener) of a Raft node or a cluster's node with such databases.
+#[inline] // As `run_with_database`.
 pub(super) fn open(
     file: &File,
     computer: &Computer,

@@ -21,6 +21,7 @@
 //!
 //! [`application`] runs your own state in these nodes.
 
+#[cfg(feature = "applications")]
 pub mod application;
 mod caller;
 mod counter;
@@ -147,6 +148,7 @@ pub fn run_with_read_lease(seed: u64, with_log: bool) -> Report {
 /// else a cluster. A command takes a database up to 400 ms, and the power may fail between any two of its writes. All nodes must apply the
 /// same commands, each once. The other guarantees hold too, except N1: a database has no clock by which leases could be measured.
 #[must_use]
+#[inline] // So that only a program that calls it compiles nodes with databases.
 pub fn run_with_database(seed: u64, with_log: bool) -> Report {
     let kind = if seed.is_multiple_of(2) { Kind::Raft } else { Kind::Cluster };
     let mut deployment = Deployment::new(seed, kind, with_log);
