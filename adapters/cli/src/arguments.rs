@@ -1,25 +1,28 @@
 //! The command line: its commands and options, with the help that `--help` prints.
 
+mod client;
 mod data;
 mod environment;
 mod lease;
+mod node;
+mod torture;
+mod values;
 
+pub(crate) use client::{ClientRole, Group, LeaseGroup};
 pub(crate) use data::{Data, DataOptions};
 pub(crate) use lease::{Job, Lease};
+pub(crate) use node::{CopyOption, Recovery, RulesOption, Runtime, RuntimeOption, Signatures};
+pub(crate) use torture::{Kind, Torture};
+pub(crate) use values::{address, duration, identity, name, number};
 
 use crate::supervised::Supervised;
-use crate::trial;
 use crate::verdict::{self, Failure};
-use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum, value_parser};
-use quorate::data::Text;
-use quorate::lease::Name;
-use quorate_host::config::LEASE_DRIFTS;
-use quorate_host::service::rules::Policy;
-use quorate_host::tls::{Identity, Role};
-use quorate_std::ask::Asker;
+use clap::{CommandFactory as _, Parser, Subcommand, value_parser};
+use quorate_host::tls::Identity;
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
+use values::{count, drift, file_name, short_text, size};
 
 /// Distributed leases with fencing tokens, kept by a replicated group of nodes.
 ///
@@ -54,38 +57,6 @@ Columns:
   DURABLE          the last entry on the node's disk
   COMMIT, APPLIED  the last entry that the node knows to be committed, and the last that it has applied
   LAG              how many committed entries the node has not applied yet";
-
-/// When a node agrees to raise the rules number of its group.
-#[derive(Args, Clone, Copy, Debug)]
-pub(crate) struct RulesOption {
-    /// Keep the group's rules number, so that every node can return to the older program [default: raise it once all members
-    /// know newer rules].
-    #[arg(long)]
-    keep_rules: bool,
-    /// Raise the rules number once a quorum knows newer rules, although other members are silent. Where members may lie, more
-    /// nodes need this flag than may lie.
-    #[arg(long, conflicts_with = "keep_rules")]
-    force_rules: bool,
-}
-
-impl RulesOption {
-    pub(crate) const fn policy(self) -> Policy {
-        match (self.keep_rules, self.force_rules) {
-            (true, _) => Policy::Keep,
-            (_, true) => Policy::Force,
-            _ => Policy::Raise,
-        }
-    }
-}
-
-/// The operator's word about a data folder that is a copy.
-#[derive(Args, Clone, Copy, Debug)]
-pub(crate) struct CopyOption {
-    /// Use a data folder that was copied or put back as files, because the node has not run since the copy was made; give it for one
-    /// start [default: wait until every other member has accepted the node; refuse if members may lie].
-    #[arg(long)]
-    pub(crate) accept_copy: bool,
-}
 
 #[derive(Subcommand, Debug)]
 pub(crate) enum Command {
@@ -306,23 +277,7 @@ pub(crate) enum Command {
         runtime: RuntimeOption,
     },
     /// Kill the processes of a group on this machine at random moments, and check what its clients have seen.
-    Torture {
-        /// How many times to kill.
-        #[arg(long, value_name = "N", default_value = "100", value_parser = count)]
-        cycles: u32,
-        /// Which nodes to kill, and when; the group itself does not repeat a run [default: a random number].
-        #[arg(long, value_name = "N", value_parser = number)]
-        seed: Option<u64>,
-        /// Give each node a network namespace of its own, with cables that are cut or narrow: Linux, with `ip` and `tc`
-        /// [default: all nodes on loopback, with relays between them].
-        #[arg(long)]
-        namespaces: bool,
-        /// Set by the program when it runs itself inside its own network.
-        #[arg(long, hide = true, requires = "namespaces")]
-        entered: bool,
-        #[command(flatten)]
-        runtime: RuntimeOption,
-    },
+    Torture(Torture),
     /// Run a member of a Byzantine group (PBFT), which works although some members lie.
     #[command(subcommand, arg_required_else_help = false)]
     Council(crate::council::Council),
@@ -332,202 +287,6 @@ pub(crate) enum Command {
     /// Test groups in a simulator that injects faults, and replay recorded nodes.
     #[command(subcommand, arg_required_else_help = false)]
     Sim(crate::sim::Sim),
-}
-
-/// How a node is recovered.
-#[derive(Args, Debug)]
-pub(crate) struct Recovery {
-    /// Only show what the node has, to compare several that are left; this changes no byte.
-    #[arg(long)]
-    pub(crate) dry_run: bool,
-    /// For a node with [groups]: only write a backup of each group into this folder, unless that has a later one.
-    #[arg(long, value_name = "FOLDER", conflicts_with = "dry_run")]
-    pub(crate) into: Option<PathBuf>,
-    /// For a node with [groups]: let the groups begin empty of which the node has nothing.
-    #[arg(long, conflicts_with_all = ["dry_run", "into"])]
-    pub(crate) accept_missing: bool,
-}
-
-/// What a client may do.
-#[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum ClientRole {
-    Read,
-    Lease,
-    Administer,
-}
-
-impl From<ClientRole> for Role {
-    fn from(role: ClientRole) -> Self {
-        match role {
-            ClientRole::Read => Self::Read,
-            ClientRole::Lease => Self::Lease,
-            ClientRole::Administer => Self::Administer,
-        }
-    }
-}
-
-/// Parses a name that becomes a part of a file's name.
-fn file_name(text: &str) -> Result<String, String> {
-    let is_plain = |it: char| it.is_alphanumeric() || "-_.".contains(it);
-    let is_name = text.chars().all(is_plain) && text.len() <= 64 && !text.starts_with('.');
-    let name = (is_name && !text.is_empty()).then(|| text.to_owned());
-    name.ok_or_else(|| "use at most 64 letters, digits, hyphens, dots and underscores".to_owned())
-}
-
-/// The option that chooses what a node runs on.
-#[derive(Args, Clone, Copy, Debug)]
-pub(crate) struct RuntimeOption {
-    /// What a node runs on; a group can have nodes of both kinds.
-    #[arg(long, value_enum, default_value_t = Runtime::Std)]
-    pub(crate) runtime: Runtime,
-}
-
-/// What a node runs on.
-#[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Runtime {
-    /// Threads.
-    Std,
-    /// Tasks of the tokio runtime.
-    Tokio,
-}
-
-impl Runtime {
-    /// The runtime's name on the command line.
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::Std => "std",
-            Self::Tokio => "tokio",
-        }
-    }
-}
-
-/// The options of a restore where nodes may lie. It runs on every founder.
-#[derive(Args, Clone, Debug)]
-pub(crate) struct Signatures {
-    /// Where nodes may lie: the configuration file of a former node, whose keys must prove the backup. Restore every founder then.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) trust: Option<PathBuf>,
-    /// With --trust, on each founder but the first: the position that the first has printed.
-    #[arg(long, value_name = "N", requires = "trust", value_parser = number)]
-    pub(crate) at: Option<u64>,
-}
-
-/// The options of commands that ask a group.
-#[derive(Args, Clone, Debug)]
-pub(crate) struct Group {
-    /// The group's nodes, as HOST:PORT, separated by commas; or set QUORATE_NODES.
-    #[arg(long, value_name = "A,B,C", default_value = trial::NODE, value_delimiter = ',', value_parser = address)]
-    pub(crate) nodes: Vec<String>,
-    /// The group's id, as in its nodes' configuration files.
-    #[arg(long = "group", value_name = "N", default_value = "1", value_parser = number)]
-    pub(crate) number: u64,
-    /// How long to wait for an answer, such as 500ms, 10s or 2m.
-    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
-    pub(crate) timeout: Duration,
-    /// Reach the nodes over TLS: a PEM file with your certificate and its key, made by `quorate keys`. The authority's certificate
-    /// is `authority.pem` beside it [default: no TLS].
-    #[arg(long, value_name = "FILE", value_parser = identity)]
-    pub(crate) identity: Option<Identity>,
-}
-
-impl Group {
-    /// Asks the nodes, over TLS if there is an identity.
-    pub(crate) fn asker(&self) -> Asker {
-        Asker::new(self.identity.clone())
-    }
-}
-
-/// The options of commands that ask a group for leases: a Raft group by its nodes, or a Byzantine one by a
-/// configuration file and a key.
-#[derive(Args, Clone, Debug)]
-pub(crate) struct LeaseGroup {
-    /// The group's nodes, as HOST:PORT, separated by commas; or set QUORATE_NODES.
-    #[arg(long, value_name = "A,B,C", default_value = trial::NODE, value_delimiter = ',', value_parser = address)]
-    pub(crate) nodes: Vec<String>,
-    /// The group's id, as in its nodes' configuration files. With --council, only a cluster needs it.
-    #[arg(long = "group", value_name = "N", default_value = "1", value_parser = number)]
-    pub(crate) number: u64,
-    /// Use a Byzantine group instead of --nodes: the configuration file of any of its members. In a group with
-    /// `tolerates = "byzantine"`, PBFT then orders the command or the read, and the members sign the answer; with --nodes, Raft does.
-    #[arg(long, value_name = "FILE", requires = "key", conflicts_with = "nodes")]
-    pub(crate) council: Option<PathBuf>,
-    /// With --council: the private key file of a client of that group, made by `quorate council key`.
-    #[arg(long, value_name = "FILE", requires = "council")]
-    pub(crate) key: Option<PathBuf>,
-    /// How long to wait for an answer, such as 500ms, 10s or 2m.
-    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
-    pub(crate) timeout: Duration,
-    /// Reach the nodes over TLS: a PEM file with your certificate and its key, made by `quorate keys`. The authority's certificate
-    /// is `authority.pem` beside it [default: no TLS].
-    #[arg(long, value_name = "FILE", value_parser = identity)]
-    pub(crate) identity: Option<Identity>,
-}
-
-/// Reads a file with a certificate and its key.
-pub(crate) fn identity(file: &str) -> Result<Identity, String> {
-    Identity::load(Path::new(file), None).map_err(|error| error.to_string())
-}
-
-/// Parses the size of the data.
-fn size(text: &str) -> Result<u32, String> {
-    let with = |(name, unit)| Some((text.strip_suffix(name)?, unit));
-    let (digits, unit) =
-        [("KiB", 1 << 10), ("MiB", 1 << 20)].into_iter().find_map(with).unwrap_or((text, 1));
-    let bytes = digits.parse::<u32>().ok().and_then(|it| it.checked_mul(unit));
-    let most = quorate::limits::LARGEST_DOCUMENT;
-    bytes.filter(|it| (1..=most).contains(&(*it as usize))).ok_or_else(|| {
-        format!("write a size from 1 to {}MiB, such as 65536, 512KiB or 8MiB", most >> 20)
-    })
-}
-
-/// Parses a duration: a whole number and its unit.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let advice = "write a number and a unit, such as 500ms, 10s, 2m or 1h";
-    let split = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let (digits, unit) = text.split_at(split);
-    let millis = match unit {
-        "ms" => 1,
-        "s" => 1_000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        _ => return Err(advice.to_owned()),
-    };
-    let number: u64 = digits.parse().map_err(|_| advice)?;
-    let millis = number.checked_mul(millis).filter(|millis| *millis <= LONGEST_MS);
-    let millis = millis.ok_or("write at most 8760h, a year")?;
-    if millis == 0 {
-        return Err("write a duration above zero".to_owned());
-    }
-    Ok(Duration::from_millis(millis))
-}
-
-/// The longest duration, a year. A longer one is taken for a mistake.
-const LONGEST_MS: u64 = 8_760 * 3_600_000;
-
-pub(crate) fn number(text: &str) -> Result<u64, String> {
-    text.parse().map_err(|_| "write a whole number".to_owned())
-}
-
-fn count(text: &str) -> Result<u32, String> {
-    text.parse().map_err(|_| "write a whole number".to_owned())
-}
-
-fn drift(text: &str) -> Result<u32, String> {
-    let is_possible = |drift: &u32| LEASE_DRIFTS.contains(drift);
-    let drift = text.parse().ok().filter(is_possible);
-    drift.ok_or_else(|| "write a whole number from 0 to 500000".to_owned())
-}
-
-pub(crate) fn name(text: &str) -> Result<Name, String> {
-    quorate_host::service::names::fit(text).map_err(|error| error.to_string())
-}
-
-fn short_text(text: &str) -> Result<Text, String> {
-    Text::new(text).map_err(|error| error.to_string())
-}
-
-pub(crate) fn address(text: &str) -> Result<String, String> {
-    quorate_host::config::check_address(text).map(|()| text.to_owned())
 }
 
 /// Parses the command line. None if it asked for help or the version, which this function prints.
@@ -581,18 +340,6 @@ mod tests {
     #[test]
     fn clap_accepts_the_definition_of_the_command_line() {
         <CommandLine as clap::CommandFactory>::command().debug_assert();
-    }
-
-    #[test]
-    fn a_duration_needs_a_unit_and_is_at_most_a_year() {
-        assert_eq!(duration("500ms"), Ok(Duration::from_millis(500)));
-        assert_eq!(duration("10s"), Ok(Duration::from_secs(10)));
-        assert_eq!(duration("2m"), Ok(Duration::from_secs(120)));
-        assert_eq!(duration("8760h"), Ok(Duration::from_secs(31_536_000)));
-        let bad = ["", "s", "10", "10 s", "-1s", "1.5s", "10d", "0s", "8761h", "é", "1sm"];
-        assert!(bad.iter().all(|text| duration(text).is_err()));
-        assert!(duration("99999999999999999999s").is_err());
-        assert!(duration("18446744073709551615h").is_err());
     }
 
     #[test]

@@ -3,6 +3,7 @@
 //! leases, and the demo checks that none was lost or held twice.
 
 pub(crate) mod byzantine;
+mod caller;
 mod clients;
 pub(crate) mod cluster;
 pub(crate) mod hybrid;
@@ -14,7 +15,6 @@ mod namespaces;
 mod network;
 mod nodes;
 pub(crate) mod partition;
-mod registers;
 mod relay;
 pub(crate) mod requests;
 pub(crate) mod torture;
@@ -23,14 +23,17 @@ mod writers;
 
 use crate::arguments::Runtime;
 use crate::output::report;
+use caller::Caller;
 use clients::{Clients, kept_leases};
 use ledger::Ledger;
-use network::Network;
-use nodes::{COUNT, Nodes};
+use nodes::{GROUP, Nodes, Plan};
+use relay::Relays;
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
 
+/// How many nodes a Raft group has at most.
+const COUNT: usize = 5;
 /// How many nodes found the group.
 const FOUNDERS: usize = 3;
 /// How long the demo waits for a change in the group before it fails. An election takes far less.
@@ -64,12 +67,21 @@ fn say(since: Instant, line: &str) {
     eprintln!("{:>7.2} s  {line}", since.elapsed().as_secs_f64());
 }
 
+fn words(error: impl std::fmt::Display) -> String {
+    error.to_string()
+}
+
+/// A name for a folder that no other running process uses.
+fn own_name(demo: &str) -> String {
+    format!("{demo}-{}", std::process::id())
+}
+
 fn play(kills: u32, runtime: Runtime) -> Result<(), String> {
-    let folder = std::env::temp_dir().join(format!("quorate-demo-{}", std::process::id()));
     let start = Instant::now();
-    let nodes = Nodes::start(&folder, FOUNDERS, runtime)
-        .map_err(|error| format!("cannot start nodes: {error}"))?;
-    say(start, &format!("{FOUNDERS} nodes run, with their disks in {}", folder.display()));
+    let plan = Plan { founders: FOUNDERS, ..Plan::raft(COUNT, runtime) };
+    let relays = Relays::open(COUNT, |_, _| true).map_err(words)?;
+    let nodes = Nodes::start(&own_name("demo"), plan, relays)?;
+    say(start, &format!("{FOUNDERS} nodes run, with their disks in {}", nodes.folder().display()));
     let (leader, term) = await_leader(&nodes, None)?;
     say(start, &format!("node {} leads term {term}", leader + 1));
     let clients = Clients::start(start, &nodes.addresses(), 0);
@@ -85,7 +97,7 @@ fn play(kills: u32, runtime: Runtime) -> Result<(), String> {
     let ledger = clients.stop();
     say(start, "the clients stop; all nodes must reach the same state");
     await_agreement(&nodes)?;
-    let listed = kept_leases(&nodes.addresses())?;
+    let listed = kept_leases(&mut Caller::normal(&nodes.addresses(), GROUP, clients::PATIENCE)?)?;
     report(&ledger, &mut gaps, highest_term, start);
     judge(&ledger, &listed)?;
     nodes.end_well();
@@ -96,7 +108,7 @@ fn play(kills: u32, runtime: Runtime) -> Result<(), String> {
 fn grow(nodes: &Nodes, clients: &Clients, start: Instant) -> Result<(), String> {
     for node in FOUNDERS..COUNT {
         let (began, before) = (Instant::now(), clients.answered());
-        nodes.spawn(node).map_err(|error| format!("cannot start node {}: {error}", node + 1))?;
+        nodes.spawn(node)?;
         wait_until(
             || nodes.voters().contains(&node),
             "a node that joined does not become a voter",
@@ -147,7 +159,7 @@ fn kill_leader(
     } else {
         "killed"
     };
-    nodes.kill(old).map_err(|error| format!("cannot kill node {}: {error}", old + 1))?;
+    nodes.kill(old)?;
     let (new, new_term) = await_leader(nodes, Some(old))?;
     let before = clients.answered();
     wait_until(|| clients.answered() > before, "clients get no more answers")?;
@@ -163,17 +175,25 @@ fn kill_leader(
         ),
     );
     nodes.isolate(old, false)?;
-    nodes.spawn(old).map_err(|error| format!("cannot start node {}: {error}", old + 1))?;
+    nodes.spawn(old)?;
     let enough = before + ANSWERS_BETWEEN;
     wait_until(|| clients.answered() >= enough, "clients get too few answers")?;
     Ok((gap, new_term))
 }
 
-fn wait_until(mut holds: impl FnMut() -> bool, error: &str) -> Result<(), String> {
+fn wait_until(holds: impl FnMut() -> bool, error: &str) -> Result<(), String> {
+    wait_within(PATIENCE, holds, error)
+}
+
+fn wait_within(
+    patience: Duration,
+    mut holds: impl FnMut() -> bool,
+    error: &str,
+) -> Result<(), String> {
     let start = Instant::now();
     while !holds() {
-        if start.elapsed() > PATIENCE {
-            return Err(format!("{error} (waited {} s)", PATIENCE.as_secs()));
+        if start.elapsed() > patience {
+            return Err(format!("{error} (waited {} s)", patience.as_secs()));
         }
         thread::sleep(Duration::from_millis(10));
     }
@@ -181,14 +201,11 @@ fn wait_until(mut holds: impl FnMut() -> bool, error: &str) -> Result<(), String
 }
 
 /// Waits for a leader that is not `other_than`.
-fn await_leader(
-    nodes: &Nodes<impl Network>,
-    other_than: Option<usize>,
-) -> Result<(usize, u64), String> {
+fn await_leader(nodes: &Nodes, other_than: Option<usize>) -> Result<(usize, u64), String> {
     let mut found = None;
     wait_until(
         || {
-            found = nodes.leader(other_than);
+            found = nodes.leader(GROUP, other_than);
             found.is_some()
         },
         "no leader is elected",
@@ -197,14 +214,9 @@ fn await_leader(
 }
 
 /// Waits until all running nodes have applied the same entries.
-fn await_agreement(nodes: &Nodes<impl Network>) -> Result<(), String> {
+fn await_agreement(nodes: &Nodes) -> Result<(), String> {
     wait_until(
-        || {
-            let statuses = nodes.statuses().into_iter().enumerate();
-            let mut running = statuses.filter(|(node, _)| nodes.runs(*node)).map(|(_, it)| it);
-            let Some(Some(first)) = running.next() else { return false };
-            running.all(|it| it.is_some_and(|it| it.applied == first.applied && it.lag == 0))
-        },
+        || nodes.agree(GROUP, nodes.running().count()),
         "the nodes do not reach the same state",
     )
 }

@@ -32,8 +32,6 @@ mod trial;
 mod verdict;
 
 use arguments::Command;
-use demo::torture::Place;
-use quorate_host::clock::random;
 use std::process::ExitCode;
 use verdict::conclude;
 
@@ -113,14 +111,7 @@ fn main() -> ExitCode {
         Command::Demo { kills, bft: true, .. } => demo::byzantine::run(kills),
         Command::Demo { partition: true, runtime, .. } => demo::partition::run(runtime.runtime),
         Command::Demo { kills, runtime, .. } => demo::run(kills, runtime.runtime),
-        Command::Torture { cycles, seed, namespaces, entered, runtime } => {
-            let place = match (namespaces, entered) {
-                (false, _) => Place::Loopback,
-                (true, false) => Place::Namespaces,
-                (true, true) => Place::Entered,
-            };
-            demo::torture::run(cycles, seed.unwrap_or_else(random), runtime.runtime, place)
-        }
+        Command::Torture(options) => demo::torture::run(&options),
         Command::Sim(command) => sim::run(command),
     }
 }

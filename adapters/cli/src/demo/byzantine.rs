@@ -6,35 +6,32 @@
 //! Then the demo kills and restarts member 2 again and again. No client may see two answers that contradict
 //! each other, and no correct member may be accused.
 
-use super::{conclude, say, wait_until};
+use super::nodes::{Nodes, Plan, Signer};
+use super::relay::Relays;
+use super::{conclude, own_name, say, wait_until, words};
+use crate::arguments::Kind;
 use crate::council::asking::connect;
 use crate::output::report;
 use quorate::lease::{Command, Name, Response, Table, Token};
 use quorate::time::Span;
-use quorate_host::config::council::Config;
 use quorate_host::group::council::{Answered, Asked};
 use quorate_host::service::lease::{Answer, Query};
-use quorate_host::signing::Keys;
 use quorate_std::council::client::Client;
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
-use std::fs::{self, File};
-use std::net::TcpListener;
-use std::path::{Path, PathBuf};
-use std::process::{Child, ExitCode, Stdio};
+use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-const COUNT: u8 = 4;
-const CLIENTS: u64 = 3;
+const COUNT: usize = 4;
+const CLIENTS: usize = 3;
 /// How long a client waits for an answer.
 const PATIENCE: Duration = Duration::from_secs(30);
 /// The member that equivocates.
-const LIAR: u8 = 0;
+const LIAR: usize = 0;
 /// The member that the demo kills and restarts.
-const KILLED: u8 = 2;
+const KILLED: usize = 2;
 /// How many correct votes the liar sends before it equivocates.
 const LIES_AFTER: u32 = 25;
 /// How many requests the group must answer between two events of the demo.
@@ -45,115 +42,34 @@ pub(crate) fn run(kills: u32) -> ExitCode {
     conclude(play(kills))
 }
 
-/// Who takes part beside the members.
-pub(super) struct Cast {
-    /// How many clients the members know.
-    pub(super) clients: u64,
-    /// How many keys these have. Client `n` has the key `n % keys`.
-    pub(super) keys: u64,
-    /// Whether the first primary equivocates.
-    pub(super) lies: bool,
+/// Starts the members. `liar` says which one equivocates, and when.
+pub(super) fn start_members(
+    name: &str,
+    signers: Vec<Signer>,
+    liar: Option<(usize, u32)>,
+) -> Result<Nodes, String> {
+    let settings = "request_timeout_ms = 500\n".to_owned();
+    let plan = Plan { settings, signers, liar, ..Plan::new(Kind::Byzantine, COUNT) };
+    Nodes::start(&own_name(name), plan, Relays::none(COUNT).map_err(words)?)
 }
 
-/// The members' processes.
-pub(super) struct Members {
-    folder: PathBuf,
-    lies: bool,
-    children: Vec<Option<Child>>,
+/// Whether a view with another primary than the liar has begun.
+fn has_another_primary(members: &Nodes) -> bool {
+    let of_liar = format!("member {LIAR} proposes");
+    let is_by_another = |line: &str| line.ends_with("proposes") && !line.ends_with(&of_liar);
+    (0..COUNT).filter(|by| *by != LIAR).any(|by| members.log(by).lines().any(is_by_another))
 }
 
-impl Members {
-    pub(super) fn start(folder: &Path, cast: &Cast) -> Result<Self, String> {
-        let failed = |error: std::io::Error| format!("cannot start members: {error}");
-        let ports: Vec<_> = (0..COUNT)
-            .map(|_| TcpListener::bind("127.0.0.1:0"))
-            .collect::<Result<_, _>>()
-            .map_err(failed)?;
-        let addresses: Vec<_> = ports.iter().filter_map(|it| it.local_addr().ok()).collect();
-        drop(ports);
-        let mut group = String::from("[group]\nid = 1\nrequest_timeout_ms = 500\n");
-        for (slot, address) in addresses.iter().enumerate() {
-            let data = folder.join(format!("member{slot}"));
-            fs::create_dir_all(&data).map_err(failed)?;
-            let key = Keys::load_or_create(&data.join("key"))
-                .map_err(|error| error.to_string())?
-                .public();
-            let _ = write!(
-                group,
-                "\n[[member]]\nslot = {slot}\naddress = \"{address}\"\nkey = \"{key}\"\n"
-            );
-        }
-        for client in 0..cast.clients {
-            let key = Keys::load_or_create(&folder.join(format!("client{}", client % cast.keys)));
-            let key = key.map_err(|error| error.to_string())?.public();
-            let _ = write!(group, "\n[[client]]\nid = {client}\nkey = \"{key}\"\n");
-        }
-        for (slot, address) in addresses.iter().enumerate() {
-            let node = format!(
-                "[node]\nslot = {slot}\nlisten = \"{address}\"\ndata = \"member{slot}\"\n\n{group}"
-            );
-            fs::write(folder.join(format!("member{slot}.toml")), node).map_err(failed)?;
-        }
-        let children = (0..COUNT).map(|_| None).collect();
-        let mut members = Self { folder: folder.to_path_buf(), lies: cast.lies, children };
-        (0..COUNT).try_for_each(|slot| members.spawn(slot)).map_err(failed)?;
-        Ok(members)
-    }
-
-    pub(super) fn config(&self) -> Result<Config, String> {
-        Config::load(&self.folder.join("member1.toml")).map_err(|error| error.to_string())
-    }
-
-    fn spawn(&mut self, slot: u8) -> std::io::Result<()> {
-        let log = self.folder.join(format!("member{slot}.log"));
-        let log = File::options().create(true).append(true).open(log)?;
-        let mut command = std::process::Command::new(std::env::current_exe()?);
-        command.args(["council", "serve", "--config"]);
-        command.arg(self.folder.join(format!("member{slot}.toml")));
-        if self.lies && slot == LIAR {
-            command.args(["--lie-after", &LIES_AFTER.to_string()]);
-        }
-        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn()?;
-        self.children[usize::from(slot)] = Some(child);
-        Ok(())
-    }
-
-    fn kill(&mut self, slot: u8) -> std::io::Result<()> {
-        let Some(mut child) = self.children[usize::from(slot)].take() else { return Ok(()) };
-        child.kill()?;
-        child.wait().map(|_| ())
-    }
-
-    /// What a member has written to its log file.
-    fn log(&self, slot: u8) -> String {
-        fs::read_to_string(self.folder.join(format!("member{slot}.log"))).unwrap_or_default()
-    }
-
-    /// Whether a view with another primary than the liar has begun.
-    fn has_another_primary(&self) -> bool {
-        let of_liar = format!("member {LIAR} proposes");
-        let is_by_another = |line: &str| line.ends_with("proposes") && !line.ends_with(&of_liar);
-        (0..COUNT).filter(|by| *by != LIAR).any(|by| self.log(by).lines().any(is_by_another))
-    }
-
-    /// The accusations in the members' logs: the accuser, and the log line.
-    fn accusations(&self) -> Vec<(u8, String)> {
-        let accuses = |line: &&str| line.contains("is proved to lie");
-        (0..COUNT)
-            .flat_map(|by| {
-                let log = self.log(by);
-                let lines: Vec<_> = log.lines().filter(accuses).map(str::to_owned).collect();
-                lines.into_iter().map(move |line| (by, line))
-            })
-            .collect()
-    }
-}
-
-impl Drop for Members {
-    fn drop(&mut self) {
-        (0..COUNT).for_each(|slot| drop(self.kill(slot)));
-        let _ = fs::remove_dir_all(&self.folder);
-    }
+/// The accusations in the members' logs: the accuser, and the log line.
+fn accusations(members: &Nodes) -> Vec<(usize, String)> {
+    let accuses = |line: &&str| line.contains("is proved to lie");
+    (0..COUNT)
+        .flat_map(|by| {
+            let log = members.log(by);
+            let lines: Vec<_> = log.lines().filter(accuses).map(str::to_owned).collect();
+            lines.into_iter().map(move |line| (by, line))
+        })
+        .collect()
 }
 
 /// What the clients observed.
@@ -176,12 +92,10 @@ impl Observed {
 }
 
 fn play(kills: u32) -> Result<(), String> {
-    let folder = std::env::temp_dir().join(format!("quorate-bft-{}", std::process::id()));
-    fs::create_dir_all(&folder).map_err(|error| error.to_string())?;
-    let start = Instant::now();
-    let cast = Cast { clients: CLIENTS, keys: CLIENTS, lies: true };
-    let mut members = Members::start(&folder, &cast)?;
-    say(start, &format!("{COUNT} members run, with their keys and disks in {}", folder.display()));
+    let (start, signers) = (Instant::now(), (0..CLIENTS).map(Signer::numbered).collect());
+    let members = start_members("bft", signers, Some((LIAR, LIES_AFTER)))?;
+    let folder = members.folder().display();
+    say(start, &format!("{COUNT} members run, with their keys and disks in {folder}"));
     let seen = Arc::new(Observed::default());
     let clients: Vec<_> =
         (0..CLIENTS).map(|id| client(&members, id, &seen)).collect::<Result<_, _>>()?;
@@ -191,16 +105,16 @@ fn play(kills: u32) -> Result<(), String> {
         wait_until(enough, &format!("clients get no answers {what}"))
     };
     more(&seen, "at the beginning")?;
-    let is_caught = || members.accusations().iter().any(|(_, line)| accuses(line, LIAR));
+    let is_caught = || accusations(&members).iter().any(|(_, line)| accuses(line, LIAR));
     wait_until(is_caught, "no member proves that the primary equivocates")?;
     say(start, &format!("member {LIAR}, the primary, has equivocated; the others have the proof"));
-    wait_until(|| members.has_another_primary(), "no other view begins")?;
+    wait_until(|| has_another_primary(&members), "no other view begins")?;
     more(&seen, "after the primary has equivocated")?;
     say(start, "another member is the primary, and clients get answers");
     for kill in 1..=kills {
-        members.kill(KILLED).map_err(|error| error.to_string())?;
+        members.kill(KILLED)?;
         thread::sleep(Duration::from_millis(50 * u64::from(kill % 5)));
-        members.spawn(KILLED).map_err(|error| error.to_string())?;
+        members.spawn(KILLED)?;
         more(&seen, "after a member was killed and restarted")?;
         say(
             start,
@@ -213,16 +127,16 @@ fn play(kills: u32) -> Result<(), String> {
     if clients.into_iter().any(|it| it.join().is_err()) {
         return Err("a client has panicked".to_owned());
     }
-    judge(&members, &seen, start)
+    judge(&members, &seen, start).inspect(|()| members.end_well())
 }
 
-fn accuses(line: &str, slot: u8) -> bool {
+fn accuses(line: &str, slot: usize) -> bool {
     line.contains(&format!("member {slot} is proved to lie"))
 }
 
-fn judge(members: &Members, seen: &Observed, start: Instant) -> Result<(), String> {
+fn judge(members: &Nodes, seen: &Observed, start: Instant) -> Result<(), String> {
     let framed: Vec<_> =
-        members.accusations().into_iter().filter(|(_, line)| !accuses(line, LIAR)).collect();
+        accusations(members).into_iter().filter(|(_, line)| !accuses(line, LIAR)).collect();
     let listed = final_read(members)?;
     let tokens = seen.tokens.lock().unwrap_or_else(PoisonError::into_inner);
     let lost = tokens.iter().filter(|(scope, token)| listed.get(*scope) != Some(token)).count();
@@ -255,7 +169,7 @@ fn judge(members: &Members, seen: &Observed, start: Instant) -> Result<(), Strin
 }
 
 /// The leases that a linearizable read returns.
-fn final_read(members: &Members) -> Result<BTreeMap<String, Token>, String> {
+fn final_read(members: &Nodes) -> Result<BTreeMap<String, Token>, String> {
     let mut client = connected(members, 0)?;
     let asked = Asked::Read(Query::List { prefix: String::new() });
     match client.ask::<Table>(&asked) {
@@ -267,13 +181,13 @@ fn final_read(members: &Members) -> Result<BTreeMap<String, Token>, String> {
     }
 }
 
-fn connected(members: &Members, id: u64) -> Result<Client, String> {
-    let key = members.folder.join(format!("client{id}"));
-    connect(&members.config()?, None, &key, PATIENCE).map_err(|error| error.to_string())
+fn connected(members: &Nodes, id: usize) -> Result<Client, String> {
+    let key = members.key_file(&Signer::numbered(id).key);
+    connect(&members.council()?, None, &key, PATIENCE).map_err(|error| error.to_string())
 }
 
 /// Starts a client that acquires, renews, releases and reads leases until the demo is over.
-fn client(members: &Members, id: u64, seen: &Arc<Observed>) -> Result<JoinHandle<()>, String> {
+fn client(members: &Nodes, id: usize, seen: &Arc<Observed>) -> Result<JoinHandle<()>, String> {
     let mut client = connected(members, id)?;
     let seen = Arc::clone(seen);
     Ok(thread::spawn(move || {
@@ -316,7 +230,7 @@ fn named(text: &str) -> Result<Name, String> {
 
 /// Sends the next command for one of the client's own leases (acquire, then renew or release), and checks
 /// that a read agrees with the answer.
-fn turn(client: &mut Client, id: u64, round: u64, seen: &Observed) -> Result<(), String> {
+fn turn(client: &mut Client, id: usize, round: u64, seen: &Observed) -> Result<(), String> {
     let text = format!("c{id}-{}", round % 20);
     let (scope, holder) = (named(&text)?, named(&format!("client{id}"))?);
     let duration = Span::secs(3_600);

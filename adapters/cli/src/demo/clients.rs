@@ -1,12 +1,13 @@
 //! Clients that compete for the same few leases, and record what they observe.
 
+use super::caller::Caller;
 use super::ledger::{Held, Ledger};
 use super::nodes::GROUP;
+use super::words;
 use quorate::id::Index;
-use quorate::lease::{Command, Name, Response, Table, Token, holder};
+use quorate::lease::{Command, Name, Response, Token, holder};
 use quorate::time::Span;
 use quorate_host::service::lease::{Answer, Query};
-use quorate_std::client::Client;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::{self, JoinHandle};
@@ -29,37 +30,51 @@ const KEPT: &str = "kept/";
 pub(super) struct Clients {
     stop: Arc<AtomicBool>,
     answered: Arc<AtomicU64>,
+    has_renewed: Arc<AtomicBool>,
     threads: Vec<JoinHandle<Ledger>>,
 }
 
 impl Clients {
     /// Starts all clients. They are numbered from `first` on, and no two clients of a group may have the same number.
     pub(super) fn start(start: Instant, addresses: &[String], first: usize) -> Self {
+        let callers = (0..CLIENTS).filter_map(|_| Caller::normal(addresses, GROUP, PATIENCE).ok());
+        Self::with(start, callers.collect(), first)
+    }
+
+    /// The same for a group of any kind.
+    pub(super) fn with(start: Instant, callers: Vec<Caller>, first: usize) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let answered = Arc::new(AtomicU64::new(0));
-        let threads = (first..first + CLIENTS)
-            .filter_map(|number| {
-                let client = Client::new(addresses, GROUP, PATIENCE).ok()?;
+        let has_renewed = Arc::new(AtomicBool::new(false));
+        let threads = (first..)
+            .zip(callers)
+            .map(|(number, client)| {
                 let mut contender = Contender {
                     number,
                     start,
                     client,
                     stop: Arc::clone(&stop),
                     answered: Arc::clone(&answered),
+                    has_renewed: Arc::clone(&has_renewed),
                     ledger: Ledger::default(),
                 };
-                Some(thread::spawn(move || {
+                thread::spawn(move || {
                     contender.contend();
                     contender.ledger
-                }))
+                })
             })
             .collect();
-        Self { stop, answered, threads }
+        Self { stop, answered, has_renewed, threads }
     }
 
     /// How many commands the group has answered.
     pub(super) fn answered(&self) -> u64 {
         self.answered.load(Ordering::SeqCst)
+    }
+
+    /// Whether a client has renewed a lease in time.
+    pub(super) fn has_renewed(&self) -> bool {
+        self.has_renewed.load(Ordering::SeqCst)
     }
 
     /// Lets the clients end after their present request.
@@ -83,9 +98,10 @@ impl Clients {
 struct Contender {
     number: usize,
     start: Instant,
-    client: Client<Table>,
+    client: Caller,
     stop: Arc<AtomicBool>,
     answered: Arc<AtomicU64>,
+    has_renewed: Arc<AtomicBool>,
     ledger: Ledger,
 }
 
@@ -189,6 +205,7 @@ impl Contender {
         }
         held.until = usable_until(asked, FOR);
         self.ledger.renewals += 1;
+        self.has_renewed.store(true, Ordering::SeqCst);
         if let Ok(Answer::Lease(found)) = self.client.query(Query::One { scope: name(scope) })
             && self.now() < held.until
             && found.is_none_or(|found| found.token != token)
@@ -200,21 +217,17 @@ impl Contender {
 }
 
 /// Releases leases that were kept for a check.
-pub(super) fn release_kept(addresses: &[String], kept: &[(String, u64)]) -> Result<(), String> {
-    let mut client =
-        Client::<Table>::new(addresses, GROUP, PATIENCE).map_err(|error| error.to_string())?;
+pub(super) fn release_kept(client: &mut Caller, kept: &[(String, u64)]) -> Result<(), String> {
     for (scope, token) in kept {
         let command =
             Command::Release { scope: name(scope), token: Token::new(Index::new(*token)) };
-        client.command(command).map_err(|error| error.to_string())?;
+        client.command(command).map_err(words)?;
     }
     Ok(())
 }
 
 /// The leases that are never released, as a linearizable read returns them.
-pub(super) fn kept_leases(addresses: &[String]) -> Result<Vec<(String, u64)>, String> {
-    let mut client =
-        Client::<Table>::new(addresses, GROUP, PATIENCE).map_err(|error| error.to_string())?;
+pub(super) fn kept_leases(client: &mut Caller) -> Result<Vec<(String, u64)>, String> {
     match client.query(Query::List { prefix: KEPT.to_owned() }) {
         Ok(Answer::Leases(leases)) => Ok(leases
             .into_iter()
@@ -225,6 +238,6 @@ pub(super) fn kept_leases(addresses: &[String]) -> Result<Vec<(String, u64)>, St
     }
 }
 
-fn name(text: &str) -> Name {
+pub(super) fn name(text: &str) -> Name {
     Name::new(text).expect("the demo's names are short enough")
 }

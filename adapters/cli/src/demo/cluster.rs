@@ -2,22 +2,22 @@
 //! groups, two nodes join, one leaves, one is killed for good, and the network splits and heals.
 
 mod counters;
-mod processes;
 
-use super::{conclude, say};
+use super::nodes::{Nodes, Plan};
+use super::relay::Relays;
+use super::{conclude, own_name, say, wait_within, words};
+use crate::arguments::Kind;
 use crate::output::report;
 use counters::Counters;
-use processes::Processes;
-use quorate::id::{GroupId, NodeId};
-use quorate_host::group::cluster::directory::{Command, DIRECTORY, Directory, Response};
+use quorate_host::group::cluster::directory::DIRECTORY;
 use quorate_host::wire::diagnostics::FIGURES;
-use quorate_std::Client;
-use quorate_std::ask::Asker;
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
 
+const FOUNDERS: usize = 4;
+const ALL: usize = 6;
 const GROUPS: u64 = 300;
 const REPLICAS: u64 = 3;
 /// How long the demo waits for something before it fails.
@@ -33,57 +33,56 @@ pub(crate) fn run() -> ExitCode {
     conclude(play())
 }
 
+/// Each node is reached through one relay. While that is cut, no other node and no client reaches the node, so no message of its own
+/// is answered.
+fn found() -> Result<Nodes, String> {
+    let plan = Plan {
+        founders: FOUNDERS,
+        settings: format!("replication_factor = {REPLICAS}\nevict_after_ms = 8000\n"),
+        has_tls: true,
+        ..Plan::new(Kind::Cluster, ALL)
+    };
+    Nodes::start(&own_name("demo"), plan, Relays::open(ALL, |from, to| from == to).map_err(words)?)
+}
+
 fn play() -> Result<(), String> {
-    let folder = std::env::temp_dir().join(format!("quorate-demo-{}", std::process::id()));
-    let start = Instant::now();
-    let mut processes =
-        Processes::found(&folder).map_err(|error| format!("cannot start processes: {error}"))?;
-    let asker = Asker::new(Some(processes.identity.clone()));
-    let directory = Client::<Directory>::new(&processes.addresses(), DIRECTORY, PATIENCE);
-    let mut directory =
-        directory.map_err(|it| it.to_string())?.with_identity(asker.identity().cloned());
-    say(start, &format!("4 nodes run with TLS, with their disks in {}", folder.display()));
-    match directory.command(Command::Create { first: GroupId::new(1), last: GroupId::new(GROUPS) })
-    {
-        Ok(Response::Done { .. }) => {
-            say(start, &format!("{GROUPS} groups are created; for each node: replicas/leaders"))
-        }
-        refused => return Err(format!("the groups were not created: {refused:?}")),
-    }
-    let watch = |processes: &Processes| await_even(start, &asker, processes);
-    watch(&processes)?;
+    let (start, nodes) = (Instant::now(), found()?);
+    let folder = nodes.folder().display();
+    say(start, &format!("{FOUNDERS} nodes run with TLS, with their disks in {folder}"));
+    nodes.create(GROUPS, PATIENCE)?;
+    say(start, &format!("{GROUPS} groups are created; for each node: replicas/leaders"));
+    await_even(start, &nodes)?;
+    let mut directory = nodes.directory(PATIENCE)?;
     let counters = Counters::start(&mut directory, GROUPS)?;
 
     say(start, "clients count in all groups; the nodes 5 and 6 join, and know one address each");
-    [5, 6]
-        .into_iter()
-        .try_for_each(|id| processes.join(id, id - 4))
-        .map_err(|it| format!("cannot start a process: {it}"))?;
-    watch(&processes)?;
+    (FOUNDERS..ALL).try_for_each(|node| nodes.spawn(node))?;
+    await_even(start, &nodes)?;
 
     say(start, "node 1 is told to leave");
     thread::scope(|scope| {
-        let nodes = processes.addresses();
-        let asker = &asker;
-        let leaving = scope.spawn(move || asker.leave(&nodes, DIRECTORY, PATIENCE, NodeId::new(1)));
+        let leaving = scope.spawn(|| nodes.leave(0, PATIENCE));
         while !leaving.is_finished() {
             thread::sleep(SHOW);
-            say(start, &line(&shares(asker, &processes)));
+            say(start, &line(&shares(&nodes)));
         }
         leaving
             .join()
             .map_err(|_| "a thread has failed".to_owned())?
             .map_err(|it| format!("node 1 has not left: {it}"))
     })?;
-    processes.await_end(1)?;
-    watch(&processes)?;
+    wait_within(PATIENCE, || !nodes.runs(0), "node 1 has left, but still runs")?;
+    if let Some(status) = nodes.ending(0).filter(|it| !it.success()) {
+        return Err(format!("node 1 has ended with {status}"));
+    }
+    await_even(start, &nodes)?;
 
     say(start, "node 2 is killed for good; it is evicted after 8 s");
-    processes.kill(2);
-    watch(&processes)?;
+    nodes.kill(1)?;
+    await_even(start, &nodes)?;
 
     say(start, "the network splits: nothing reaches node 6");
-    processes.isolate(6, true);
+    nodes.isolate(5, true)?;
     let before = counters.answered();
     thread::sleep(SPLIT);
     say(
@@ -93,15 +92,19 @@ fn play() -> Result<(), String> {
             counters.answered() - before
         ),
     );
-    processes.isolate(6, false);
-    let last = watch(&processes)?;
+    nodes.isolate(5, false)?;
+    let last = await_even(start, &nodes)?;
 
     let (answered, wrong) = counters.finish()?;
     for (id, Share { replicas, leaders, .. }) in last {
         report!("node {id}: {replicas} replicas, {leaders} leaders");
     }
     report!("{answered} commands were answered; {wrong} of {GROUPS} groups have a wrong counter");
-    if wrong == 0 { Ok(()) } else { Err("a command was lost, or took effect twice".to_owned()) }
+    if wrong > 0 {
+        return Err("a command was lost, or took effect twice".to_owned());
+    }
+    nodes.end_well();
+    Ok(())
 }
 
 /// What a node has, and how many groups it knows to be moving.
@@ -112,18 +115,19 @@ struct Share {
     moving: u64,
 }
 
-fn shares(asker: &Asker, processes: &Processes) -> BTreeMap<u64, Share> {
+/// Those of the running nodes, by their ids.
+fn shares(nodes: &Nodes) -> BTreeMap<usize, Share> {
     let ask = |address: &str| {
-        let figures = asker.answer(address, DIRECTORY, SHOW, FIGURES).ok()??;
+        let figures = nodes.asker().answer(address, DIRECTORY, SHOW, FIGURES).ok()??;
         let figure =
             |name| figures.lines().find_map(|it| it.strip_prefix(name)?.parse::<u64>().ok());
         let leaders = figure("groups_led ")?.saturating_sub(figure("leads_directory ")?);
         Some(Share { replicas: figure("replicas ")?, leaders, moving: figure("groups_moving ")? })
     };
-    processes.running().map(|(id, address)| (id, ask(&address).unwrap_or_default())).collect()
+    nodes.running().map(|node| (node + 1, ask(&nodes.address(node)).unwrap_or_default())).collect()
 }
 
-fn line(shares: &BTreeMap<u64, Share>) -> String {
+fn line(shares: &BTreeMap<usize, Share>) -> String {
     let each: String = shares
         .iter()
         .map(|(id, it)| format!("  {id}: {:>3}/{:<3}", it.replicas, it.leaders))
@@ -132,14 +136,10 @@ fn line(shares: &BTreeMap<u64, Share>) -> String {
 }
 
 /// Shows the shares until each group has its replicas and a leader, and no two nodes differ by more than a tenth.
-fn await_even(
-    start: Instant,
-    asker: &Asker,
-    processes: &Processes,
-) -> Result<BTreeMap<u64, Share>, String> {
+fn await_even(start: Instant, nodes: &Nodes) -> Result<BTreeMap<usize, Share>, String> {
     let (began, mut shown) = (Instant::now(), Instant::now());
     loop {
-        let all = shares(asker, processes);
+        let all = shares(nodes);
         let is_even = |of: fn(&Share) -> u64, sum| {
             let (least, most) = all
                 .values()

@@ -5,29 +5,27 @@
 //! Raft in every fourth epoch. No two clients may hold the lease at once, every migration must happen exactly once, and the
 //! fencing tokens must rise.
 
-use super::{conclude, say, wait_until};
+use super::clients::name;
+use super::nodes::{GROUP, Nodes, Plan, Signer};
+use super::relay::Relays;
+use super::{conclude, own_name, say, wait_until, words};
+use crate::arguments::Kind;
 use crate::council::asking::{connect, decide};
 use crate::output::report;
-use quorate::id::GroupId;
-use quorate::lease::{self, Name, Table, custody};
+use quorate::lease::{self, Table, custody};
 use quorate::time::Span;
 use quorate_host::config::hybrid::Config;
 use quorate_host::service::lease::{Answer, Query};
-use quorate_host::signing::Keys;
 use quorate_std::ask;
 use quorate_std::client::Client;
-use std::fmt::Write as _;
-use std::fs::{self, File};
-use std::net::TcpListener;
-use std::path::{Path, PathBuf};
-use std::process::{Child, ExitCode, Stdio};
+use std::path::Path;
+use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 const COUNT: usize = 4;
-const GROUP: GroupId = GroupId::new(1);
 /// The node that lies.
 const LIAR: usize = 0;
 /// How many packets it sends before it begins to lie.
@@ -49,104 +47,23 @@ pub(crate) fn run(kills: u32) -> ExitCode {
     conclude(play(kills))
 }
 
-/// The nodes' processes.
-struct Nodes {
-    folder: PathBuf,
-    addresses: Vec<String>,
-    children: Vec<Option<Child>>,
+fn start_nodes() -> Result<Nodes, String> {
+    let plan = Plan {
+        settings: "request_timeout_ms = 500\n".to_owned(),
+        signers: HOLDERS.map(Signer::holder).into(),
+        liar: Some((LIAR, LIES_AFTER)),
+        ..Plan::new(Kind::Hybrid, COUNT)
+    };
+    Nodes::start(&own_name("hybrid"), plan, Relays::none(COUNT).map_err(words)?)
 }
 
-impl Nodes {
-    fn start(folder: &Path) -> Result<Self, String> {
-        let failed = |error: std::io::Error| format!("cannot start nodes: {error}");
-        // All listeners stay open until every port is chosen, so that the ports differ.
-        let ports = (0..2 * COUNT).map(|_| TcpListener::bind("127.0.0.1:0"));
-        let ports: Vec<_> = ports.collect::<Result<_, _>>().map_err(failed)?;
-        let addresses: Vec<_> =
-            ports.iter().filter_map(|it| Some(it.local_addr().ok()?.to_string())).collect();
-        drop(ports);
-        let mut group = String::from(
-            "[consensus_group]\ntolerates = \"byzantine\"\nrequest_timeout_ms = 500\n",
-        );
-        let public = |path: &Path| {
-            let folder = path.parent().unwrap_or(path);
-            fs::create_dir_all(folder).map_err(|error| error.to_string())?;
-            Keys::load_or_create(path).map(|it| it.public()).map_err(|error| error.to_string())
-        };
-        for node in 0..COUNT {
-            let key = public(&folder.join(format!("data{node}/council/key")))?;
-            let (address, council) = (&addresses[node], &addresses[COUNT + node]);
-            let _ = write!(
-                group,
-                "[[member]]\nid = {}\naddress = \"{address}\"\ncouncil = \"{council}\"\nkey = \"{key}\"\n",
-                node + 1
-            );
-        }
-        for (id, holder) in (1..).zip(HOLDERS) {
-            let key = public(&folder.join(holder))?;
-            let _ =
-                write!(group, "[[client]]\nid = {id}\nkey = \"{key}\"\nholder = \"{holder}\"\n");
-        }
-        for (node, address) in addresses.iter().take(COUNT).enumerate() {
-            let id = node + 1;
-            let own = format!("[node]\nid = {id}\nlisten = \"{address}\"\ndata = \"data{node}\"\n");
-            fs::write(folder.join(format!("node{node}.toml")), own + &group).map_err(failed)?;
-        }
-        let children = (0..COUNT).map(|_| None).collect();
-        let addresses = addresses.into_iter().take(COUNT).collect();
-        let mut nodes = Self { folder: folder.to_path_buf(), addresses, children };
-        (0..COUNT).try_for_each(|node| nodes.spawn(node)).map_err(failed)?;
-        Ok(nodes)
-    }
-
-    fn config(&self) -> Result<Config, String> {
-        let config = Config::load(&self.folder.join("node1.toml"));
-        let config = config.map_err(|error| error.to_string())?;
-        config.ok_or_else(|| "the group tolerates no liar".to_owned())
-    }
-
-    fn spawn(&mut self, node: usize) -> std::io::Result<()> {
-        let log = self.folder.join(format!("node{node}.log"));
-        let log = File::options().create(true).append(true).open(log)?;
-        let mut command = std::process::Command::new(std::env::current_exe()?);
-        command.args(["serve", "--config"]).arg(self.folder.join(format!("node{node}.toml")));
-        if node == LIAR {
-            command.args(["--lie-after", &LIES_AFTER.to_string()]);
-        }
-        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn()?;
-        self.children[node] = Some(child);
-        Ok(())
-    }
-
-    fn kill(&mut self, node: usize) -> std::io::Result<()> {
-        let Some(mut child) = self.children[node].take() else { return Ok(()) };
-        child.kill()?;
-        child.wait().map(|_| ())
-    }
-
-    /// What each node says about its epoch.
-    fn epochs(&self) -> String {
-        let line = |(node, address): (usize, &String)| {
-            let said = ask::epoch(address, GROUP, Duration::from_secs(1)).ok().flatten();
-            format!("node {node} {}", said.as_deref().unwrap_or("does not answer"))
-        };
-        (1..).zip(&self.addresses).map(line).collect::<Vec<_>>().join("; ")
-    }
-
-    /// The node that leads Raft, as it says itself.
-    fn leader(&self) -> Option<usize> {
-        let statuses = self.addresses.iter().enumerate().filter_map(|(node, address)| {
-            Some((node, ask::status(address, GROUP, Duration::from_secs(1)).ok()?))
-        });
-        statuses.filter(|it| it.1.role == "leader").max_by_key(|it| it.1.term).map(|it| it.0)
-    }
-}
-
-impl Drop for Nodes {
-    fn drop(&mut self) {
-        (0..COUNT).for_each(|node| drop(self.kill(node)));
-        let _ = fs::remove_dir_all(&self.folder);
-    }
+/// What each node says about its epoch.
+fn epochs(nodes: &Nodes) -> String {
+    let line = |(node, address): (usize, String)| {
+        let said = ask::epoch(&address, GROUP, Duration::from_secs(1)).ok().flatten();
+        format!("node {node} {}", said.as_deref().unwrap_or("does not answer"))
+    };
+    (1..).zip(nodes.addresses()).map(line).collect::<Vec<_>>().join("; ")
 }
 
 /// What the clients observed.
@@ -176,54 +93,49 @@ impl Observed {
 }
 
 fn play(kills: u32) -> Result<(), String> {
-    let folder = std::env::temp_dir().join(format!("quorate-hybrid-{}", std::process::id()));
     let start = Instant::now();
-    let mut nodes = Nodes::start(&folder)?;
+    let nodes = start_nodes()?;
     say(start, &format!("{COUNT} nodes run; node {} will lie", LIAR + 1));
     let seen = Arc::new(Observed::default());
-    let config = nodes.config()?;
-    let mut threads = vec![normal_client(&nodes.addresses, &seen)?];
+    let config = Config::load(&nodes.client_file()).map_err(words)?;
+    let config = config.ok_or("the group tolerates no liar")?;
+    let mut threads = vec![normal_client(&nodes.addresses(), &seen)?];
     for (at, holder) in HOLDERS.into_iter().enumerate() {
-        let key = nodes.folder.join(holder);
-        threads.push(holder_of(&config, &key, at, &nodes.addresses, &seen)?);
+        let key = nodes.key_file(holder);
+        threads.push(holder_of(&config, &key, at, &nodes.addresses(), &seen)?);
     }
     let outcome = (1..=kills)
         .take_while(|_| start.elapsed() < LONGEST)
-        .try_for_each(|kill| kill_leader(&mut nodes, kill, &seen, start));
+        .try_for_each(|kill| kill_leader(&nodes, kill, &seen, start));
     seen.is_over.store(true, Ordering::SeqCst);
     threads.into_iter().for_each(|it| drop(it.join()));
     if let Some(wrong) = seen.wrong.lock().unwrap_or_else(PoisonError::into_inner).take() {
         return Err(wrong);
     }
     outcome?;
-    judge(&nodes, &seen, start)
+    judge(&nodes, &seen, start).inspect(|()| nodes.end_well())
 }
 
 /// Kills the leader, unless that is the liar, and starts it again after the next migrations.
-fn kill_leader(
-    nodes: &mut Nodes,
-    kill: u32,
-    seen: &Observed,
-    start: Instant,
-) -> Result<(), String> {
+fn kill_leader(nodes: &Nodes, kill: u32, seen: &Observed, start: Instant) -> Result<(), String> {
     let has_moved = |from: u64| seen.is_over() || seen.migrations.load(Ordering::SeqCst) >= from;
     let mut leader = None;
     wait_until(
         || {
-            leader = nodes.leader().filter(|it| *it != LIAR);
+            leader = nodes.leader(GROUP, None).map(|it| it.0).filter(|it| *it != LIAR);
             leader.is_some() || seen.is_over()
         },
         "no correct node leads",
     )?;
     let Some(leader) = leader else { return Ok(()) };
     let (killed, before) = (Instant::now(), seen.migrations.load(Ordering::SeqCst));
-    nodes.kill(leader).map_err(|error| format!("cannot kill node {}: {error}", leader + 1))?;
+    nodes.kill(leader)?;
     // Two of four nodes are faulty now, so the group may have to wait for this one.
     thread::sleep(DOWN);
-    nodes.spawn(leader).map_err(|error| format!("cannot start node {}: {error}", leader + 1))?;
+    nodes.spawn(leader)?;
     let await_migrations = |count| {
         let moved = wait_until(|| has_moved(before + count), "the lease does not migrate any more");
-        moved.map_err(|error| format!("{error}; {}", nodes.epochs()))
+        moved.map_err(|error| format!("{error}; {}", epochs(nodes)))
     };
     await_migrations(1)?;
     let took = killed.elapsed().as_millis();
@@ -232,10 +144,6 @@ fn kill_leader(
         &format!("kill {kill}: node {} led; the lease has moved {took} ms later", leader + 1),
     );
     await_migrations(MIGRATIONS_BETWEEN)
-}
-
-fn name(text: &str) -> Name {
-    Name::new(text).expect("the demo's names are short enough")
 }
 
 /// Starts a client that uses leases of its own, which Raft orders.
@@ -313,16 +221,14 @@ fn holder_of(
 fn judge(nodes: &Nodes, seen: &Observed, start: Instant) -> Result<(), String> {
     let tokens = seen.tokens.lock().unwrap_or_else(PoisonError::into_inner).clone();
     let migrations = seen.migrations.load(Ordering::SeqCst);
-    let client = Client::<Table>::new(&nodes.addresses, GROUP, PATIENCE);
+    let client = Client::<Table>::new(&nodes.addresses(), GROUP, PATIENCE);
     let mut client = client.map_err(|error| error.to_string())?;
     let found = client.query(Query::One { scope: name(BATON) });
     let last = match found.map_err(|error| error.to_string())? {
         Answer::Lease(Some(lease)) => lease.token.index().number(),
         other => return Err(format!("the lease is lost: {other:?}")),
     };
-    let lying = (0..COUNT).map(|it| nodes.folder.join(format!("node{it}.log")));
-    let lying = lying.filter_map(|it| fs::read_to_string(it).ok());
-    let accusers = lying.filter(|log| log.contains("is proved to lie")).count();
+    let accusers = (0..COUNT).filter(|it| nodes.log(*it).contains("is proved to lie")).count();
     let rows = [
         ("migrations", migrations.to_string()),
         ("times that a client used the lease", tokens.len().to_string()),

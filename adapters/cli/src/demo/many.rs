@@ -1,21 +1,22 @@
 //! `quorate demo --groups`: many groups in three processes on this machine, with real sockets and disks. It measures
 //! what they cost, and ends with `demo: ok` only if the targets hold.
 
-mod processes;
-
 use super::load::Load;
-use super::{conclude, say};
+use super::nodes::{Nodes, Plan};
+use super::relay::Relays;
+use super::{conclude, own_name, say, usage, words};
+use crate::arguments::Kind;
 use crate::output::report;
-use processes::{COUNT, Processes};
-use quorate::id::GroupId;
-use quorate_host::group::cluster::directory::{Command, DIRECTORY, Directory, Response};
+use quorate_host::group::cluster::directory::DIRECTORY;
 use quorate_host::wire::diagnostics;
-use quorate_std::{Client, ask};
+use quorate_std::ask;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
 
+/// How many processes there are.
+const COUNT: usize = 3;
 /// How long the demo waits for something before it fails.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// How long it lets the clients work, and how long it watches idle processes.
@@ -33,25 +34,24 @@ pub(crate) fn run(groups: u32) -> ExitCode {
 }
 
 fn play(groups: u64) -> Result<(), String> {
-    let folder = std::env::temp_dir().join(format!("quorate-demo-{}", std::process::id()));
-    let start = Instant::now();
-    let mut processes =
-        Processes::start(&folder).map_err(|error| format!("cannot start processes: {error}"))?;
-    let nodes = processes.addresses.clone();
+    let (start, network) = (Instant::now(), Relays::none(COUNT).map_err(words)?);
+    let processes = Nodes::start(&own_name("demo"), Plan::new(Kind::Cluster, COUNT), network)?;
+    let (nodes, folder) = (processes.addresses(), processes.folder());
     await_led(&nodes, 1, start)?;
     say(start, &format!("{COUNT} processes run, with their disks in {}", folder.display()));
-    let empty = processes.memory();
+    let empty = memory_of(&processes);
 
-    let created = create(&nodes, groups)?;
+    let created = Instant::now();
+    processes.create(groups, PATIENCE)?;
     await_led(&nodes, groups + 1, created)?;
     let elected = created.elapsed();
     say(start, &format!("{groups} groups are created and have leaders after {elected:.0?}"));
 
     thread::sleep(Duration::from_secs(2));
-    let memory = processes.memory();
-    let before = processes.busy();
+    let memory = memory_of(&processes);
+    let before = time_of(&processes);
     thread::sleep(IDLE);
-    let share = before.zip(processes.busy()).map(|(before, after)| {
+    let share = before.zip(time_of(&processes)).map(|(before, after)| {
         let busy = before.iter().zip(&after).map(|(before, after)| *after - *before);
         busy.max().unwrap_or_default().as_secs_f64() / IDLE.as_secs_f64()
     });
@@ -65,11 +65,11 @@ fn play(groups: u64) -> Result<(), String> {
     let latency = |part: usize| load.latencies.get(load.latencies.len() * part / 100).copied();
     let (median, slow) = (latency(50).unwrap_or_default(), latency(99).unwrap_or_default());
     say(start, &format!("{answered} commands are answered"));
-    let busy = processes.memory();
+    let busy = memory_of(&processes);
 
     let led = led_by(&nodes[0]).unwrap_or(0);
     let killed = Instant::now();
-    processes.kill(0).map_err(|error| format!("cannot kill a process: {error}"))?;
+    processes.kill(0)?;
     await_led(&nodes[1..], groups + 1, killed)?;
     let takeover = killed.elapsed();
     say(
@@ -78,13 +78,9 @@ fn play(groups: u64) -> Result<(), String> {
     );
     let wrong = load.wrong(&nodes[1..])?;
 
-    let stop =
-        |node| processes.kill(node).map_err(|error| format!("cannot kill a process: {error}"));
-    (0..COUNT).try_for_each(stop)?;
+    (0..COUNT).try_for_each(|node| processes.kill(node))?;
     let restarted = Instant::now();
-    let start_again =
-        |node| processes.spawn(node).map_err(|error| format!("cannot start a process: {error}"));
-    (0..COUNT).try_for_each(start_again)?;
+    (0..COUNT).try_for_each(|node| processes.spawn(node))?;
     await_led(&nodes, groups + 1, restarted)?;
     let restart = restarted.elapsed();
     say(
@@ -94,6 +90,9 @@ fn play(groups: u64) -> Result<(), String> {
         ),
     );
     let wrong = BTreeSet::from_iter(wrong.into_iter().chain(load.wrong(&nodes)?));
+    if wrong.is_empty() {
+        processes.end_well();
+    }
 
     let a_group = |memory: Option<Vec<u64>>| {
         let (more, less) = memory.zip(empty.clone())?;
@@ -136,16 +135,14 @@ fn play(groups: u64) -> Result<(), String> {
     if missed.is_empty() { Ok(()) } else { Err(missed.join("; ")) }
 }
 
-/// Creates the groups, and returns when that was asked for.
-fn create(nodes: &[String], groups: u64) -> Result<Instant, String> {
-    let client = Client::<Directory>::new(nodes, DIRECTORY, PATIENCE);
-    let mut client = client.map_err(|error| error.to_string())?;
-    let began = Instant::now();
-    let (first, last) = (GroupId::new(1), GroupId::new(groups));
-    match client.command(Command::Create { first, last }).map_err(|error| error.to_string())? {
-        Response::Done { .. } => Ok(began),
-        refused => Err(format!("the groups were not created: {refused:?}")),
-    }
+/// The processor time that each running process has used. `None` where the system does not tell.
+fn time_of(nodes: &Nodes) -> Option<Vec<Duration>> {
+    (0..COUNT).filter_map(|node| nodes.process(node)).map(usage::busy).collect()
+}
+
+/// The memory of each running process, in bytes. `None` where the system does not tell.
+fn memory_of(nodes: &Nodes) -> Option<Vec<u64>> {
+    (0..COUNT).filter_map(|node| nodes.process(node)).map(usage::memory).collect()
 }
 
 /// Waits until the nodes lead so many groups together.

@@ -3,19 +3,19 @@
 //! A lease migrates in every group while one process lies in all of them. The liar is proved to lie, and is killed. Then the network
 //! splits so that no side has a quorum, both sides take changes, and it heals. No lease may have two holders, and no change may be lost.
 
+mod cluster;
 mod counters;
 mod flood;
 mod leases;
-mod processes;
 
-use super::{conclude, say};
+use super::nodes::OPERATOR;
+use super::{conclude, say, words};
 use crate::output::report;
+use cluster::{ALL, Cluster, LIAR, SIDES};
 use counters::Counters;
 use leases::Holders;
-use processes::{ALL, LIAR, Processes, SIDES};
 use quorate::id::{GroupId, Members};
 use quorate_host::client::hybrid_cluster::operator::Operator;
-use quorate_std::council::cluster::Connections;
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -33,20 +33,11 @@ pub(crate) fn run(groups: u32) -> ExitCode {
     conclude(play(groups.into()))
 }
 
-fn words(error: impl std::fmt::Display) -> String {
-    error.to_string()
-}
-
 fn play(count: u64) -> Result<(), String> {
-    let (folder, start) = (
-        std::env::temp_dir().join(format!("quorate-mission-{}", std::process::id())),
-        Instant::now(),
-    );
-    let mut processes =
-        Processes::start(&folder).map_err(|error| format!("cannot start processes: {error}"))?;
+    let (start, cluster) = (Instant::now(), Cluster::start()?);
+    let folder = cluster.nodes.folder();
     let groups = Vec::from_iter((1..=count).map(GroupId::new));
-    let (mut client, mut connections) =
-        (processes.client("operator")?, Connections::new(Some(processes.identity.clone())));
+    let (mut client, mut connections) = cluster.nodes.cluster_client(OPERATOR)?;
     let mut operator = Operator::new(&mut client, &mut connections, PATIENCE.into());
     operator.directory().map_err(words)?;
     say(
@@ -57,18 +48,18 @@ fn play(count: u64) -> Result<(), String> {
         ),
     );
 
-    let (empty, began) = (processes.memory(), Instant::now());
+    let (empty, began) = (cluster.memory(), Instant::now());
     operator.create(GroupId::new(1), GroupId::new(count)).map_err(words)?;
     operator.await_all().map_err(words)?;
     let created = began.elapsed();
     say(start, &format!("{count} groups are created, each with {ALL} replicas"));
     let (share, memory) = (
-        idle_share(&processes),
-        processes.memory().zip(empty).map(|(now, before)| now.saturating_sub(before) / count),
+        idle_share(&cluster),
+        cluster.memory().zip(empty).map(|(now, before)| now.saturating_sub(before) / count),
     );
     say(start, "the processes were idle for a while");
 
-    let (mut holders, began) = (Holders::new(&processes, &groups)?, Instant::now());
+    let (mut holders, began) = (Holders::new(&cluster, &groups)?, Instant::now());
     holders.grant()?;
     say(start, "ann holds a lease in each group");
     holders.migrate()?;
@@ -98,22 +89,22 @@ fn play(count: u64) -> Result<(), String> {
         unproved.chunks(4).try_for_each(|it| holders.check_in(it))?;
     }
     let proved = groups.len() - unproved.len();
-    processes.check_evidence()?;
-    processes.kill(LIAR);
+    cluster.check_evidence()?;
+    cluster.kill_liar()?;
     say(start, &format!("node {LIAR} is proved to lie in {proved} groups, and is killed"));
     holders.migrate()?;
     say(start, "each lease has migrated back to ann, and bob is refused");
-    let rates = flood::measure(&processes, &mut holders, count)?;
+    let rates = flood::measure(&cluster, &mut holders, count)?;
     say(
         start,
         &format!("group {count} was flooded with normal commands, while group 1 had one client"),
     );
 
-    let mut counters = Counters::new(&processes, &groups)?;
-    processes.split(true);
+    let mut counters = Counters::new(&cluster, &groups)?;
+    cluster.split();
     say(start, &format!("the network is split into {SIDES:?}, so no side has a quorum"));
     let changes = counters.add_without_quorum()?;
-    processes.split(false);
+    cluster.heal();
     say(
         start,
         &format!(
@@ -126,6 +117,7 @@ fn play(count: u64) -> Result<(), String> {
     say(start, "each group has merged the changes of both sides");
     holders.check()?;
     say(start, "each lease still has its one holder");
+    cluster.nodes.end_well();
 
     let unknown = || "unknown".to_owned();
     let rows = [
@@ -163,11 +155,11 @@ fn play(count: u64) -> Result<(), String> {
 }
 
 /// The largest share of a core that a correct process uses while no client sends anything.
-fn idle_share(processes: &Processes) -> Option<f64> {
+fn idle_share(cluster: &Cluster) -> Option<f64> {
     thread::sleep(Duration::from_secs(2));
-    let before = processes.busy()?;
+    let before = cluster.busy()?;
     thread::sleep(IDLE);
-    let busiest = processes
+    let busiest = cluster
         .busy()?
         .into_iter()
         .zip(before)

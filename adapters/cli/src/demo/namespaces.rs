@@ -5,7 +5,6 @@
 //! (iproute2).
 
 use super::network::Network;
-use super::nodes::COUNT;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Child, Command, ExitCode, Stdio};
@@ -40,12 +39,12 @@ pub(super) struct Namespaces {
 
 impl Namespaces {
     /// Makes the namespaces, and connects them to a bridge, which this process reaches too. Call [`enter`] first.
-    pub(super) fn new() -> io::Result<Self> {
+    pub(super) fn new(count: usize) -> io::Result<Self> {
         run(&mut Command::new("ip"), "link add lan type bridge")?;
         run(&mut Command::new("ip"), "address add 198.18.0.254/24 dev lan")?;
         run(&mut Command::new("ip"), "link set lan up")?;
         let mut all = Self { keepers: Vec::new() };
-        for node in 0..COUNT {
+        for node in 0..count {
             all.keepers.push(keeper()?);
             let (cable, keeper) = (cable(node), all.keepers[node].id());
             let add = format!("link add {cable} type veth peer name eth0 netns {keeper}");
@@ -94,6 +93,10 @@ impl Network for Namespaces {
     fn address(&self, node: usize) -> SocketAddr {
         let last = u8::try_from(node + 1).unwrap_or(u8::MAX);
         SocketAddr::from((Ipv4Addr::new(198, 18, 0, last), 7400))
+    }
+
+    fn second(&self, node: usize) -> SocketAddr {
+        SocketAddr::new(self.address(node).ip(), 7500)
     }
 
     fn between(&self, _: usize, to: usize) -> SocketAddr {

@@ -6,9 +6,12 @@ use std::process::Command;
 use std::time::Duration;
 
 /// Connects the nodes, which are numbered from 0 on.
-pub(super) trait Network {
-    /// Where a node listens, and where clients reach it.
+pub(super) trait Network: Send + Sync {
+    /// Where a node listens for other nodes and for clients.
     fn address(&self, node: usize) -> SocketAddr;
+
+    /// Where a hybrid node listens for clients of normal commands. No other node connects there.
+    fn second(&self, node: usize) -> SocketAddr;
 
     /// Where one node reaches another.
     fn between(&self, from: usize, to: usize) -> SocketAddr;

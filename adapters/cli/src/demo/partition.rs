@@ -5,11 +5,15 @@
 //! acknowledged change must be at every node exactly once.
 //! No two clients may have held a lease at the same time, and the fencing tokens must rise.
 
+use super::caller::Caller;
 use super::clients::{CLIENTS, Clients, PATIENCE, kept_leases};
 use super::ledger::Ledger;
-use super::nodes::{COUNT, GROUP, Nodes};
+use super::nodes::{GROUP, Nodes, Plan};
+use super::relay::Relays;
 use super::writers::{Record, SHARED, Writers, Written, name};
-use super::{await_agreement, await_leader, conclude, judge, say, wait_until};
+use super::{
+    COUNT, await_agreement, await_leader, conclude, judge, own_name, say, wait_until, words,
+};
 use crate::arguments::Runtime;
 use crate::output::report;
 use crate::threads::at_once;
@@ -22,7 +26,7 @@ use quorate_std::ask;
 use quorate_std::client::Client;
 use std::fmt;
 use std::process::ExitCode;
-use std::sync::PoisonError;
+use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How many changes each side must acknowledge before the network changes again.
@@ -46,6 +50,7 @@ struct Side {
 struct Demo {
     start: Instant,
     nodes: Nodes,
+    relays: Arc<Relays>,
     record: Record,
     /// The present sides.
     sides: Vec<Side>,
@@ -54,14 +59,13 @@ struct Demo {
 }
 
 fn play(runtime: Runtime) -> Result<(), String> {
-    let folder = std::env::temp_dir().join(format!("quorate-partition-{}", std::process::id()));
     let start = Instant::now();
-    let nodes = Nodes::start(&folder, COUNT, runtime)
-        .map_err(|error| format!("cannot start nodes: {error}"))?;
+    let relays = Relays::open(COUNT, |_, _| true).map_err(words)?;
+    let nodes = Nodes::start(&own_name("partition"), Plan::raft(COUNT, runtime), relays.clone())?;
     let (leader, _) = await_leader(&nodes, None)?;
     say(start, &format!("{COUNT} nodes run; node {} leads", leader + 1));
     let (sides, former) = (Vec::new(), Vec::new());
-    let mut demo = Demo { start, nodes, record: Record::default(), sides, former };
+    let mut demo = Demo { start, nodes, relays, record: Record::default(), sides, former };
     // The leader is on a side without a quorum, so the other side must elect a new one.
     let side = |places: &[usize]| {
         let mut nodes: Vec<_> = places.iter().map(|it| (leader + it) % COUNT).collect();
@@ -90,7 +94,7 @@ impl Demo {
     /// Divides the network, gives each side new clients, and waits until they have got enough answers.
     fn divide(&mut self, sides: &[Vec<usize>]) -> Result<(), String> {
         let (before, began) = (self.written(), Instant::now());
-        self.nodes.divide(sides);
+        self.relays.divide(sides);
         let all = self.nodes.addresses();
         let first = self.sides.len() + self.former.len();
         let former = std::mem::take(&mut self.sides);
@@ -153,12 +157,12 @@ impl Demo {
         let (addresses, written) = (self.nodes.addresses(), &self.written());
         await_all(&addresses, false, written)?;
         await_agreement(&self.nodes)?;
-        let leases = kept_leases(&addresses)?;
+        let leases = kept_leases(&mut Caller::normal(&addresses, GROUP, PATIENCE)?)?;
         say(
             self.start,
             "the clients have stopped; now each node is cut off from the others and asked alone",
         );
-        self.nodes.divide(&(0..COUNT).map(|node| vec![node]).collect::<Vec<_>>());
+        self.relays.divide(&(0..COUNT).map(|node| vec![node]).collect::<Vec<_>>());
         let checks = at_once(addresses.len(), |at| await_all(&addresses[at..=at], true, written));
         for (node, check) in (1..).zip(checks) {
             let check = check.unwrap_or_else(|| Err("the check has panicked".to_owned()));

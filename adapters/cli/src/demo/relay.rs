@@ -2,80 +2,118 @@
 //! own port.
 
 use super::network::Network;
-use super::nodes::COUNT;
 use crate::threads::boxed;
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::os::fd::OwnedFd;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-/// The nodes' ports, and a relay between each two nodes.
+/// The nodes' ports, and the relays between them.
 pub(super) struct Relays {
-    addresses: Vec<SocketAddr>,
-    /// The link from each node (row) to each other node (column).
+    /// The two ports of each node.
+    ports: Vec<[Port; 2]>,
+    /// The link from each node (row) to each other node (column). The diagonal has the links that the nodes advertise.
     links: Vec<Vec<Option<Link>>>,
-    /// The link to each node that the node advertises to the others.
-    advertised: Vec<Link>,
 }
 
 impl Relays {
-    /// Chooses a free port for each node, and opens the links.
-    pub(super) fn open() -> io::Result<Self> {
-        // All listeners stay open until every port is chosen, so that the ports differ.
-        let ports: Vec<_> =
-            (0..COUNT).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<io::Result<_>>()?;
-        let addresses: Vec<_> =
-            ports.iter().map(TcpListener::local_addr).collect::<io::Result<_>>()?;
-        drop(ports);
+    /// Chooses free ports for so many nodes, and opens a link from one node to another where `is_relayed` says so. A node with a link
+    /// to itself advertises that link, and those without a link of their own to the node use it.
+    pub(super) fn open(
+        count: usize,
+        is_relayed: fn(usize, usize) -> bool,
+    ) -> io::Result<Arc<Self>> {
+        let ports = (0..count).map(|_| Ok([Port::choose()?, Port::choose()?]));
+        let mut ports = ports.collect::<io::Result<Vec<_>>>()?;
         let mut links = Vec::new();
-        for from in 0..COUNT {
-            let to = |(to, &address): (usize, &SocketAddr)| {
-                if from == to { Ok(None) } else { Link::open(address).map(Some) }
-            };
-            links.push(addresses.iter().enumerate().map(to).collect::<io::Result<Vec<_>>>()?);
+        for from in 0..count {
+            let link = |to: usize| is_relayed(from, to).then(|| Link::open(ports[to][0].address));
+            links.push((0..count).map(|to| link(to).transpose()).collect::<io::Result<_>>()?);
         }
-        let advertised = addresses.iter().copied().map(Link::open).collect::<io::Result<_>>()?;
-        Ok(Self { addresses, links, advertised })
+        if !cfg!(target_os = "linux") {
+            ports.as_flattened_mut().iter_mut().for_each(|port| drop(port.socket.take()));
+        }
+        Ok(Arc::new(Self { ports, links }))
+    }
+
+    /// Nodes that reach each other without relays.
+    pub(super) fn none(count: usize) -> io::Result<Arc<Self>> {
+        Self::open(count, |_, _| false)
+    }
+
+    /// Each link, with the nodes at its ends.
+    fn all_links(&self) -> impl Iterator<Item = (usize, usize, &Link)> {
+        self.links.iter().enumerate().flat_map(|(from, row)| {
+            row.iter().enumerate().filter_map(move |(to, link)| Some((from, to, link.as_ref()?)))
+        })
     }
 
     /// All links to and from a node.
     fn links_of(&self, node: usize) -> impl Iterator<Item = &Link> {
-        let out = self.links[node].iter();
-        let back = self.links.iter().filter_map(move |row| row.get(node));
-        out.chain(back).flatten().chain(self.advertised.get(node))
+        self.all_links().filter(move |it| it.0 == node || it.1 == node).map(|it| it.2)
     }
 
     /// Divides the network: a node reaches only the nodes of its own side. With one side, all links work again.
     /// All nodes must be founders: only these have a link for each pair in their files.
     pub(super) fn divide(&self, sides: &[Vec<usize>]) {
-        let is_whole = sides.len() == 1;
-        let is_one_side =
-            |one, other| sides.iter().any(|it| it.contains(&one) && it.contains(&other));
-        let links = self.links.iter().enumerate().flat_map(|(from, row)| {
-            let row = row.iter().enumerate();
-            row.filter_map(move |(to, link)| Some((link.as_ref()?, is_one_side(from, to))))
-        });
-        // Both sides know the address that a node advertises, so it can serve neither.
-        for (link, works) in links.chain(self.advertised.iter().map(|link| (link, is_whole))) {
+        for (from, to, link) in self.all_links() {
+            let is_one_side = sides.iter().any(|it| it.contains(&from) && it.contains(&to));
+            // Both sides know the address that a node advertises, so it can serve neither.
+            let works = if from == to { sides.len() == 1 } else { is_one_side };
             if works { link.restore() } else { link.cut() }
         }
     }
 }
 
+/// A port on which a node will listen.
+struct Port {
+    address: SocketAddr,
+    /// While this is open, the system gives the port to no program that asks for a free one. On Linux the node can listen there
+    /// meanwhile, so the port stays reserved while the node is down.
+    socket: Option<OwnedFd>,
+}
+
+impl Port {
+    #[cfg(target_os = "linux")]
+    fn choose() -> io::Result<Self> {
+        use rustix::net::{self, AddressFamily, SocketFlags, SocketType};
+        let socket =
+            net::socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
+        net::sockopt::set_socket_reuseaddr(&socket, true)?;
+        net::bind(&socket, &SocketAddr::from(([127, 0, 0, 1], 0)))?;
+        Ok(Self { address: net::getsockname(&socket)?.try_into()?, socket: Some(socket) })
+    }
+
+    #[cfg(not(target_os = "linux"))]
+    fn choose() -> io::Result<Self> {
+        let listener = TcpListener::bind("127.0.0.1:0")?;
+        Ok(Self { address: listener.local_addr()?, socket: Some(listener.into()) })
+    }
+}
+
 impl Network for Relays {
     fn address(&self, node: usize) -> SocketAddr {
-        self.addresses[node]
+        self.ports[node][0].address
+    }
+
+    fn second(&self, node: usize) -> SocketAddr {
+        self.ports[node][1].address
     }
 
     fn between(&self, from: usize, to: usize) -> SocketAddr {
-        self.links[from][to].as_ref().map_or(self.addresses[to], |link| link.address)
+        match &self.links[from][to] {
+            _ if from == to => self.address(to),
+            Some(link) => link.address,
+            None => self.advertised(to),
+        }
     }
 
     fn advertised(&self, node: usize) -> SocketAddr {
-        self.advertised[node].address
+        self.links[node][node].as_ref().map_or(self.address(node), |link| link.address)
     }
 
     fn start(&self, _: usize, program: Command) -> Command {
@@ -96,9 +134,9 @@ impl Network for Relays {
 }
 
 /// A link to one node.
-pub(super) struct Link {
+struct Link {
     /// The address to use instead of the node's own.
-    pub(super) address: SocketAddr,
+    address: SocketAddr,
     is_cut: Arc<AtomicBool>,
     /// How long bytes wait before they are forwarded, in milliseconds.
     delay: Arc<AtomicU64>,
@@ -107,7 +145,7 @@ pub(super) struct Link {
 
 impl Link {
     /// Opens a port that forwards to `target`.
-    pub(super) fn open(target: SocketAddr) -> io::Result<Self> {
+    fn open(target: SocketAddr) -> io::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let link = Self {
             address: listener.local_addr()?,
@@ -130,7 +168,7 @@ impl Link {
     }
 
     /// Cuts the link, and closes its open connections.
-    pub(super) fn cut(&self) {
+    fn cut(&self) {
         self.is_cut.store(true, Ordering::SeqCst);
         for stream in self.open.lock().unwrap_or_else(PoisonError::into_inner).drain(..) {
             let _ = stream.shutdown(Shutdown::Both);
@@ -143,7 +181,7 @@ impl Link {
     }
 
     /// Restores the link.
-    pub(super) fn restore(&self) {
+    fn restore(&self) {
         self.is_cut.store(false, Ordering::SeqCst);
     }
 }

@@ -1,8 +1,9 @@
 //! `quorate demo --bft --clients N`: how many requests a second a Byzantine group of four processes answers, beside the number
 //! that this machine could answer if each request and each answer had a signature of its own, and these were all its work.
 
-use super::byzantine::{Cast, Members};
+use super::byzantine::start_members;
 use super::conclude;
+use super::nodes::Signer;
 use crate::output::report;
 use crate::threads::at_once;
 use quorate::id::ClientId;
@@ -11,7 +12,6 @@ use quorate::time::Span;
 use quorate_host::config::council::Config;
 use quorate_host::signing::{Keys, Request, Verifier};
 use quorate_tokio::council::Client;
-use std::fs;
 use std::num::NonZero;
 use std::path::Path;
 use std::process::ExitCode;
@@ -82,11 +82,12 @@ impl Figures {
 }
 
 fn measure(clients: u32) -> Result<(), String> {
-    let folder = std::env::temp_dir().join(format!("quorate-requests-{}", std::process::id()));
-    fs::create_dir_all(&folder).map_err(|error| error.to_string())?;
-    let members = Members::start(&folder, &Cast { clients: clients.into(), keys: 1, lies: false })?;
-    let (config, key) = (members.config()?, folder.join("client0"));
+    // All clients have the same key.
+    let signers = (0..clients).map(|_| Signer::numbered(0)).collect();
+    let members = start_members("requests", signers, None)?;
+    let (config, key) = (members.council()?, members.key_file(&Signer::numbered(0).key));
     let all = WAYS.iter().map(|way| load(&config, &key, way)).collect::<Result<Vec<_>, _>>()?;
+    members.end_well();
     drop(members);
     let line = |name: &str, values: Vec<String>| {
         let values: String = values.iter().map(|value| format!(" {value:>10}")).collect();
@@ -198,7 +199,7 @@ fn allowed_by_signatures(config: &Config, keys: &Keys) -> Result<f64, String> {
     // Signatures that differ from each other, because a member does not check the same one twice.
     let sign = |thread: usize| -> Vec<_> {
         let numbers = (0..SIGNATURES).map(|number| (thread * SIGNATURES + number + 1) as u64);
-        let one = |number| Request::sign(keys, &scope, ClientId::new(0), number, &[0; 64]);
+        let one = |number| Request::sign(keys, &scope, ClientId::new(1), number, &[0; 64]);
         numbers.filter_map(one).collect()
     };
     let check = |mut requests: Vec<Request>| {

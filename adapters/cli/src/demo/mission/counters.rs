@@ -1,6 +1,6 @@
 //! One counter in each group, which clients on both sides of the split change without a quorum.
 
-use super::processes::{Processes, SIDES};
+use super::cluster::{Cluster, SIDES};
 use super::{PATIENCE, words};
 use crate::serve::State;
 use quorate::data::Command;
@@ -47,11 +47,11 @@ fn for_each(
 }
 
 impl Counters {
-    pub(super) fn new(processes: &Processes, groups: &[GroupId]) -> Result<Self, String> {
+    pub(super) fn new(cluster: &Cluster, groups: &[GroupId]) -> Result<Self, String> {
         let of_side = |side: &[u64]| {
-            let first = Client::<State>::new(&processes.addresses(side), GroupId::new(1), PATIENCE)
+            let first = Client::<State>::new(&cluster.addresses(side), GroupId::new(1), PATIENCE)
                 .map_err(words)?;
-            let mut first = first.with_identity(Some(processes.identity.clone()));
+            let mut first = first.with_identity(cluster.nodes.identity.clone());
             groups
                 .iter()
                 .map(|group| Ok((*group, first.beside(*group).map_err(words)?)))

@@ -1,7 +1,7 @@
 //! How many normal commands one group takes, and how much that flood slows the commands of other groups.
 
+use super::cluster::{Cluster, SIDES};
 use super::leases::Holders;
-use super::processes::{Processes, SIDES};
 use super::words;
 use crate::demo::load::Load;
 use quorate::id::GroupId;
@@ -27,13 +27,13 @@ fn rate((answered, took): (u64, Duration)) -> f64 {
 
 /// Floods the last group. The single client uses the first one.
 pub(super) fn measure(
-    processes: &Processes,
+    cluster: &Cluster,
     holders: &mut Holders,
     last: u64,
 ) -> Result<Rates, String> {
-    let nodes = processes.addresses(SIDES.as_flattened());
+    let nodes = cluster.addresses(SIDES.as_flattened());
     let load = |group, clients| {
-        Load::new((&nodes, Some(&processes.identity)), std::iter::repeat_n(group, clients))
+        Load::new((&nodes, cluster.nodes.identity.as_ref()), std::iter::repeat_n(group, clients))
             .map_err(words)
     };
     let (mut single, mut flood) = (load(1, 1)?, load(last, CLIENTS)?);

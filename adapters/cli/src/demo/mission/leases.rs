@@ -1,10 +1,11 @@
 //! Two clients that pass one lease in each group to and fro, by critical commands.
 
-use super::processes::{HOLDERS, Processes};
+use super::cluster::{Cluster, HOLDERS};
 use super::{PATIENCE, words};
+use crate::demo::clients::name;
 use quorate::id::GroupId;
 use quorate::lease::custody::{Command, Response};
-use quorate::lease::{self, Custody, Name, Token};
+use quorate::lease::{self, Custody, Token};
 use quorate::time::Span;
 use quorate_host::client::group::SignedRequest;
 use quorate_host::client::hybrid_cluster::{Client, Transport};
@@ -22,10 +23,6 @@ pub(super) struct Holders {
     pub(super) commands: usize,
 }
 
-fn name(text: &str) -> Name {
-    Name::new(text).expect("the demo's names are short enough")
-}
-
 fn acquire(client: usize) -> Command {
     Command::Lease(lease::Command::Acquire {
         scope: name("baton"),
@@ -35,11 +32,9 @@ fn acquire(client: usize) -> Command {
 }
 
 impl Holders {
-    pub(super) fn new(processes: &Processes, groups: &[GroupId]) -> Result<Self, String> {
-        let client = |name: &&str| {
-            Ok((processes.client(name)?, Connections::new(Some(processes.identity.clone()))))
-        };
-        let clients = HOLDERS.iter().map(client).collect::<Result<_, String>>()?;
+    pub(super) fn new(cluster: &Cluster, groups: &[GroupId]) -> Result<Self, String> {
+        let clients = HOLDERS.iter().map(|name| cluster.nodes.cluster_client(name));
+        let clients = clients.collect::<Result<_, String>>()?;
         Ok(Self {
             clients,
             groups: groups.to_vec(),
