@@ -23,6 +23,10 @@
 
 #[cfg(feature = "applications")]
 pub mod application;
+// The compiler makes no code for what is private and unused.
+#[cfg(not(feature = "applications"))]
+#[allow(dead_code, unused_imports, unreachable_pub, unfulfilled_lint_expectations)]
+mod application;
 mod caller;
 mod counter;
 pub mod coverage;
