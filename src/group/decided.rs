@@ -4,6 +4,10 @@ use super::{Charter, Checkpoint, Command, HashFunction, Opening, Point};
 use crate::id::{EntryId, Members, Slot};
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
+use crate::time::Span;
+
+/// How long an epoch usually lasts at least, so that normal commands progress and critical ones form batches.
+const SHORTEST: Span = Span::millis(100);
 
 /// The part of the charter that a member acts on. Only [`learn`](Self::learn) changes it, so all of it is of one moment.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -98,11 +102,19 @@ impl<C: Command> Decided<C> {
         self.has_reported
     }
 
-    /// An epoch ends at once if the next opening is full, except for one of `2n + 1`. That period shares no factor with the number of
-    /// members, so each of them leads such an epoch in turn.
-    pub(super) const fn is_hurried(&self) -> bool {
+    /// How long this epoch lasts at least. It may end at once if the next opening is full.
+    ///
+    /// One of `2n + 1` epochs is kept for normal commands. That period shares no factor with the number of members, so each of them
+    /// leads such an epoch in turn. Its length grows with the election timeout, because its leader must be elected first.
+    pub(super) fn shortest_epoch(&self, election_timeout: Span) -> Span {
         let period = self.members.len().saturating_mul(2).saturating_add(1);
-        self.is_crowded && !(self.opening.epoch as usize).is_multiple_of(period)
+        if (self.opening.epoch as usize).is_multiple_of(period) {
+            SHORTEST.max(election_timeout.times(2).divided(3))
+        } else if self.is_crowded {
+            Span::ZERO
+        } else {
+            SHORTEST
+        }
     }
 
     /// The point of the certified state that ends with this entry, if the charter still knows it.

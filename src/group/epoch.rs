@@ -10,9 +10,6 @@ use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
 
-/// How long an epoch usually lasts at least, so that normal commands progress and critical ones form batches.
-const SHORTEST: Span = Span::millis(100);
-
 /// A member's own part in the present epoch. No plan, request or wish outlasts the epoch.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Epoch {
@@ -49,10 +46,6 @@ impl Epoch {
     fn leave(&mut self, is_closing: bool) {
         self.campaign_at = None;
         self.expected.take_if(|_| is_closing);
-    }
-
-    fn may_leave_at(&self, is_hurried: bool) -> Instant {
-        if is_hurried { self.opened_at } else { self.opened_at.after(SHORTEST) }
     }
 
     /// Notes a request, unless another one was first.
@@ -99,7 +92,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     pub(super) fn may_leave_at(&self) -> Instant {
-        self.epoch.may_leave_at(self.decided.is_hurried())
+        let timeout = self.replica.raft().config().election_timeout;
+        self.epoch.opened_at.after(self.decided.shortest_epoch(timeout))
     }
 
     /// Leaves the epoch if the charter ends it. A member that lacks the epoch's opening stays: all others that have it

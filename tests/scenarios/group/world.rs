@@ -98,9 +98,17 @@ impl<S: StateMachine<Command: Command>> World<S> {
 
     /// The same, if the clock of the first member is ahead from the beginning by so many milliseconds.
     pub(super) fn with_first_clock(limits: Limits, state: fn() -> S, ahead: i64) -> Self {
+        Self::with_timeouts(limits, state, ahead, 1)
+    }
+
+    /// The same, if the election timeout and the heartbeat are so many times as long as in a LAN.
+    pub(super) fn with_timeouts(limits: Limits, state: fn() -> S, ahead: i64, times: u64) -> Self {
         let members = Members::first(4);
         let group = |slot| {
-            let raft = raft::Config { limits, ..raft::Config::lan(Slot::new(slot), members, 1) };
+            let mut raft =
+                raft::Config { limits, ..raft::Config::lan(Slot::new(slot), members, 1) };
+            raft.election_timeout = raft.election_timeout.times(times);
+            raft.heartbeat = raft.heartbeat.times(times);
             let (clock, roster) = Default::default();
             let replica = Replica::new(replica::Config { raft, clock, roster }, state());
             Group::new(replica.unwrap()).unwrap()
@@ -126,7 +134,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
             sequence: 0,
         };
         world.tell_charter();
-        world.run(1_000);
+        world.run(1_000 * times);
         assert!(world.leader().is_some());
         world
     }
