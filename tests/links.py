@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Fails if a tracked page has a dead relative link, or a tracked file names a place where Quorate is not published.
+"""Fails if a tracked page has a dead relative link or names a source file that does not exist, or if a tracked file names a place
+where Quorate is not published.
 
 Ends with `links: ok`. Uses no network.
 """
@@ -21,6 +22,7 @@ UNPUBLISHED = [
     (r"^(repository|homepage|documentation)(\.workspace)? = ", "repository.workspace = true"),
 ]
 LINK = re.compile(r"\]\(<?([^)\s>]+)|^\[[^]]+\]: +(\S+)|\b(?:src|href)=\"([^\"]+)\"")
+SOURCE = re.compile(r"`((?:[\w.-]+/)+[\w-]+\.rs|(?:[\w-]+/)*(?:src|tests|adapters)/[\w./-]+)`")
 
 
 def prose(page):
@@ -52,6 +54,14 @@ def dead_links(page, tracked):
                 yield number, f"{link} leads to no heading"
 
 
+def missing_sources(page, tracked):
+    """A page may name a source file or folder by the end of its path."""
+    for number, line in prose(page):
+        for name in SOURCE.findall(line):
+            if "/target" not in name and not any(str(path).endswith(f"/{name.rstrip('/')}") for path in tracked):
+                yield number, f"{name} is no tracked file"
+
+
 def unpublished(file):
     text = file.read_text(errors="replace")
     for pattern, _ in UNPUBLISHED:
@@ -69,7 +79,7 @@ def main():
     for file in files:
         found = [] if file == Path(__file__).resolve() else list(unpublished(file))
         if file.suffix == ".md":
-            found += dead_links(file, tracked)
+            found += [*dead_links(file, tracked), *missing_sources(file, tracked)]
         faults += (f"{file.relative_to(ROOT)}:{number}: {what}" for number, what in found)
     print(*faults, "links: failed" if faults else "links: ok", sep="\n")
     return bool(faults)
