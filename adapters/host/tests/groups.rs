@@ -305,11 +305,21 @@ impl Site {
             (1..=GROUPS).map(|group| (GroupId::new(group), COMMANDS)).collect();
         for at in 0..3 {
             assert_eq!(self.sums(at), expected, "seed {seed}: node {}", at + 1);
-            // Idle groups are silent: nothing is due before the next ping.
-            let node = self.processes[at].as_ref().unwrap().driver.node();
-            let rests = |group| node.group(group).unwrap().raft().is_quiesced();
-            assert!(node.groups().all(rests), "seed {seed}: node {}", at + 1);
         }
+        // A node that has restarted gets its share of the leaders later, which wakes those groups for a moment.
+        let (limit, mut awake_at) = (self.now + 20_000 * MILLI, self.now);
+        while self.now < awake_at + 2_000 * MILLI {
+            self.run(10);
+            awake_at = if self.is_quiesced() { awake_at } else { self.now };
+            assert!(self.now < limit, "seed {seed}: idle groups do not stay silent");
+        }
+    }
+
+    fn is_quiesced(&self) -> bool {
+        self.processes.iter().flatten().all(|process| {
+            let node = process.driver.node();
+            node.groups().all(|group| node.group(group).unwrap().raft().is_quiesced())
+        })
     }
 
     /// The sums of all groups on a node.
