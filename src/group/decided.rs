@@ -109,7 +109,7 @@ impl<C: Command> Decided<C> {
     pub(super) fn shortest_epoch(&self, election_timeout: Span) -> Span {
         let period = self.members.len().saturating_mul(2).saturating_add(1);
         if (self.opening.epoch as usize).is_multiple_of(period) {
-            SHORTEST.max(election_timeout.times(2).divided(3))
+            SHORTEST.max(election_timeout.divided(2))
         } else if self.is_crowded {
             Span::ZERO
         } else {

@@ -100,7 +100,7 @@ fn critical_commands_without_a_pause_leave_time_for_normal_ones_with_a_long_elec
         led += usize::from(millis > 1_000 && world.leader().is_some());
     }
     let epochs = world.charter.opening().epoch;
-    assert!(epochs > 20 && led > 800, "{epochs} epochs, and a leader for {led} ms");
+    assert!(epochs > 20 && led > 600, "{epochs} epochs, and a leader for {led} ms");
 }
 
 #[test]
