@@ -1,4 +1,4 @@
-//! openraft 0.9.25 on a current-thread runtime. The log is a vector, nodes call each other directly instead
+//! openraft 0.9.26 on a current-thread runtime. The log is a vector, nodes call each other directly instead
 //! of over a network, log lines are compiled out, and there are no heartbeats under load.
 
 use crate::load::Measured;
