@@ -166,9 +166,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if end == self.opening().end {
             let first = self.decided.first_leader(self.me());
             let leads_first = first == self.me() && self.opening().epoch > 0;
-            // Give the others the time to install the opening too: they ignore candidates until then.
-            let heartbeat = self.replica.raft().config().heartbeat;
-            self.epoch.open(now.mono, leads_first.then_some(heartbeat));
+            // Give the others the time to install the opening too: they ignore candidates until then. A third of the
+            // epoch for normal commands must remain.
+            let config = self.replica.raft().config();
+            let latest = super::decided::kept_epoch(config.election_timeout).times(2).divided(3);
+            self.epoch.open(now.mono, leads_first.then_some(config.heartbeat.min(latest)));
             self.progress.trust_raft();
             self.fetcher.begin_after(first);
             out.event(Event::EpochOpened { epoch: self.opening().epoch });

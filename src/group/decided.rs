@@ -8,6 +8,13 @@ use crate::time::Span;
 
 /// How long an epoch usually lasts at least, so that normal commands progress and critical ones form batches.
 const SHORTEST: Span = Span::millis(100);
+/// The longest that critical commands wait for the epoch that is kept for normal ones.
+const LONGEST_KEPT: Span = Span::secs(1);
+
+/// How long the epoch for normal commands lasts at least. It grows with the election timeout, because a leader must be elected first.
+pub(super) fn kept_epoch(election_timeout: Span) -> Span {
+    election_timeout.divided(2).min(LONGEST_KEPT).max(SHORTEST)
+}
 
 /// The part of the charter that a member acts on. Only [`learn`](Self::learn) changes it, so all of it is of one moment.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -105,11 +112,11 @@ impl<C: Command> Decided<C> {
     /// How long this epoch lasts at least. It may end at once if the next opening is full.
     ///
     /// One of `2n + 1` epochs is kept for normal commands. That period shares no factor with the number of members, so each of them
-    /// leads such an epoch in turn. Its length grows with the election timeout, because its leader must be elected first.
+    /// leads such an epoch in turn.
     pub(super) fn shortest_epoch(&self, election_timeout: Span) -> Span {
         let period = self.members.len().saturating_mul(2).saturating_add(1);
         if (self.opening.epoch as usize).is_multiple_of(period) {
-            SHORTEST.max(election_timeout.divided(2))
+            kept_epoch(election_timeout)
         } else if self.is_crowded {
             Span::ZERO
         } else {

@@ -6,6 +6,7 @@ mod clocks;
 mod epochs;
 mod fetching;
 mod leases;
+mod long_timeouts;
 mod proposals;
 mod reads;
 mod review;

@@ -87,22 +87,6 @@ fn a_committed_proposal_stays_however_many_entries_follow_it() {
 }
 
 /// An opening holds three commands here, so epochs of 100 ms would allow 30 in a second.
-// The first leader of an epoch campaigns after one heartbeat, which is here more than the usual length of an epoch.
-#[test]
-fn critical_commands_without_a_pause_leave_time_for_normal_ones_with_a_long_election_timeout() {
-    let mut world = World::with_timeouts(SMALL, custody, 0, 7);
-    let mut led = 0;
-    for millis in 0..5_000 {
-        if world.charter.queue().is_empty() {
-            world.order(ANN, &Decree::Critical(acquire("door", "ann", 1)));
-        }
-        world.run(1);
-        led += usize::from(millis > 1_000 && world.leader().is_some());
-    }
-    let epochs = world.charter.opening().epoch;
-    assert!(epochs > 20 && led > 600, "{epochs} epochs, and a leader for {led} ms");
-}
-
 #[test]
 fn full_openings_follow_each_other_at_once_and_still_leave_time_for_normal_commands() {
     let mut world = World::new(SMALL, custody);
