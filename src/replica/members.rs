@@ -49,7 +49,8 @@ impl<S: StateMachine> Replica<S> {
         const NO_SLOT: Refused = Refused::Unfit(Unfit::NoSeat);
         let free = self.free_slots();
         let admission = free.iter().next().map(admit).ok_or(NO_SLOT);
-        let Some(sight) = self.raft.sight(None) else { return admission };
+        let silence = self.raft.config().election_timeout;
+        let Some(sight) = self.raft.sight(Some(silence)) else { return admission };
         if self.may_not_know_a_kept_slot() {
             return Err(Refused::Changing);
         }
@@ -57,7 +58,8 @@ impl<S: StateMachine> Replica<S> {
         let Some((slot, last)) = last else { return admission };
         if new.node != last.node || new <= last || replaces != Some(last.incarnation) {
             self.roster.check(&admission?).map_err(Refused::Unfit)?;
-            return Err(NO_SLOT);
+            // A member that answers will soon know the configuration.
+            return Err(if sight.silent.contains(slot) { NO_SLOT } else { Refused::Changing });
         }
         // With an older roster, this leader could vacate a second slot.
         let is_current = self.applied.entry.index >= self.raft.log().configured().at;

@@ -222,3 +222,35 @@ fn a_refused_replacement_changes_nothing() {
         c.settle();
     }
 }
+
+#[test]
+fn the_slot_is_kept_at_every_moment_of_a_restart_of_all() {
+    for rests in [false, true] {
+        let mut c = full_with_a_lost_last_voter(rests);
+        c.ask(leader(&c), replace(member_id(5, 2), 1)).unwrap();
+        c.settle();
+        for millis in 0..3_000 {
+            if millis == 1_000 {
+                [0, 3].into_iter().for_each(|it| c.restart(it));
+            }
+            for slot in [0, 3] {
+                assert!(c.ask(slot, admit(first_of(9))).is_err(), "{millis} {rests}");
+            }
+            c.pass(Span::millis(1));
+        }
+    }
+}
+
+/// The successor is healthy, and has only just been admitted.
+#[test]
+fn a_join_is_not_told_that_the_group_is_full_while_a_healthy_successor_has_not_answered_yet() {
+    let (mut c, _) = founded(1, 3, Config::default(), with_slots(3, 1));
+    c.ask(0, admit(first_of(2))).unwrap();
+    c.settle();
+    c.ask(0, Ask::Dismiss(first_of(1))).unwrap();
+    c.settle();
+    let early = c.ask(0, admit(first_of(3)));
+    c.pass(Span::secs(2));
+    c.ask(leader(&c), admit(first_of(3))).expect("the slot was free all the time");
+    assert_eq!(early, Err(Refused::Changing));
+}
