@@ -16,7 +16,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 fn main() -> ExitCode {
     let arguments: Vec<_> = env::args().skip(1).collect();
     let [file] = arguments.as_slice() else {
-        eprintln!("usage: quorate-porcupine FILE");
+        eprintln!("usage: judge FILE");
         return ExitCode::from(2);
     };
     let text = fs::read_to_string(file).map_err(|error| error.to_string());
