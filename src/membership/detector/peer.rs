@@ -146,7 +146,6 @@ impl Peer {
     }
 
     /// Whether it has been silent for a timeout and is not down yet.
-    #[inline]
     pub(super) fn is_overdue(&self, now: Instant, config: &Config) -> bool {
         self.state != PeerState::Down && now.since(self.last_heard) >= self.timeout(config)
     }
@@ -204,7 +203,6 @@ impl Peer {
     }
 
     /// When it next needs a ping or a worse verdict, if it stays silent.
-    #[inline]
     pub(super) fn due(&self, factor: u64, config: &Config) -> Instant {
         let ping_at = self.ping_at(config);
         self.worsens_at(factor, config).map_or(ping_at, |at| at.min(ping_at))
