@@ -97,7 +97,11 @@ impl<S: StateMachine> Node<S> {
         let detector = self.detector.deadline().map(|at| (at, Due::Detector));
         let sweep = (self.sweep.left > 0).then_some((self.sweep.at, Due::Sweep));
         let group = self.timers.first().map(|(at, place)| (self.next_grain(at), Due::Group(place)));
-        [watch, detector, sweep, group].into_iter().flatten().min()
+        // Without link-time optimisation, an iterator over the four costs an idle node 5 % more instructions.
+        let earlier = |one: Option<(Instant, Due)>, other: Option<(Instant, Due)>| {
+            one.zip(other).map(|(one, other)| one.min(other)).or(one).or(other)
+        };
+        earlier(earlier(watch, detector), earlier(sweep, group))
     }
 
     /// Does the work that has been due for longest. Returns the place of the group that was
