@@ -54,8 +54,8 @@ pub enum Input<'a, C> {
     Transfer(Slot),
     /// Admit a node to the group. Refused unless this member is the leader and the roster allows it. A
     /// repeated request does no harm, and updates the node's address. Once the entry of [`Output::Submitted`]
-    /// is applied, [`Replica::roster`] has the node's slot. If it has none, another request was faster: try
-    /// again.
+    /// is applied, [`Replica::roster`] has the node's slot. If it has none, the host asks again: another request
+    /// was faster, or the leader has first vacated a slot for this replacement.
     Admit {
         /// The node, with its incarnation.
         life: MemberId,
