@@ -30,8 +30,7 @@ impl<S: Service> Member<S> {
         match packet {
             Packet::Message(it, _) => it.from == from && pbft.wants(from, &it.what),
             Packet::ViewChange(it) => {
-                // A member decides by itself that it leaves a view, so nobody else sends its view-change
-                // message.
+                // A member accepts a view-change message only from the member that has signed it.
                 let is_another = it.change.from == from && from != self.me;
                 is_another && it.change.what.view >= pbft.view()
             }
