@@ -22,7 +22,8 @@ pub enum Unfit {
     },
     /// This member is leaving the group.
     Leaves,
-    /// No slot is free, or the named one is not.
+    /// No slot is free, or the named one is not. For a dismissal: the only member that would stay does
+    /// not answer, and the group lacks the slots to replace it.
     NoSeat,
     /// This incarnation of the node is not a member.
     NotHere,
@@ -47,7 +48,9 @@ impl fmt::Display for Unfit {
                 f.write_str("this member is leaving the group; join again with an empty disk")
             }
             Self::NoSeat => f.write_str(
-                "no slot is free; let a member leave first, or replace the one that has lost its disk",
+                "no slot is free; let a member leave first, beginning with one that does not answer, or \
+                 replace the one that has lost its disk; the slots of founders are never reused, so if no \
+                 other can be freed, recover the group",
             ),
             Self::NotHere => f.write_str("the node is no member; ask for the list of members"),
             Self::LastMember => f.write_str(

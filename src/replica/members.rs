@@ -84,6 +84,30 @@ impl<S: StateMachine> Replica<S> {
         Members::first(config.limits.members).minus(taken)
     }
 
+    /// Refuses to leave the group to one member that no slot could replace, unless that member answers and is the only other one.
+    ///
+    /// If it were lost, the voters that keep the quorum could never leave, and the slots of founders are never reused. A silent member
+    /// is always dismissed, because other members may be unable to leave before it.
+    fn check_dismissal(&self, life: MemberId) -> Result<(), Refused> {
+        let config = self.raft.config();
+        let Some(sight) = self.raft.sight(Some(config.election_timeout)) else { return Ok(()) };
+        let Some((leaver, last)) = self.roster_of_log().last_two(life, &sight) else {
+            return Ok(());
+        };
+        let others = sight.configuration.members().with(leaver).without(last);
+        let reusable = Members::first(config.limits.members).minus(config.voters).minus(others);
+        // A replacement needs one of them, and may be lost too. Then the two take turns.
+        if reusable.len() >= 2 || sight.silent.contains(leaver) {
+            Ok(())
+        } else if sight.silent.contains(last) {
+            Err(Refused::Unfit(Unfit::NoSeat))
+        } else if others.len() == 1 && sight.alive.shared(sight.informed).contains(last) {
+            Ok(())
+        } else {
+            Err(Refused::Changing)
+        }
+    }
+
     /// Proposes a change of the roster that the host requested.
     pub(super) fn propose_roster_change<X: Outbox<Output> + ?Sized>(
         &mut self,
@@ -94,6 +118,9 @@ impl<S: StateMachine> Replica<S> {
         let propose = raft::Input::Propose { count: 1 };
         self.raft.check(&propose)?;
         self.roster.check(&command).map_err(Refused::Unfit)?;
+        if let Command::Dismiss(life) = command {
+            self.check_dismissal(life)?;
+        }
         let stamp = self.clock.stamps(self.stamping_time(now), 1).map_err(Refused::Clock)?;
         let first = EntryId::new(self.raft.term(), self.raft.log().last().index.next());
         self.step_raft(now, propose, Source::Own(stamp, &Body::Roster(command)), out)?;

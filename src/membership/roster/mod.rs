@@ -45,6 +45,10 @@
 //! is kept for its replacement. If none is free, the replacement's first request vacates one, and
 //! its second request gets it. The old incarnation may still take that slot for its former owner's,
 //! so a host must drop all messages between two incarnations of one node.
+//!
+//! That needs a slot that is not a founder's, and whose member the group can remove. If such slots
+//! are scarce, the leader dismisses the last member but one only when all others have left and the
+//! last one answers, or if the dismissed one is silent itself (`Replica::check_dismissal`).
 
 mod plan;
 #[cfg(test)]

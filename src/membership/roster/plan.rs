@@ -134,9 +134,20 @@ impl Roster {
     pub(crate) fn uninformed_last_member(&self, sight: &Sight) -> Option<(Slot, MemberId)> {
         let staying = self.slots(|member| !member.leaves);
         let slot = staying.minus(sight.informed).without(sight.me).iter().next()?;
-        // A founder that is not in the roster yet stays too.
+        Some((slot, self.member(slot)?.life)).filter(|_| self.all_staying(sight).len() == 1)
+    }
+
+    /// If this member and exactly one other stay: its slot, and the other's.
+    pub(crate) fn last_two(&self, life: MemberId, sight: &Sight) -> Option<(Slot, Slot)> {
+        let (slot, _) = self.find(life).filter(|(_, member)| !member.leaves)?;
+        let others = self.all_staying(sight).without(slot);
+        Some((slot, others.iter().next()?)).filter(|_| others.len() == 1)
+    }
+
+    /// The members that stay, including founders that are not in the roster yet.
+    fn all_staying(&self, sight: &Sight) -> Members {
         let unlisted = sight.configuration.members().minus(self.slots(|_| true));
-        Some((slot, self.member(slot)?.life)).filter(|_| staying.and(unlisted).len() == 1)
+        self.slots(|member| !member.leaves).and(unlisted)
     }
 
     /// Vacates a slot for the node that replaces the member at `replaced`, when all other members know of the removal. The

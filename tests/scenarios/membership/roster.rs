@@ -10,6 +10,7 @@ use quorate::time::Span;
 use quorate_sim::raft::Setup as RaftSetup;
 use quorate_sim::replica::Ask;
 
+mod few_slots;
 mod last_member;
 
 type Request = Ask<u64>;

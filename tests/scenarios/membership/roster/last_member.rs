@@ -45,20 +45,20 @@ fn a_full_group_vacates_a_slot_for_the_replacement_of_its_last_member() {
     assert_eq!(c.machine(slot).roster().members().count(), 1);
 }
 
-const NO_SLOT: Result<(), Refused> = Err(Refused::Unfit(Unfit::NoSeat));
+pub(super) const NO_SLOT: Result<(), Refused> = Err(Refused::Unfit(Unfit::NoSeat));
 
-fn with_slots(members: usize, founders: u8) -> RaftSetup {
+pub(super) fn with_slots(members: usize, founders: u8) -> RaftSetup {
     RaftSetup { limits: quorate::limits::Limits { members, ..BOARD }, ..RaftSetup::of(founders) }
 }
 
-fn join(c: &mut Group, nodes: impl IntoIterator<Item = u64>) {
+pub(super) fn join(c: &mut Group, nodes: impl IntoIterator<Item = u64>) {
     for node in nodes {
         c.ask(leader(c), admit(first_of(node))).unwrap();
         c.pass(Span::millis(500));
     }
 }
 
-fn dismiss(c: &mut Group, nodes: impl IntoIterator<Item = u64>) {
+pub(super) fn dismiss(c: &mut Group, nodes: impl IntoIterator<Item = u64>) {
     for node in nodes {
         c.ask(leader(c), Ask::Dismiss(first_of(node))).unwrap();
         c.pass(Span::secs(2));
