@@ -9,7 +9,7 @@ use crate::time::Span;
 /// How long an epoch usually lasts at least, so that normal commands progress and critical ones form batches.
 const SHORTEST: Span = Span::millis(100);
 /// The longest that critical commands wait for the epoch that is kept for normal ones.
-const LONGEST_KEPT: Span = Span::secs(1);
+pub(super) const LONGEST_KEPT: Span = Span::secs(1);
 
 /// How long the epoch for normal commands lasts at least. It grows with the election timeout, because a leader must be elected first.
 pub(super) fn kept_epoch(election_timeout: Span) -> Span {
@@ -109,13 +109,16 @@ impl<C: Command> Decided<C> {
         self.has_reported
     }
 
-    /// How long this epoch lasts at least. It may end at once if the next opening is full.
-    ///
-    /// One of `2n + 1` epochs is kept for normal commands. That period shares no factor with the number of members, so each of them
-    /// leads such an epoch in turn.
-    pub(super) fn shortest_epoch(&self, election_timeout: Span) -> Span {
+    /// Whether this epoch is kept for normal commands, as one of `2n + 1` is. That period shares no factor with the number of members,
+    /// so each of them leads such an epoch in turn.
+    pub(super) const fn is_kept(&self) -> bool {
         let period = self.members.len().saturating_mul(2).saturating_add(1);
-        if (self.opening.epoch as usize).is_multiple_of(period) {
+        (self.opening.epoch as usize).is_multiple_of(period)
+    }
+
+    /// How long this epoch lasts at least. It may end at once if the next opening is full.
+    pub(super) fn shortest_epoch(&self, election_timeout: Span) -> Span {
+        if self.is_kept() {
             kept_epoch(election_timeout)
         } else if self.is_crowded {
             Span::ZERO

@@ -1,5 +1,6 @@
 //! How a member takes part in an epoch: when it campaigns, and when it leaves.
 
+use super::decided::LONGEST_KEPT;
 use super::opening::is_client;
 use super::outbox::GroupOutbox;
 use super::{Command, Group, HashFunction, Mode, Output};
@@ -10,11 +11,27 @@ use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
 
+/// After its first commit, a kept epoch lasts so many times as long as the election and that commit took. A client needs about as
+/// many messages again to find the leader and have its command committed, and may have to try twice.
+const STAY: u64 = 2;
+
+/// How far Raft has come in an epoch that is kept for normal commands.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+enum Start {
+    /// The member knows of no candidate.
+    Idle,
+    /// The member has known of a candidate since then. The time before says nothing about how slow the members are.
+    Electing(Instant),
+    /// The member waits for no commit any more, and normal commands have their time until then.
+    Serving(Instant),
+}
+
 /// A member's own part in the present epoch. No plan, request or wish outlasts the epoch.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Epoch {
     /// When this member began to take part.
     opened_at: Instant,
+    start: Start,
     /// When to ask for votes, if this is the member that leads first.
     campaign_at: Option<Instant>,
     /// The critical request that arrived first, if the epoch was not closing yet.
@@ -26,6 +43,7 @@ pub(super) struct Epoch {
 impl Epoch {
     pub(super) const FIRST: Self = Self {
         opened_at: Instant::ORIGIN,
+        start: Start::Idle,
         campaign_at: None,
         expected: None,
         is_asked_to_close: false,
@@ -40,6 +58,11 @@ impl Epoch {
     pub(super) fn open(&mut self, now: Instant, campaign_in: Option<Span>) {
         self.opened_at = now;
         self.campaign_at = campaign_in.map(|it| now.after(it)).or(self.campaign_at);
+    }
+
+    /// The member has restarted after the epoch's first election. It waits for no commit, because the epoch may be old.
+    pub(super) const fn resume(&mut self) {
+        self.start = Start::Serving(self.opened_at);
     }
 
     /// The member leaves. Its report names the expected request only if the charter is not closing the epoch yet.
@@ -91,9 +114,37 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         ends && !self.snapshots.waits_for_disk()
     }
 
+    /// Whether this epoch is kept for normal commands, and the member still waits for a leader to commit an entry in it.
+    pub(super) const fn awaits_first_commit(&self) -> bool {
+        self.decided.is_kept() && !matches!(self.epoch.start, Start::Serving(_))
+    }
+
+    /// Measures how long the election and the first commit of a kept epoch take.
+    pub(super) fn watch_start(&mut self, now: Now) {
+        let (raft, opening) = (self.replica.raft(), self.opening());
+        if !self.awaits_first_commit() || self.mode() != Mode::Open || raft.term() <= opening.term()
+        {
+            return;
+        }
+        let since = if let Start::Electing(since) = self.epoch.start { since } else { now.mono };
+        self.epoch.start = if raft.commit() > opening.end.entry.index {
+            Start::Serving(now.mono.after(now.mono.since(since).times(STAY)))
+        } else {
+            Start::Electing(since)
+        };
+    }
+
+    /// A member stays in a kept epoch until normal commands have had their time, because no fixed time suffices for slow members.
+    /// It never stays longer than [`LONGEST_KEPT`], because a lying leader decides when it commits.
     pub(super) fn may_leave_at(&self) -> Instant {
-        let timeout = self.replica.raft().config().election_timeout;
-        self.epoch.opened_at.after(self.decided.shortest_epoch(timeout))
+        let opened_at = self.epoch.opened_at;
+        let earliest = opened_at.after(self.decided.shortest_epoch(self.election_timeout()));
+        let latest = opened_at.after(LONGEST_KEPT);
+        match self.epoch.start {
+            _ if !self.decided.is_kept() => earliest,
+            Start::Serving(until) => until.max(earliest).min(latest),
+            Start::Idle | Start::Electing(_) => latest,
+        }
     }
 
     /// Leaves the epoch if the charter ends it. A member that lacks the epoch's opening stays: all others that have it

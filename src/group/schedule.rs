@@ -93,6 +93,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let has_ticks = is_open && self.has_room();
         let is_steady = has_ticks
             && !is_leaving
+            && !self.awaits_first_commit()
             && decree.is_none()
             && self.epoch.campaign_at().is_none()
             && !self.lacks_checkpoint();

@@ -158,6 +158,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
         self.take_checkpoint(out);
         self.certified.hash::<S, H>(&self.replica);
+        self.watch_start(now);
         self.close(now, out)?;
         self.watch_time(now);
         self.campaign(now, out)?;

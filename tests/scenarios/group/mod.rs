@@ -12,5 +12,6 @@ mod reads;
 mod review;
 mod room;
 mod sessions;
+mod slow_members;
 mod states;
 mod world;

@@ -83,6 +83,8 @@ pub(super) struct World<S: StateMachine> {
     pub(super) flights: VecDeque<(u64, usize, usize, Packet<S::Command>)>,
     pub(super) passes: Passes<S::Command>,
     pub(super) rewrite: Rewrite<S::Command>,
+    /// How many milliseconds each packet takes.
+    pub(super) delay: u64,
     pub(super) segment_delay: [u64; 4],
     pub(super) store_delay: [u64; 4],
     pub(super) stores: [usize; 4],
@@ -127,6 +129,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
             flights: VecDeque::new(),
             passes: Box::new(|_, _, _| true),
             rewrite: Box::new(|_, _| true),
+            delay: 0,
             segment_delay: [0; 4],
             store_delay: [0; 4],
             stores: [0; 4],
@@ -280,7 +283,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
         if (self.passes)(from, to, &packet) && (self.rewrite)(from, &mut packet) {
             let is_segment = matches!(packet, Packet::Segment(..));
             let delay = if is_segment { self.segment_delay[from] } else { 0 };
-            self.flights.push_back((self.millis + delay, from, to, packet));
+            self.flights.push_back((self.millis + self.delay + delay, from, to, packet));
         }
     }
 

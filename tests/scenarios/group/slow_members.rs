@@ -1,0 +1,115 @@
+//! The epoch that is kept for normal commands, with the usual election timeout and members that are slow or silent.
+
+use super::states::{ANN, acquire, custody};
+use super::world::{Packet, SMALL, World};
+use quorate::Machine;
+use quorate::group::Mode;
+use quorate::id::ClientId;
+use quorate::lease::Custody;
+use quorate::replica::Outcome;
+
+/// With four members, one of so many epochs is kept.
+const PERIOD: u32 = 9;
+
+/// A millisecond in which critical commands come without a pause.
+fn stream(world: &mut World<Custody>) {
+    assert!(world.millis < 100_000, "only {} epochs", world.charter.opening().epoch);
+    if world.charter.queue().is_empty() {
+        world.critical(ANN, acquire("door", "ann", 1));
+    }
+    world.run(1);
+}
+
+/// A group that has just begun a kept epoch, which its second member leads first.
+fn in_a_kept_epoch() -> World<Custody> {
+    let mut world = World::new(SMALL, custody);
+    while world.charter.opening().epoch < PERIOD {
+        world.critical(ANN, acquire("door", "ann", 1));
+        let epoch = world.charter.opening().epoch;
+        while world.charter.opening().epoch == epoch {
+            world.run(1);
+        }
+    }
+    world
+}
+
+/// How many milliseconds pass until a critical command has ended the epoch. No member may ask for a tick that it does not use.
+fn time_to_close(world: &mut World<Custody>) -> u64 {
+    let (start, epoch) = (world.millis, world.charter.opening().epoch);
+    world.critical(ANN, acquire("door", "ann", 1));
+    while world.charter.opening().epoch == epoch {
+        assert!(world.millis < start + 10_000);
+        world.run(1);
+        let open = (0..4).filter(|it| world.is_up[*it] && world.groups[*it].mode() == Mode::Open);
+        let mut deadlines = open.filter_map(|it| world.groups[it].deadline());
+        assert!(deadlines.all(|it| it > world.now().mono));
+    }
+    world.millis - start
+}
+
+/// The client needs three message delays to reach a new leader: it asks another member first. With longer delays, a round trip
+/// exceeds the election timeout, and Raft keeps no leader even without critical commands.
+#[test]
+fn slow_members_apply_normal_commands_under_a_stream_of_critical_ones() {
+    let applied = [30, 50, 70].map(|delay| {
+        let mut world = World::new(SMALL, custody);
+        world.delay = delay;
+        let (mut led_for, mut done) = (0, std::collections::BTreeSet::new());
+        while world.charter.opening().epoch <= 4 * PERIOD {
+            stream(&mut world);
+            let leader = world.leader().filter(|_| world.charter.opening().epoch > 0);
+            led_for = leader.map_or(0, |_| led_for + 1);
+            if led_for == 3 * delay {
+                world.submit(acquire("other", "carl", 1));
+            }
+            let replica = leader.map(|it| world.groups[it].replica());
+            let outcome = replica.map(|it| it.outcome(ClientId::new(100), world.sequence));
+            if matches!(outcome, Some(Outcome::Done(_))) {
+                done.insert(world.sequence);
+            }
+        }
+        done.len()
+    });
+    assert_eq!(applied, [4; 3], "one in each kept epoch");
+}
+
+#[test]
+fn the_kept_epoch_of_fast_members_lasts_100_ms() {
+    let waited = time_to_close(&mut in_a_kept_epoch());
+    assert!((100..105).contains(&waited), "{waited}");
+}
+
+#[test]
+fn a_critical_command_that_comes_late_in_the_kept_epoch_does_not_wait() {
+    for late in [100, 115, 400] {
+        let mut world = in_a_kept_epoch();
+        world.run(late);
+        let waited = time_to_close(&mut world);
+        assert!(waited < 5, "{waited} after {late}");
+    }
+}
+
+#[test]
+fn a_first_leader_that_is_down_costs_one_election() {
+    let mut world = in_a_kept_epoch();
+    world.is_up[1] = false;
+    let waited = time_to_close(&mut world);
+    assert!(waited < 350, "{waited}");
+}
+
+#[test]
+fn a_leader_that_commits_late_or_never_delays_a_critical_command_by_a_second_at_most() {
+    for withholds_for in [100, 500, 950, 2_000] {
+        let mut world = in_a_kept_epoch();
+        let start = world.millis;
+        world.passes = Box::new(|_, _, it| !matches!(it, Packet::Raft(_, it) if !it.is_empty()));
+        world.critical(ANN, acquire("door", "ann", 1));
+        while world.charter.opening().epoch == PERIOD {
+            assert!(world.millis < start + 1_005, "{withholds_for}");
+            if world.millis == start + withholds_for {
+                world.passes = Box::new(|_, _, _| true);
+            }
+            world.run(1);
+        }
+    }
+}
