@@ -4,9 +4,13 @@ use super::states::{ANN, acquire, custody};
 use super::world::{Packet, SMALL, World};
 use quorate::Machine;
 use quorate::group::Mode;
-use quorate::id::ClientId;
+use quorate::id::{ClientId, Index};
 use quorate::lease::Custody;
+use quorate::raft::Message;
 use quorate::replica::Outcome;
+use quorate::time::Span;
+use std::cell::Cell;
+use std::rc::Rc;
 
 /// With four members, one of so many epochs is kept.
 const PERIOD: u32 = 9;
@@ -22,8 +26,12 @@ fn stream(world: &mut World<Custody>) {
 
 /// A group that has just begun a kept epoch, which its second member leads first.
 fn in_a_kept_epoch() -> World<Custody> {
-    let mut world = World::new(SMALL, custody);
-    while world.charter.opening().epoch < PERIOD {
+    until_epoch(World::new(SMALL, custody), PERIOD)
+}
+
+/// Sends critical commands until this epoch has just begun.
+fn until_epoch(mut world: World<Custody>, wanted: u32) -> World<Custody> {
+    while world.charter.opening().epoch < wanted {
         world.critical(ANN, acquire("door", "ann", 1));
         let epoch = world.charter.opening().epoch;
         while world.charter.opening().epoch == epoch {
@@ -112,4 +120,64 @@ fn a_leader_that_commits_late_or_never_delays_a_critical_command_by_a_second_at_
             world.run(1);
         }
     }
+}
+
+/// Only the next opening makes room, so normal commands would wait too.
+#[test]
+fn a_kept_epoch_that_begins_with_a_full_log_does_not_wait_for_a_commit() {
+    let mut world = until_epoch(World::new(SMALL, custody), PERIOD - 1);
+    while world.charter.opening().epoch < PERIOD {
+        for _ in 0..4 {
+            world.submit(acquire("other", "carl", 1));
+        }
+        world.run(1);
+    }
+    let waited = time_to_close(&mut world);
+    assert!(waited < 105, "{waited}");
+}
+
+/// No member leads first in the first epoch, so a whole election timeout would have to pass.
+#[test]
+fn the_first_critical_command_of_a_new_group_waits_for_no_election() {
+    let waited = [150, 1_000]
+        .map(|it| time_to_close(&mut World::founded(SMALL, custody, 0, Span::millis(it))));
+    assert!(waited[0] < 105 && waited[1] < 505, "{waited:?}");
+}
+
+/// One member is down, so the opening needs the report of the one that returns.
+#[test]
+fn a_member_that_returns_after_the_others_have_left_does_not_wait_for_a_commit() {
+    let mut world = until_epoch(World::new(SMALL, custody), PERIOD - 1);
+    world.is_up[3] = false;
+    let mut world = until_epoch(world, PERIOD);
+    world.is_up[2] = false;
+    world.critical(ANN, acquire("door", "ann", 1));
+    world.run(1_100);
+    assert_eq!(world.modes()[..2], [Mode::Closed; 2]);
+    world.is_up[3] = true;
+    world.restart(3, custody());
+    let waited = time_to_close(&mut world);
+    assert!(waited < 150, "{waited}");
+}
+
+/// The leader shows its commit to one member only, and never reports.
+#[test]
+fn a_member_that_leaves_the_kept_epoch_first_does_not_blame_the_council() {
+    let mut world = until_epoch(World::founded(SMALL, custody, 0, Span::millis(30)), PERIOD);
+    world.is_heard[1] = false;
+    let receiver = Rc::new(Cell::new(0));
+    let noted = Rc::clone(&receiver);
+    world.passes = Box::new(move |_, to, _| {
+        noted.set(to);
+        true
+    });
+    world.rewrite = Box::new(move |from, packet| {
+        let (1, 2.., Packet::Raft(header, _)) = (from, receiver.get(), packet) else { return true };
+        if let Message::Append { commit, .. } = &mut header.message {
+            *commit = Index::ZERO;
+        }
+        true
+    });
+    let waited = time_to_close(&mut world);
+    assert_eq!(world.turns_ended, [0; 4], "after {waited} ms");
 }

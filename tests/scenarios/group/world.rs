@@ -11,7 +11,7 @@ use quorate::limits::{Limits, SERVER};
 use quorate::raft::{self, Message};
 use quorate::replica::{self, Body, Entry, Header, Outcome, Replica, Request};
 use quorate::rules::RulesNumber;
-use quorate::time::{Instant, Now, Wall};
+use quorate::time::{Instant, Now, Span, Wall};
 use quorate::{Machine, Position, StateMachine};
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -105,12 +105,19 @@ impl<S: StateMachine<Command: Command>> World<S> {
 
     /// The same, if the election timeout and the heartbeat are so many times as long as in a LAN.
     pub(super) fn with_timeouts(limits: Limits, state: fn() -> S, ahead: i64, times: u64) -> Self {
+        let mut world = Self::founded(limits, state, ahead, Span::millis(150 * times));
+        world.run(1_000 * times);
+        assert!(world.leader().is_some());
+        world
+    }
+
+    /// A group that has just been founded, with this election timeout.
+    pub(super) fn founded(limits: Limits, state: fn() -> S, ahead: i64, timeout: Span) -> Self {
         let members = Members::first(4);
         let group = |slot| {
             let mut raft =
                 raft::Config { limits, ..raft::Config::lan(Slot::new(slot), members, 1) };
-            raft.election_timeout = raft.election_timeout.times(times);
-            raft.heartbeat = raft.heartbeat.times(times);
+            (raft.election_timeout, raft.heartbeat) = (timeout, timeout.divided(5));
             let (clock, roster) = Default::default();
             let replica = Replica::new(replica::Config { raft, clock, roster }, state());
             Group::new(replica.unwrap()).unwrap()
@@ -137,8 +144,6 @@ impl<S: StateMachine<Command: Command>> World<S> {
             sequence: 0,
         };
         world.tell_charter();
-        world.run(1_000 * times);
-        assert!(world.leader().is_some());
         world
     }
 
