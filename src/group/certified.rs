@@ -171,8 +171,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             let config = self.replica.raft().config();
             let latest = super::decided::kept_epoch(config.election_timeout).times(2).divided(3);
             self.epoch.open(now.mono, leads_first.then_some(config.heartbeat.min(latest)));
-            if self.replica.raft().term() > self.opening().term() {
-                self.epoch.resume();
+            if self.opening().epoch == 0 || self.replica.raft().term() > self.opening().term() {
+                self.epoch.await_no_commit();
             }
             self.progress.trust_raft();
             self.fetcher.begin_after(first);

@@ -2,6 +2,7 @@
 
 use super::{Charter, Checkpoint, Command, HashFunction, Opening, Point};
 use crate::id::{EntryId, Members, Slot};
+use crate::quorum;
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::Span;
@@ -29,6 +30,8 @@ pub(super) struct Decided<C> {
     is_closing: bool,
     /// Whether so many critical commands wait that the next opening is full.
     is_crowded: bool,
+    /// Whether so many members have reported that the others are no quorum.
+    is_deserted: bool,
     has_wished: bool,
     has_reported: bool,
 }
@@ -50,6 +53,7 @@ impl<C: Command> Decided<C> {
             rules: RulesNumber::FIRST,
             is_closing: false,
             is_crowded: false,
+            is_deserted: false,
             has_wished: false,
             has_reported: false,
         }
@@ -66,6 +70,7 @@ impl<C: Command> Decided<C> {
         self.checkpoints = *charter.checkpoints();
         self.rules = charter.rules_number().unwrap_or_default();
         (self.is_closing, self.is_crowded) = (charter.is_closing(), charter.is_crowded());
+        self.is_deserted = charter.reported().len() > quorum::liars(self.members.len());
         self.has_wished = charter.wishes().contains(me);
         self.has_reported = charter.reported().contains(me);
         News { has_opening, has_checkpoint }
@@ -97,6 +102,11 @@ impl<C: Command> Decided<C> {
     /// Whether the epoch is to end.
     pub(super) const fn is_closing(&self) -> bool {
         self.is_closing
+    }
+
+    /// Whether so many members have left the epoch that Raft can commit nothing more in it.
+    pub(super) const fn is_deserted(&self) -> bool {
+        self.is_deserted
     }
 
     /// Whether the charter has this member's wish.

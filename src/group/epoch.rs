@@ -3,6 +3,7 @@
 use super::decided::LONGEST_KEPT;
 use super::opening::is_client;
 use super::outbox::GroupOutbox;
+use super::progress::PATIENCE;
 use super::{Command, Group, HashFunction, Mode, Output};
 use crate::event::Event;
 use crate::id::ClientId;
@@ -60,8 +61,9 @@ impl Epoch {
         self.campaign_at = campaign_in.map(|it| now.after(it)).or(self.campaign_at);
     }
 
-    /// The member has restarted after the epoch's first election. It waits for no commit, because the epoch may be old.
-    pub(super) const fn resume(&mut self) {
+    /// The member waits for no commit. Either no member leads first, as in a new group, or this one has restarted after the
+    /// epoch's first election, and the epoch may be old.
+    pub(super) const fn await_no_commit(&mut self) {
         self.start = Start::Serving(self.opened_at);
     }
 
@@ -135,13 +137,17 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     /// A member stays in a kept epoch until normal commands have had their time, because no fixed time suffices for slow members.
-    /// It never stays longer than [`LONGEST_KEPT`], because a lying leader decides when it commits.
+    /// It never stays longer than [`LONGEST_KEPT`], because a lying leader decides when it commits. Nor does it stay longer than
+    /// [`PATIENCE`] allows, because a member that has left earlier would suspect the council's primary (C18).
     pub(super) fn may_leave_at(&self) -> Instant {
         let opened_at = self.epoch.opened_at;
         let earliest = opened_at.after(self.decided.shortest_epoch(self.election_timeout()));
-        let latest = opened_at.after(LONGEST_KEPT);
+        let longest = self.election_timeout().times(PATIENCE).min(LONGEST_KEPT);
+        let latest = opened_at.after(longest).max(earliest);
         match self.epoch.start {
             _ if !self.decided.is_kept() => earliest,
+            // No normal command can be committed before the next opening.
+            _ if self.decided.is_deserted() || self.uses_log(1) => earliest,
             Start::Serving(until) => until.max(earliest).min(latest),
             Start::Idle | Start::Electing(_) => latest,
         }

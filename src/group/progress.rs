@@ -8,7 +8,7 @@ use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
 
 /// After how many election timeouts without a commit a member wishes the epoch to end.
-const PATIENCE: u64 = 10;
+pub(super) const PATIENCE: u64 = 10;
 /// After how many election timeouts without an opening a member suspects the council's primary: the first time, the second, and so on.
 const SUSPICIONS: [u64; 4] = [20, 40, 80, 160];
 
