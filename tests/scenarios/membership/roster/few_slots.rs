@@ -97,3 +97,34 @@ fn a_group_whose_slots_all_belong_to_founders_says_that_no_node_can_join() {
     let refused = c.ask(leader(&c), admit(first_of(4))).unwrap_err();
     assert!(refused.to_string().contains("recover"), "{refused}");
 }
+
+/// The voter that leaves waits for the spare for as long as that answers.
+#[test]
+fn a_spare_that_answers_but_never_catches_up_can_be_dismissed() {
+    let (mut c, leads) = founded(2, 3, wanting(2), with_slots(4, 2));
+    join(&mut c, [3]);
+    c.disk_is_fast(2, false);
+    (1..12).for_each(|client| submit(&mut c, leads, &[open(client)]));
+    dismiss(&mut c, [2 - u64::from(leads)]);
+    assert_eq!((voters(&c), learners(&c)), (members(&[0, 1]), members(&[2])));
+    dismiss(&mut c, [3]);
+    assert_eq!((voters(&c), learners(&c)), (members(&[leads]), Members::NONE));
+}
+
+/// Only the slot of the one that is no founder can serve to replace the other.
+#[test]
+fn of_two_lost_last_members_the_founder_is_not_dismissed_first() {
+    let (mut c, _) = founded(3, 4, wanting(3), with_slots(4, 3));
+    join(&mut c, [4]);
+    [2, 3].into_iter().for_each(|it| c.crash(Slot::new(it), 0));
+    c.pass(Span::secs(1));
+    dismiss(&mut c, [1, 2]);
+    let answer = ask_to_dismiss(&mut c, 3);
+    let _ = ask_to_dismiss(&mut c, 4);
+    for node in [3, 3, 4, 4] {
+        c.pass(Span::secs(2));
+        let _ = c.ask(leader(&c), replace(member_id(node, 2), 1));
+    }
+    let replaced = [3, 4].map(|node| slot_of(&c, member_id(node, 2)));
+    assert_eq!((replaced, answer), ([Some(3), None], NO_SLOT));
+}
