@@ -87,7 +87,8 @@ impl<S: StateMachine> Replica<S> {
     /// Refuses to leave the group to one member that no slot could replace, unless that member answers and is the only other one.
     ///
     /// If it were lost, the voters that keep the quorum could never leave, and the slots of founders are never reused. A silent member
-    /// is always dismissed, because other members may be unable to leave before it.
+    /// or a learner need not wait for the others, because they may be unable to leave before it. Of two silent members, one that is
+    /// no founder goes first, because only its slot can serve to replace the other.
     fn check_dismissal(&self, life: MemberId) -> Result<(), Refused> {
         let config = self.raft.config();
         let Some(sight) = self.raft.sight(Some(config.election_timeout)) else { return Ok(()) };
@@ -96,12 +97,16 @@ impl<S: StateMachine> Replica<S> {
         };
         let others = sight.configuration.members().with(leaver).without(last);
         let reusable = Members::first(config.limits.members).minus(config.voters).minus(others);
-        // A replacement needs one of them, and may be lost too. Then the two take turns.
-        if reusable.len() >= 2 || sight.silent.contains(leaver) {
+        let is_wrong_order = sight.silent.contains(last)
+            && config.voters.contains(leaver)
+            && !config.voters.contains(last);
+        let need_not_wait = others.len() == 1 || sight.configuration.learners().contains(leaver);
+        // A replacement needs one of the reusable slots, and may be lost too. Then the two take turns.
+        if reusable.len() >= 2 || (sight.silent.contains(leaver) && !is_wrong_order) {
             Ok(())
         } else if sight.silent.contains(last) {
             Err(Refused::Unfit(Unfit::NoSeat))
-        } else if others.len() == 1 && sight.alive.shared(sight.informed).contains(last) {
+        } else if need_not_wait && sight.alive.shared(sight.informed).contains(last) {
             Ok(())
         } else {
             Err(Refused::Changing)

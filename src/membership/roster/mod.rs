@@ -48,7 +48,10 @@
 //!
 //! That needs a slot that is not a founder's, and whose member the group can remove. If such slots
 //! are scarce, the leader dismisses the last member but one only when all others have left and the
-//! last one answers, or if the dismissed one is silent itself (`Replica::check_dismissal`).
+//! last one answers. A learner does not wait for the others. A silent member is dismissed at once,
+//! unless it is a founder and the last one is silent too and is no founder (`Replica::check_dismissal`).
+//! A quiesced leader takes every member for one that answers, so a host should let a quiesced group
+//! commit a command before it asks for such a dismissal.
 
 mod plan;
 #[cfg(test)]
