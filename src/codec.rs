@@ -321,11 +321,16 @@ impl<const N: usize> Sink for crate::bounded::List<u8, N> {
 #[must_use]
 pub fn digest(bytes: &[u8]) -> u64 {
     let mut hash = 0xcbf2_9ce4_8422_2325_u64 ^ bytes.len() as u64;
-    for chunk in bytes.chunks(8) {
-        let mut word = [0; 8];
-        word.iter_mut().zip(chunk).for_each(|(to, from)| *to = *from);
-        hash = (hash ^ u64::from_le_bytes(word)).wrapping_mul(0x0000_0100_0000_01b3);
+    let mut mix = |word: u64| {
+        hash = (hash ^ word).wrapping_mul(0x0000_0100_0000_01b3);
         hash ^= hash >> 29;
+    };
+    let (words, rest) = bytes.as_chunks();
+    for word in words {
+        mix(u64::from_le_bytes(*word));
+    }
+    if !rest.is_empty() {
+        mix(rest.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte)));
     }
     crate::rng::Rng::new(hash).draw()
 }
