@@ -113,6 +113,9 @@ pub trait Platform: Clone + Send + Sync + 'static {
     }
 }
 
+/// The most bytes of a log's file in a debug build.
+const DEBUG_SEGMENT: u64 = 2 << 20;
+
 /// The operating system.
 #[derive(Clone, Copy, Debug)]
 pub struct Os;
@@ -134,6 +137,11 @@ impl Platform for Os {
 
     fn pause(&self) {
         std::thread::sleep(std::time::Duration::from_millis(1));
+    }
+
+    /// Tests start thousands of nodes, so a debug build makes shorter files. Each build opens files of any length.
+    fn segment_bytes(&self, usual: u64) -> u64 {
+        if cfg!(debug_assertions) { usual.min(DEBUG_SEGMENT) } else { usual }
     }
 
     fn remove_all(&self, folder: &Path) -> Result<(), disk::Error> {
