@@ -1,7 +1,7 @@
 //! The shop of the examples behind a `Group`, on threads and on the runtime of the example `own_runtime`.
 
 #[allow(dead_code, reason = "its `main` starts a node with leases")]
-#[path = "../../../host/examples/own_runtime.rs"]
+#[path = "../../examples/own_runtime.rs"]
 mod own_runtime;
 #[path = "../../../sim/examples/shop/shop.rs"]
 mod shop;

@@ -1,4 +1,4 @@
-//! A complete runtime on one mio loop: `cargo run -p quorate-host --example own_runtime -- node.toml`.
+//! A complete runtime on one mio loop: `cargo run -p quorate-std --example own_runtime -- node.toml`.
 //!
 //! It runs a node of any kind, with TLS if the file has `[tls]`, in one group with nodes of `quorate serve`. `docs/own-runtime.md`
 //! explains it.
