@@ -6,7 +6,8 @@
 //! 1. Implement [`Application`](service::application::Application) for your state.
 //! 2. Describe the group with [`GroupSetup`](config::GroupSetup), or read a file with [`ServerConfig::load`](config::ServerConfig::load).
 //! 3. Open a [`Server`](server::Server) with [`Builder::application`](server::Builder::application).
-//! 4. Move its bytes, run its jobs and tell it the time. [`server`] describes that loop, and `examples/own_runtime.rs` is a complete one.
+//! 4. Move its bytes, run its jobs and tell it the time. [`server`] describes that loop, and the example `own_runtime` of `quorate-std`
+//!    is a complete one.
 //!
 //! ```
 //! use quorate_host::server::{Builder, Input, Output};
@@ -100,6 +101,8 @@ pub mod server;
 pub mod service;
 #[cfg(feature = "node")]
 pub mod signing;
+#[doc(hidden)]
+pub mod sorted;
 #[cfg(feature = "node")]
 #[doc(hidden)]
 pub mod start;

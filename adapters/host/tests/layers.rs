@@ -4,9 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The modules of this crate. Each may import those before it.
-const LAYERS: [&str; 17] = [
-    "text", "logging", "clock", "disk", "wire", "service", "tls", "signing", "config", "observer",
-    "storage", "group", "client", "start", "server", "stream", "legacy",
+const LAYERS: [&str; 18] = [
+    "sorted", "text", "logging", "clock", "disk", "wire", "service", "tls", "signing", "config",
+    "observer", "storage", "group", "client", "start", "server", "stream", "legacy",
 ];
 
 /// What reads a clock, starts or blocks a thread, or opens a file or a socket.
@@ -155,5 +155,5 @@ fn the_runtimes_are_thin() {
         }
         assert!(sum <= limit, "the runtime `{adapter}` has {sum} lines");
     }
-    assert!(lines(&folder_of("host").join("examples/own_runtime.rs")) <= 150);
+    assert!(lines(&folder_of("std").join("examples/own_runtime.rs")) <= 150);
 }

@@ -11,7 +11,7 @@
 #[doc(no_inline)]
 pub use quorate::rng::Rng;
 use quorate_host::disk::{Disk, Error};
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 use std::io;
 use std::mem;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -37,10 +37,10 @@ pub struct SimFile {
 #[derive(Clone, Debug, Default)]
 struct State {
     /// The contents of files, by number. Names refer to these numbers.
-    nodes: BTreeMap<u64, Node>,
+    nodes: SortedMap<u64, Node>,
     made: u64,
-    names: BTreeMap<String, u64>,
-    durable_names: BTreeMap<String, u64>,
+    names: SortedMap<String, u64>,
+    durable_names: SortedMap<String, u64>,
     /// Changes of names since the last sync of the folder.
     renamed: Vec<Rename>,
     /// The number of crashes.
@@ -259,7 +259,7 @@ impl State {
 }
 
 impl Rename {
-    fn apply(&self, names: &mut BTreeMap<String, u64>) {
+    fn apply(&self, names: &mut SortedMap<String, u64>) {
         if let Some(removed) = &self.removed {
             names.remove(removed);
         }
@@ -312,7 +312,8 @@ impl Node {
 pub(crate) fn put(into: &mut Vec<u8>, offset: usize, bytes: &[u8]) {
     let end = offset + bytes.len();
     if into.len() < end && !bytes.is_empty() {
-        into.resize(end, 0);
+        // A build for tests would `resize` byte by byte.
+        into.append(&mut vec![0; end - into.len()]);
     }
     if !bytes.is_empty() {
         into[offset..end].copy_from_slice(bytes);

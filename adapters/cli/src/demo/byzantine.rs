@@ -16,8 +16,8 @@ use quorate::lease::{Command, Name, Response, Table, Token};
 use quorate::time::Span;
 use quorate_host::group::council::{Answered, Asked};
 use quorate_host::service::lease::{Answer, Query};
+use quorate_host::sorted::SortedMap;
 use quorate_std::council::client::Client;
-use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -80,7 +80,7 @@ struct Observed {
     stale: AtomicU64,
     is_over: AtomicBool,
     /// The newest fencing token of each scope that is held.
-    tokens: Mutex<BTreeMap<String, Token>>,
+    tokens: Mutex<SortedMap<String, Token>>,
     wrong: Mutex<Vec<String>>,
     longest: Mutex<Duration>,
 }
@@ -169,7 +169,7 @@ fn judge(members: &Nodes, seen: &Observed, start: Instant) -> Result<(), String>
 }
 
 /// The leases that a linearizable read returns.
-fn final_read(members: &Nodes) -> Result<BTreeMap<String, Token>, String> {
+fn final_read(members: &Nodes) -> Result<SortedMap<String, Token>, String> {
     let mut client = connected(members, 0)?;
     let asked = Asked::Read(Query::List { prefix: String::new() });
     match client.ask::<Table>(&asked) {

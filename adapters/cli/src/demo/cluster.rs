@@ -10,8 +10,8 @@ use crate::arguments::Kind;
 use crate::output::report;
 use counters::Counters;
 use quorate_host::group::cluster::directory::DIRECTORY;
+use quorate_host::sorted::SortedMap;
 use quorate_host::wire::diagnostics::FIGURES;
-use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -116,7 +116,7 @@ struct Share {
 }
 
 /// Those of the running nodes, by their ids.
-fn shares(nodes: &Nodes) -> BTreeMap<usize, Share> {
+fn shares(nodes: &Nodes) -> SortedMap<usize, Share> {
     let ask = |address: &str| {
         let figures = nodes.asker().answer(address, DIRECTORY, SHOW, FIGURES).ok()??;
         let figure =
@@ -127,7 +127,7 @@ fn shares(nodes: &Nodes) -> BTreeMap<usize, Share> {
     nodes.running().map(|node| (node + 1, ask(&nodes.address(node)).unwrap_or_default())).collect()
 }
 
-fn line(shares: &BTreeMap<usize, Share>) -> String {
+fn line(shares: &SortedMap<usize, Share>) -> String {
     let each: String = shares
         .iter()
         .map(|(id, it)| format!("  {id}: {:>3}/{:<3}", it.replicas, it.leaders))
@@ -136,7 +136,7 @@ fn line(shares: &BTreeMap<usize, Share>) -> String {
 }
 
 /// Shows the shares until each group has its replicas and a leader, and no two nodes differ by more than a tenth.
-fn await_even(start: Instant, nodes: &Nodes) -> Result<BTreeMap<usize, Share>, String> {
+fn await_even(start: Instant, nodes: &Nodes) -> Result<SortedMap<usize, Share>, String> {
     let (began, mut shown) = (Instant::now(), Instant::now());
     loop {
         let all = shares(nodes);

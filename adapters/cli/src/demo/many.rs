@@ -8,9 +8,9 @@ use super::{conclude, own_name, say, usage, words};
 use crate::arguments::Kind;
 use crate::output::report;
 use quorate_host::group::cluster::directory::DIRECTORY;
+use quorate_host::sorted::SortedSet;
 use quorate_host::wire::diagnostics;
 use quorate_std::ask;
-use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -89,7 +89,7 @@ fn play(groups: u64) -> Result<(), String> {
             "all processes were killed and started again; all groups have leaders after {restart:.0?}"
         ),
     );
-    let wrong = BTreeSet::from_iter(wrong.into_iter().chain(load.wrong(&nodes)?));
+    let wrong = SortedSet::from_iter(wrong.into_iter().chain(load.wrong(&nodes)?));
     if wrong.is_empty() {
         processes.end_well();
     }

@@ -6,8 +6,8 @@ use quorate::data::{Command, Response, Text};
 use quorate::lease::{Name, Table};
 use quorate_host::service::data::{Beside, Entry};
 use quorate_host::service::either::Extended;
+use quorate_host::sorted::{SortedMap, SortedSet};
 use quorate_std::client::{Client, Failure};
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
@@ -24,13 +24,13 @@ pub(super) struct Written {
     /// The sum of all acknowledged additions to the counter.
     pub(super) sum: i64,
     /// The acknowledged elements of the set.
-    pub(super) elements: BTreeSet<Text>,
+    pub(super) elements: SortedSet<Text>,
     /// The last acknowledged text of each name.
-    pub(super) texts: BTreeMap<Name, Text>,
+    pub(super) texts: SortedMap<Name, Text>,
     /// Additions that may have taken effect or not.
     unsure_amounts: Vec<i64>,
     /// Elements and texts that may have been written or not.
-    unsure: BTreeSet<Text>,
+    unsure: SortedSet<Text>,
 }
 
 impl Written {
@@ -61,7 +61,7 @@ impl Written {
     /// What is wrong with the counter and the set that a node has at the end.
     pub(super) fn wrong_in(&self, found: &Entry) -> Option<String> {
         // Every sum that is possible, because each unsure addition counts once or not at all.
-        let mut sums = BTreeSet::from([self.sum]);
+        let mut sums = SortedSet::from([self.sum]);
         for amount in &self.unsure_amounts {
             sums.extend(sums.clone().into_iter().map(|sum| sum + amount));
         }
@@ -71,7 +71,7 @@ impl Written {
                 "the counter is {count}; the acknowledged additions make {sum}, those without an outcome are {unsure:?}"
             ));
         }
-        let elements: BTreeSet<_> = found.elements.iter().cloned().collect();
+        let elements: SortedSet<_> = found.elements.iter().cloned().collect();
         if let Some(lost) = self.elements.difference(&elements).next() {
             return Some(format!("the acknowledged element {lost} is not in the set"));
         }

@@ -4,7 +4,7 @@ use super::{Options, Tolerates};
 use crate::verdict::Failure;
 use quorate::id::Members;
 use quorate_host::config::address;
-use std::collections::BTreeSet;
+use quorate_host::sorted::SortedSet;
 use std::fmt;
 use std::net::IpAddr;
 
@@ -101,7 +101,7 @@ pub(super) fn of(options: &Options) -> Result<Vec<Place>, Failure> {
         let (id, http) = (u64::from(place) + 1, address.above(HTTP));
         places.push(Place { id, address, council: council.transpose()?, http });
     }
-    let mut taken = BTreeSet::new();
+    let mut taken = SortedSet::new();
     for address in places.iter().flat_map(|it| it.council.iter().chain([&it.address])) {
         if !taken.insert(address.clone()) {
             let also = if has_council { ", and leave the port 100 above it free" } else { "" };

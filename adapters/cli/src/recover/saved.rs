@@ -3,10 +3,10 @@
 use super::read_backup;
 use crate::output::show;
 use crate::verdict::{Failure, Verdict};
+use quorate_host::sorted::SortedMap;
 use quorate_host::start::anew::Remains;
 use quorate_host::storage::backup::Backup;
 use quorate_host::storage::backup::inventory::Inventory;
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -99,7 +99,7 @@ pub(super) fn read(folder: &Path) -> Result<Remains, Failure> {
             folder.display()
         )));
     }
-    let (mut remains, mut seen) = (Remains::of(inventory.unwrap_or_default()), BTreeMap::new());
+    let (mut remains, mut seen) = (Remains::of(inventory.unwrap_or_default()), SortedMap::new());
     for file in &files {
         let (backup, name) = (read_backup(file)?, file.display());
         let group = backup.group;

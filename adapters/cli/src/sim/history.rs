@@ -3,11 +3,11 @@
 use crate::output::{plain, show};
 use crate::verdict::{Failure, Verdict, conclude};
 use clap::Args;
+use quorate_host::sorted::SortedMap;
 use quorate_host::text::plain as plain_text;
 use quorate_sim::history::lines::{self, Part};
 use quorate_sim::history::register::Value;
 use quorate_sim::history::{self, Violation};
-use std::collections::BTreeMap;
 use std::io::{self, Read as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -136,7 +136,7 @@ fn show_prefix(text: &[u8], key: &Value, part: &Part, violation: &Violation) -> 
     let lines = part.lines(&violation.events);
     let count = lines.len();
     show(&plain(&format!("{how} failing prefix of key {key}, {count} lines:")))?;
-    let wanted: BTreeMap<usize, usize> = lines.iter().copied().zip(0..).collect();
+    let wanted: SortedMap<usize, usize> = lines.iter().copied().zip(0..).collect();
     let mut found = vec![String::new(); lines.len()];
     for (number, line) in (1..).zip(text.split(|byte| *byte == b'\n')) {
         if let Some(place) = wanted.get(&number) {

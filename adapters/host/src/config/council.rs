@@ -2,13 +2,13 @@
 
 use super::{Wrong, address, check_address, read_address, read_file, refused, values, wrong};
 use crate::signing::{PublicKey, Roll, RollError};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::text::tidy;
 use quorate::id::{ClientId, GroupId, Members, Slot};
 use quorate::pbft::{self, Scope, Tolerance};
 use quorate::quorum;
 use quorate::time::Span;
 use serde::Deserialize;
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::path::{Path, PathBuf};
@@ -191,7 +191,7 @@ impl Config {
 
     /// Checks the addresses of the members. Two members cannot listen on one.
     fn check_addresses(&self) -> Result<(), (Part, String)> {
-        let mut known = BTreeMap::new();
+        let mut known = SortedMap::new();
         for (place, Member { slot, address, .. }) in self.members.iter().enumerate() {
             let wrong = |what| (Part::Member(place), what);
             check_address(address).map_err(|why| wrong(format!("member {slot}: {why}")))?;
@@ -215,12 +215,12 @@ impl Config {
         for (part, whose, key) in members.chain(clients) {
             check_key(key).map_err(|what| (part, format!("{whose}: {what}")))?;
         }
-        let mut names = BTreeSet::new();
+        let mut names = SortedSet::new();
         if let Some(place) = self.clients.iter().position(|it| !names.insert(it.id)) {
             let id = self.clients.get(place).map_or(0, |it| it.id);
             return Err((Part::Client(place), format!("client {id} is listed twice; remove one")));
         }
-        let mut keys = BTreeSet::new();
+        let mut keys = SortedSet::new();
         let shared =
             self.members.iter().position(|it| !keys.insert(it.key.parse::<PublicKey>().ok()));
         let part = shared.map_or(Part::Node, Part::Member);

@@ -20,9 +20,9 @@ use super::hybrid::{self, as_client};
 use super::{Error, File, GroupTable, Source, Tolerance, Wrong, unused, wrong};
 use crate::config;
 use crate::signing::PublicKey;
+use crate::sorted::SortedMap;
 use quorate::group::OPERATOR;
 use quorate::id::{ClientId, GroupId, Slot};
-use std::collections::BTreeMap;
 use std::path::Path;
 use toml::Spanned;
 
@@ -49,7 +49,7 @@ pub struct Config {
     /// How many nodes get each group, when the operator plans with this file.
     pub replication_factor: u8,
     /// The zones that the file names, by the id of the node.
-    pub(crate) zones: BTreeMap<u64, String>,
+    pub(crate) zones: SortedMap<u64, String>,
 }
 
 impl Config {

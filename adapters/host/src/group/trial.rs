@@ -4,9 +4,9 @@
 //! others whether they *would* accept it, which they do not record. It tells its run only once all have agreed. Until then the
 //! operator can return to the original.
 
+use crate::sorted::SortedMap;
 use quorate::id::{Members, NodeId};
 use quorate::time::{Instant, Span};
-use std::collections::BTreeMap;
 
 /// How long a node's consent counts. After that the node may have stopped, and the copy would wait for it beyond the trial.
 const FRESH: Span = Span::secs(1);
@@ -17,7 +17,7 @@ pub(crate) const PASSED: &str =
 
 /// When each other node has last said that it would accept the copy.
 #[derive(Default, Debug)]
-pub(crate) struct Trial(BTreeMap<NodeId, Instant>);
+pub(crate) struct Trial(SortedMap<NodeId, Instant>);
 
 impl Trial {
     pub(crate) fn consent(&mut self, node: NodeId, now: Instant) {

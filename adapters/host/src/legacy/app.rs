@@ -87,13 +87,13 @@ impl<A: App> Service for Replicated<A> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sorted::SortedMap;
     use quorate::hlc::Stamp;
     use quorate::id::EntryId;
     use serde::Deserialize;
-    use std::collections::BTreeMap;
 
     #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-    struct Words(BTreeMap<String, u32>);
+    struct Words(SortedMap<String, u32>);
 
     impl App for Words {
         type Command = String;

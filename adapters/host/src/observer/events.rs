@@ -1,10 +1,10 @@
 //! Counts the events of machines, and says which of them belong in the log.
 
 use crate::logging::{Level, Line};
+use crate::sorted::SortedMap;
 use quorate::event::{Event, Ignored, SteppedDown, ViewLeft};
 use quorate::id::Slot;
 use quorate::time::{Instant, Span};
-use std::collections::BTreeMap;
 
 /// How much time passes between two lines about the same thing.
 const PAUSE: Span = Span::secs(60);
@@ -74,10 +74,10 @@ pub(crate) fn rules_line(to: u8) -> Line {
 #[derive(Clone, Debug)]
 pub struct EventLog {
     /// Each name in [`NAMES`] has a counter.
-    counters: BTreeMap<&'static str, u64>,
+    counters: SortedMap<&'static str, u64>,
     /// What may happen often: the member that it concerns, the name of its counter, and how often it has happened since
     /// it was last logged. There are as many as members and reasons.
-    frequent: BTreeMap<(Option<Slot>, &'static str), Frequent>,
+    frequent: SortedMap<(Option<Slot>, &'static str), Frequent>,
 }
 
 /// Something that may happen often.
@@ -91,7 +91,7 @@ struct Frequent {
 impl Default for EventLog {
     fn default() -> Self {
         let counters = NAMES.into_iter().map(|name| (name, 0)).collect();
-        Self { counters, frequent: BTreeMap::new() }
+        Self { counters, frequent: SortedMap::new() }
     }
 }
 

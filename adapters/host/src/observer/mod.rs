@@ -25,6 +25,7 @@ pub use crate::legacy::exports::observer::LinkLog;
 use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::signing::words::{Names, REPLACE};
+use crate::sorted::SortedMap;
 use crate::wire::address_book::Book;
 use clocks::Clocks;
 use leader::Leadership;
@@ -37,7 +38,6 @@ use quorate::time::{Instant, Now, Span};
 use quorate::{Outbox, Refused};
 use recording::Recorder;
 use silence::Silence;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// After what time a line about something that lasts is repeated, so that an hour of the log shows it.
@@ -62,7 +62,7 @@ pub(crate) struct Observer {
     /// When a message from each member last arrived, by slot.
     heard: Vec<Instant>,
     /// The other members.
-    members: BTreeMap<Slot, MemberId>,
+    members: SortedMap<Slot, MemberId>,
     /// Whether this node was asked to hand leadership over.
     hands_over: bool,
     /// The events of the present step.
@@ -240,7 +240,7 @@ impl Observer {
     pub(crate) fn members(&mut self, book: &Book) {
         let now = members_of(book);
         let before = std::mem::replace(&mut self.members, now.clone());
-        let has = |all: &BTreeMap<Slot, MemberId>, id: &MemberId| all.values().any(|it| it == id);
+        let has = |all: &SortedMap<Slot, MemberId>, id: &MemberId| all.values().any(|it| it == id);
         for id in now.values().filter(|id| !has(&before, id)) {
             let text = format!("node {} is a member of the group", id.node);
             self.say(Some(Line::new(Level::Info, text)));
@@ -335,7 +335,7 @@ fn name_of(book: &Book, slot: Slot) -> String {
 }
 
 /// The other members, as far as the address book has them.
-fn members_of(book: &Book) -> BTreeMap<Slot, MemberId> {
+fn members_of(book: &Book) -> SortedMap<Slot, MemberId> {
     let id = |(slot, entry): (Slot, &crate::wire::address_book::Entry)| {
         let incarnation = entry.incarnation.unwrap_or_default();
         (slot, MemberId { node: entry.node, incarnation })

@@ -2,9 +2,9 @@
 
 use super::{AGAIN, readable};
 use crate::logging::{Level, Line};
+use crate::sorted::SortedMap;
 use quorate::id::Slot;
 use quorate::time::{Instant, Span};
-use std::collections::BTreeMap;
 
 /// After how many election timeouts without a message a member counts as silent.
 const PATIENCE: u64 = 10;
@@ -13,7 +13,7 @@ const PATIENCE: u64 = 10;
 #[derive(Debug, Default)]
 pub(super) struct Silence {
     /// Since when each of them is, and when the next line says so.
-    silent: BTreeMap<Slot, (Instant, Instant)>,
+    silent: SortedMap<Slot, (Instant, Instant)>,
     /// Since when this node leads. Followers hear only from the leader.
     leads_since: Option<Instant>,
     look_at: Instant,

@@ -8,6 +8,7 @@ use crate::group::cluster::known::Life;
 use crate::group::council::Permit;
 use crate::observer::refusals::{Reason, Refusals};
 use crate::signing::Speaker;
+use crate::sorted::SortedMap;
 use crate::tls::{Guest, Identity, Role, is_of_tls};
 use crate::wire::frame::{self, Kind};
 use crate::wire::protocol::Welcome;
@@ -15,7 +16,6 @@ use quorate::id::{GroupId, NodeId, Slot};
 use quorate::membership::roster::MemberId;
 use quorate::time::{Instant, Span};
 use serde::Serialize;
-use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 
@@ -152,7 +152,7 @@ impl Connection {
 /// The open connections. Of two on one port, the older has the lower number.
 pub(super) struct Connections {
     ports: Vec<Port>,
-    open: BTreeMap<ConnectionId, Connection>,
+    open: SortedMap<ConnectionId, Connection>,
     /// The connections of clients with keys that have ended, until the node takes them.
     pub(super) departed: Vec<ConnectionId>,
     long: LongRequests,
@@ -167,7 +167,7 @@ impl Connections {
     pub(super) fn new(ports: Vec<Port>) -> Self {
         Self {
             ports,
-            open: BTreeMap::new(),
+            open: SortedMap::new(),
             departed: Vec::new(),
             long: LongRequests::default(),
             is_closed: false,
@@ -351,7 +351,7 @@ impl Io {
 
     /// If there are too many connections of clients with keys, closes the oldest one of the client that has the most.
     fn limit_signed_clients(&mut self, beside: ConnectionId, most: usize) {
-        let mut of_each = BTreeMap::new();
+        let mut of_each = SortedMap::new();
         for (id, peer) in self.connections.beside(beside) {
             if let Peer::Signed(Speaker::Client(client), _) = peer {
                 of_each.entry(client).or_insert((0, id)).0 += 1;

@@ -6,12 +6,13 @@
 use super::io::{Bytes, ConnectionId, Dial, Happened, Lane, Report, Told};
 use super::kind::Node;
 use super::{Io, Output};
+use crate::sorted::SortedMap;
 use crate::tls::rustls::pki_types::ServerName;
 use crate::tls::{Identity, is_of_tls};
 use crate::wire::frame::{self, Kind};
 use quorate::id::{GroupId, NodeId, Slot};
 use quorate::time::{Instant, Span};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fmt;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -170,7 +171,7 @@ type Resolve = Arc<dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync>;
 
 /// All links of a node.
 pub(super) struct Links {
-    all: BTreeMap<LinkId, Link>,
+    all: SortedMap<LinkId, Link>,
     identity: Option<Identity>,
     resolve: Resolve,
     last: ConnectionId,
@@ -178,7 +179,7 @@ pub(super) struct Links {
 
 impl Links {
     pub(super) const fn new(identity: Option<Identity>, resolve: Resolve) -> Self {
-        Self { all: BTreeMap::new(), identity, resolve, last: ConnectionId::first(None) }
+        Self { all: SortedMap::new(), identity, resolve, last: ConnectionId::first(None) }
     }
 
     /// Uses none of the numbers that an earlier run has given. No link may have taken a step yet.

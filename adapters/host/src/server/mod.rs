@@ -7,7 +7,7 @@
 //! 2. The runtime waits for a socket, for the result of a job, or for [`Server::deadline`].
 //! 3. It passes all [`Input`]s to [`Server::step`], and does what the [`Output`]s say, until one says that the node has stopped.
 //!
-//! `quorate-std`, `quorate-tokio` and the simulator are such runtimes. `examples/own_runtime.rs` is a complete one.
+//! `quorate-std`, `quorate-tokio` and the simulator are such runtimes. The example `own_runtime` of `quorate-std` is a complete one.
 
 mod builder;
 mod connections;

@@ -7,11 +7,11 @@ use crate::group::council::{Heard, Packet, check};
 use crate::service::Service;
 use crate::signing::queues::Queues;
 use crate::signing::{Rejected, Speaker, Verifier};
+use crate::sorted::SortedMap;
 use crate::wire::frame::Kind;
 use quorate::id::{GroupId, Slot};
 use quorate::quorum;
 use std::any::Any;
-use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::mem;
 use std::sync::Arc;
@@ -103,9 +103,9 @@ pub(super) struct Verification<C: Checker> {
     group: GroupId,
     queues: Queues<Speaker, (C::Packet, usize)>,
     /// How much of its quota each sender has used. A new connection does not reset that.
-    taken: BTreeMap<Speaker, usize>,
+    taken: SortedMap<Speaker, usize>,
     /// The connections that are not read until their senders have room again.
-    paused: BTreeMap<Speaker, Vec<ConnectionId>>,
+    paused: SortedMap<Speaker, Vec<ConnectionId>>,
     running: usize,
     /// A sender occupies one job at most. So with `f + 1`, one is free even if all lying members keep one busy.
     most: usize,

@@ -56,7 +56,7 @@ mod tests {
     #[test]
     fn texts_up_to_the_limit_have_names_of_their_own() {
         let names: Vec<_> = (1..=LONGEST).map(|it| fit(&"a".repeat(it)).unwrap()).collect();
-        assert_eq!(names.iter().collect::<std::collections::BTreeSet<_>>().len(), LONGEST);
+        assert_eq!(names.iter().collect::<crate::sorted::SortedSet<_>>().len(), LONGEST);
         assert!(names.iter().all(|it| fit(it.as_str()) == Ok(*it)), "a listed name can be used");
         assert_eq!((fit(""), fit(&"a".repeat(LONGEST + 1))), (Err(BadLength), Err(BadLength)));
         assert!(fit(&format!("a{}", "€".repeat(80))).unwrap().as_str().starts_with("a€€€€€€€~"));

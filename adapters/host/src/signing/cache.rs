@@ -7,9 +7,10 @@
 use super::hash::{context, digest};
 use super::hello::Speaker;
 use super::wire::Signature;
+use crate::sorted::{SortedMap, SortedSet};
 use quorate::id::Digest;
 use quorate::limits::SLOTS;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// How many signatures of one member are remembered. Its votes in two windows fit, with its checkpoints and
 /// view-change messages.
@@ -22,11 +23,11 @@ const ROOTS: usize = 4_096;
 
 /// The cache.
 #[derive(Debug, Default)]
-pub(super) struct SignatureCache(BTreeMap<Speaker, Share>, Share);
+pub(super) struct SignatureCache(SortedMap<Speaker, Share>, Share);
 
 #[derive(Debug, Default)]
 struct Share {
-    known: BTreeSet<Digest>,
+    known: SortedSet<Digest>,
     order: VecDeque<Digest>,
 }
 

@@ -8,7 +8,8 @@
 //! If one signature of a batch is wrong, each one must be checked alone. A lying sender could cause that every time. So a sender that
 //! has spoiled a batch is served alone from then on, one job in each turn. The last [`SPOILERS`] of them are remembered.
 
-use std::collections::{BTreeMap, VecDeque};
+use crate::sorted::SortedMap;
+use std::collections::VecDeque;
 
 /// The most jobs in a batch.
 pub(crate) const BATCH: usize = 64;
@@ -21,7 +22,7 @@ pub(crate) const SPOILERS: usize = 64;
 
 pub(crate) struct Queues<K, T> {
     /// The queue of each sender that is in line or being served.
-    waiting: BTreeMap<K, VecDeque<T>>,
+    waiting: SortedMap<K, VecDeque<T>>,
     /// The senders in the order of their turns.
     line: VecDeque<K>,
     /// The senders that are served alone, the oldest first.
@@ -31,7 +32,7 @@ pub(crate) struct Queues<K, T> {
 impl<K, T> Default for Queues<K, T> {
     fn default() -> Self {
         let (line, spoilers) = (VecDeque::new(), VecDeque::new());
-        Self { waiting: BTreeMap::new(), line, spoilers }
+        Self { waiting: SortedMap::new(), line, spoilers }
     }
 }
 

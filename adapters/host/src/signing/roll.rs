@@ -3,12 +3,12 @@
 use super::hash::{context, digest};
 use super::keys::PublicKey;
 use super::validity::is_weak;
+use crate::sorted::SortedMap;
 use ed25519_zebra::VerificationKey;
 use quorate::id::{ClientId, Digest, GroupId, Members, Slot};
 use quorate::limits;
 use quorate::pbft::Scope;
 use quorate::quorum;
-use std::collections::BTreeMap;
 use std::fmt;
 
 /// The most clients that can have a key.
@@ -20,8 +20,8 @@ const CLIENTS: usize = limits::MOST.sessions;
 /// not cover the list of clients, so that this list may change.
 #[derive(Clone, Debug, Default)]
 pub struct Roll {
-    members: BTreeMap<Slot, VerificationKey>,
-    clients: BTreeMap<ClientId, VerificationKey>,
+    members: SortedMap<Slot, VerificationKey>,
+    clients: SortedMap<ClientId, VerificationKey>,
 }
 
 impl Roll {

@@ -3,9 +3,9 @@
 use super::checked::Checked;
 use super::vault::Kept;
 use super::wire::{Proofs, Signature, Signed, SignedViewChange};
+use crate::sorted::SortedMap;
 use quorate::id::{Index, Slot, View};
 use quorate::pbft::{Checkpoint, Message, Phase, Value, Vote};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A view-change message. Shared, because the vault may store it in two places.
@@ -14,8 +14,8 @@ pub(super) type Change = Arc<Checked<SignedViewChange>>;
 /// The signed messages of one member.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Share {
-    pub(super) votes: BTreeMap<(View, Index, Phase), (Value, Signature)>,
-    pub(super) checkpoints: BTreeMap<Index, (Checkpoint, Signature)>,
+    pub(super) votes: SortedMap<(View, Index, Phase), (Value, Signature)>,
+    pub(super) checkpoints: SortedMap<Index, (Checkpoint, Signature)>,
     /// The newest message that contradicts one of these.
     pub(super) odd: Option<Signed<Message>>,
     pub(super) change: Option<Change>,
@@ -51,7 +51,7 @@ impl Share {
 
 /// Stores a message unless the share is full. If there is one in the same place already, keeps the first.
 pub(super) fn put<K: Ord, V: PartialEq>(
-    kept: &mut BTreeMap<K, (V, Signature)>,
+    kept: &mut SortedMap<K, (V, Signature)>,
     most: usize,
     place: K,
     what: (V, Signature),

@@ -21,9 +21,9 @@ use super::share::{Change, Share, put, weigh};
 use super::wire::{
     Begun, Certificate, Proofs, Signature, Signed, SignedNewView, SignedPrepared, SignedStable,
 };
+use crate::sorted::SortedMap;
 use quorate::id::{Index, Members, Slot, View};
 use quorate::pbft::{Config, Evidence, Message, Phase, Prepared, Stable, ViewChange, Vote};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// What the vault did with something that it was to store.
@@ -50,8 +50,8 @@ pub struct Vault {
     checkpoints: usize,
     view: View,
     low: Index,
-    shares: BTreeMap<Slot, Share>,
-    claims: BTreeMap<Index, SignedPrepared>,
+    shares: SortedMap<Slot, Share>,
+    claims: SortedMap<Index, SignedPrepared>,
     stable: Option<SignedStable>,
     /// The newest proof of a checkpoint that the machine has received. The machine may not have reached it
     /// yet.
@@ -71,7 +71,7 @@ impl Vault {
             view: View::ZERO,
             low: config.floor.index,
             shares: config.members.iter().map(|slot| (slot, Share::default())).collect(),
-            claims: BTreeMap::new(),
+            claims: SortedMap::new(),
             stable: None,
             ahead: None,
             new_view: None,

@@ -15,6 +15,7 @@ use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory, Node, Respon
 use crate::group::hybrid_cluster::site::Site;
 use crate::service::Service;
 use crate::service::application::{Application, Hosted};
+use crate::sorted::SortedMap;
 use crate::storage::backup::{self, Backup, empty_replica, replica_of};
 use crate::storage::platform::{Os, Platform as _};
 use quorate::codec::Codec;
@@ -22,7 +23,6 @@ use quorate::id::{GroupId, Index, Members, NodeId, Slot};
 use quorate::replica::Replica;
 use quorate::rules::RulesNumber;
 use quorate::time::{Span, Wall};
-use std::collections::BTreeMap;
 use std::fmt;
 
 /// For how long the other founders may use the position of the first.
@@ -190,7 +190,7 @@ impl Trust {
         let (_, former, of_directory) = self.cluster.as_ref().ok_or_else(|| refusal(why))?;
         self.check_founder(file)?;
         let at = at.for_founders(file)?;
-        let (mut directory, mut all) = (directory_of(new, former)?, BTreeMap::new());
+        let (mut directory, mut all) = (directory_of(new, former)?, SortedMap::new());
         for founders in LEAST..=NODES {
             let mut state = state();
             state.set_rules_number(super::hybrid_cluster::rules());

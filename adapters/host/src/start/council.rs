@@ -15,6 +15,7 @@ use crate::signing::{
     FormerKeys, Keys, PublicKey, Rejected, SignedPrepared, SignedStable, Signer, Vault, Verifier,
     payload_digest, state_digest,
 };
+use crate::sorted::SortedMap;
 use crate::storage::council::{Entry, OpenError, Proof, Store, Stored};
 use crate::storage::evidence;
 use crate::storage::platform::{Os, Platform, read_file};
@@ -24,7 +25,6 @@ use quorate::hlc;
 use quorate::id::{Index, Slot};
 use quorate::pbft::{Checkpoint, Write};
 use quorate::quorum;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::sync::Arc;
@@ -197,7 +197,7 @@ pub(super) fn recover_from<S: Service>(
     })?;
     let setup = council::Config { pbft, clock, epoch: scope.epoch, depth: config.depth };
     let mut council = Council::new(setup, state).map_err(OpenError::Machine)?;
-    let mut payloads = BTreeMap::new();
+    let mut payloads = SortedMap::new();
     let mut executed = Executed::default();
     for entry in entries {
         match entry {
@@ -239,7 +239,7 @@ pub(super) fn recover_from<S: Service>(
             }
         }
     }
-    let mut known: BTreeMap<_, _> =
+    let mut known: SortedMap<_, _> =
         beginning.floor.into_iter().map(|it| (it.0.index, it)).collect();
     for (checkpoint, bytes) in states {
         // Skip a state at the stable checkpoint's position with another digest: it is wrong, and may have

@@ -22,6 +22,7 @@ use crate::service::Service;
 use crate::service::rules::Policy;
 use crate::signing::words::Names;
 use crate::signing::{Keys, NotMine};
+use crate::sorted::SortedMap;
 use crate::storage::asides::Records;
 use crate::storage::council::{self as council_store, Entry};
 use crate::storage::hybrid_replica::{self, Stored};
@@ -42,7 +43,6 @@ use quorate::rng::Rng;
 use quorate::rules::RulesNumber;
 use quorate::time::Now;
 use serde::de::DeserializeOwned;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The group in the identity of such a data folder. No other kind of node has it, so every other program refuses the folder.
@@ -66,7 +66,7 @@ pub(crate) struct Own {
     pub(crate) rng: Rng,
     pub(crate) clock: CouncilClock,
     /// The first states of the restored groups that have not started.
-    restored: BTreeMap<GroupId, First>,
+    restored: SortedMap<GroupId, First>,
 }
 
 /// What a data folder holds.

@@ -4,13 +4,13 @@ use crate::config::hybrid::Config;
 use crate::group::hybrid::{Rules, StartError};
 use crate::service::Service;
 use crate::signing::state_digest;
+use crate::sorted::SortedMap;
 use crate::storage::platform::Platform;
 use crate::storage::small_value;
 use quorate::codec::Codec;
 use quorate::id::{Digest, GroupId, Members};
 use quorate::limits::Limits;
 use quorate::rules::RulesNumber;
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// The subfolder that lists the groups. It is written last.
@@ -46,7 +46,7 @@ pub(super) fn folder(config: &Config) -> PathBuf {
 pub(super) fn write(
     platform: &impl Platform,
     config: &Config,
-    all: BTreeMap<GroupId, First>,
+    all: SortedMap<GroupId, First>,
 ) -> Result<(), StartError> {
     let write = |name: &str, bytes: &[u8]| {
         small_value::write(platform, &folder(config).join(name), None, bytes)
@@ -64,10 +64,10 @@ pub(super) fn write(
 pub(super) fn read(
     platform: &impl Platform,
     config: &Config,
-) -> Result<BTreeMap<GroupId, First>, StartError> {
+) -> Result<SortedMap<GroupId, First>, StartError> {
     let folder = folder(config);
     if !platform.has(&folder).map_err(|it| StartError::Generation(it.into()))? {
-        return Ok(BTreeMap::new());
+        return Ok(SortedMap::new());
     }
     let broken = || StartError::Restored(folder.clone());
     let read = |name: &str| small_value::read(platform, &folder.join(name)).ok().flatten();

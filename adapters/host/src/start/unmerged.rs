@@ -7,6 +7,7 @@ use crate::group::cluster::view::Stored;
 use crate::group::cluster::wire::NODES;
 use crate::group::degraded::{Merges as _, MergesOf};
 use crate::service::Service;
+use crate::sorted::SortedMap;
 use crate::storage::backup::Error;
 use crate::storage::backup::overlay::Overlay;
 use crate::storage::hybrid_replica::{Store, by_replica};
@@ -15,7 +16,6 @@ use crate::storage::store::OpenError;
 use crate::storage::unmerged::Unmerged;
 use quorate::group::Mergeable;
 use quorate::id::GroupId;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// As [`in_cluster`], for a node whose groups have Raft and PBFT.
@@ -82,7 +82,7 @@ fn unmerged<S: Service + Mergeable>(
     others: Vec<String>,
     state: &S,
 ) -> Result<Vec<Unmerged<S>>, Error> {
-    let mut copies = BTreeMap::<_, Vec<S>>::new();
+    let mut copies = SortedMap::<_, Vec<S>>::new();
     for (group, records) in lists {
         if let Some(copy) = MergesOf.copy_in(&records, state.clone()).map_err(OpenError::Aside)? {
             copies.entry(group.number()).or_default().push(copy);

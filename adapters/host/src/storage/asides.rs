@@ -4,19 +4,19 @@
 //! The records under one key are a list that is appended to, or replaced as a whole. All of them stay in memory, and
 //! the log writes them anew by itself.
 
+use crate::sorted::SortedMap;
 use quorate::id::GroupId;
-use std::collections::BTreeMap;
 
 /// A group, and the epoch in which this node got the replica. Records of the node itself have a number that is no group.
 pub(crate) type Key = (GroupId, u64);
 
 /// The records under each key.
-pub(crate) type Records = BTreeMap<Key, Vec<Vec<u8>>>;
+pub(crate) type Records = SortedMap<Key, Vec<Vec<u8>>>;
 
 #[derive(Debug, Default)]
 pub(super) struct Asides {
     /// With the segment that has the first record.
-    lists: BTreeMap<Key, (u64, Vec<Vec<u8>>)>,
+    lists: SortedMap<Key, (u64, Vec<Vec<u8>>)>,
     pub(super) bytes: u64,
 }
 

@@ -4,10 +4,10 @@ use super::platform::{read_file, replace_file};
 use crate::disk::checksum::crc32c;
 use crate::disk::transient::repeat;
 use crate::disk::{self, Disk};
+use crate::sorted::SortedMap;
 use crate::wire::introduction::Run;
 use quorate::id::{EntryId, Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::path::Path;
 
@@ -24,7 +24,7 @@ pub(crate) struct Kept {
     pub(crate) identity: Option<u64>,
     /// The founders of the group, in rising order.
     pub(crate) founders: Vec<NodeId>,
-    pub(crate) peers: BTreeMap<NodeId, Remembered>,
+    pub(crate) peers: SortedMap<NodeId, Remembered>,
     /// Set for good once a member has said that this data folder is a copy or was replaced by older data, or the node has given
     /// way to another group.
     pub(crate) outdated: Option<String>,

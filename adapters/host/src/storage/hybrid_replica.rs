@@ -7,13 +7,13 @@ use super::asides::{Key, Records};
 use super::records::Record;
 use super::shared_log::Task;
 use super::{council, divergence, store};
+use crate::sorted::SortedMap;
 use crate::wire::address_book::Page;
 use quorate::id::{EntryId, GroupId, Members, Slot};
 use quorate::pbft::Checkpoint;
 use quorate::raft::Snapshot;
 use quorate::time::Span;
 use serde::Serialize;
-use std::collections::BTreeMap;
 
 /// The kinds of list. Their numbers are on the disk.
 mod part {
@@ -45,8 +45,8 @@ const fn key(group: GroupId, slot: Slot, (part, number): List) -> Key {
 }
 
 /// Divides records by the replicas that have written them.
-pub(crate) fn by_replica(records: Records) -> BTreeMap<(GroupId, Slot), Records> {
-    let mut all = BTreeMap::<_, Records>::new();
+pub(crate) fn by_replica(records: Records) -> SortedMap<(GroupId, Slot), Records> {
+    let mut all = SortedMap::<_, Records>::new();
     for (key, list) in records.into_iter().filter(|it| it.0 != DIRECTORY) {
         all.entry((key.0, Slot::new((key.1 >> 56) as u8))).or_default().insert(key, list);
     }
@@ -83,7 +83,7 @@ pub(crate) struct Stored {
     pub(crate) log: Vec<Vec<u8>>,
     pub(crate) snapshots: Vec<(Snapshot, Vec<u8>)>,
     /// By generation.
-    pub(crate) council: BTreeMap<u32, Vec<Vec<u8>>>,
+    pub(crate) council: SortedMap<u32, Vec<Vec<u8>>>,
     pub(crate) states: Vec<(u32, Checkpoint, Vec<u8>)>,
     pub(crate) divergence: Vec<Vec<u8>>,
 }
@@ -93,7 +93,7 @@ pub(crate) struct Store {
     group: GroupId,
     slot: Slot,
     /// The lists that exist, each with its generation and its position if it has these.
-    lists: BTreeMap<List, (u32, u64)>,
+    lists: SortedMap<List, (u32, u64)>,
     /// Whether the records have changes that were taken without a quorum.
     pub(crate) has_unmerged: bool,
 }
@@ -110,7 +110,7 @@ fn with_head(head: &impl Serialize, bytes: &[u8]) -> Vec<u8> {
 impl Store {
     /// Reads the records of the replica at this slot. `None` if another program has written them.
     pub(crate) fn open(group: GroupId, slot: Slot, records: Records) -> Option<(Self, Stored)> {
-        let (mut lists, mut it) = (BTreeMap::new(), Stored::default());
+        let (mut lists, mut it) = (SortedMap::new(), Stored::default());
         for ((_, number), mut records) in
             by_replica(records).remove(&(group, slot)).unwrap_or_default()
         {

@@ -15,10 +15,11 @@ use super::asides::{self, Asides};
 use super::store::{self, DiskFailed, Done, OpenError};
 use crate::disk::log::{Log, Options, Record};
 use crate::disk::{Disk, origin};
+use crate::sorted::{SortedMap, SortedSet};
 use quorate::id::{EntryId, GroupId};
 use quorate::raft::{Receipt, Snapshot};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 
@@ -155,7 +156,7 @@ fn age(snapshot: &Snapshot) -> (u64, u64) {
 pub struct SharedLog<D: Disk> {
     log: Log<D>,
     options: Options,
-    needs: BTreeMap<GroupId, Needs>,
+    needs: SortedMap<GroupId, Needs>,
     /// The bytes that all groups need.
     needed: u64,
     /// What the node remembers of others, and the segment that has it.
@@ -166,7 +167,7 @@ pub struct SharedLog<D: Disk> {
     /// The first segment.
     oldest: u64,
     /// The groups that the host was asked to write anew.
-    asked: BTreeSet<GroupId>,
+    asked: SortedSet<GroupId>,
 }
 
 impl<D: Disk> fmt::Debug for SharedLog<D> {
@@ -218,7 +219,7 @@ impl<D: Disk> SharedLog<D> {
                 view,
                 asides,
                 oldest,
-                asked: BTreeSet::new(),
+                asked: SortedSet::new(),
             },
             contents,
         ))
@@ -234,7 +235,7 @@ impl<D: Disk> SharedLog<D> {
         tasks: impl Iterator<Item = Task>,
     ) -> Result<Vec<(GroupId, Done)>, DiskFailed> {
         let mut done = Vec::new();
-        let mut persisted: BTreeMap<GroupId, Receipt> = BTreeMap::new();
+        let mut persisted: SortedMap<GroupId, Receipt> = SortedMap::new();
         for task in tasks {
             match task {
                 Task::Group(group, store::Task::Write { receipt, record, rebase }) => {
@@ -425,7 +426,7 @@ fn update(needs: &mut Needs, head: Head, segment: u64, bytes: u64) {
 /// What recovery has read so far.
 #[derive(Default)]
 struct Index {
-    needs: BTreeMap<GroupId, Needs>,
+    needs: SortedMap<GroupId, Needs>,
     groups: BTreeMap<GroupId, Image>,
     known: Option<(u64, Vec<u8>)>,
     view: Option<(u64, Vec<u8>)>,

@@ -203,7 +203,7 @@ impl<S: Service + Mergeable> Unmerged<S> {
         let saved = saved.map(|it| (it.node.number(), it.address));
         // The configuration file takes precedence.
         let given = self.config.members.iter().map(|it| (it.id, it.address.clone()));
-        let mut all: std::collections::BTreeMap<_, _> = saved.chain(given).collect();
+        let mut all: crate::sorted::SortedMap<_, _> = saved.chain(given).collect();
         all.remove(&self.config.node.id);
         all.into_values().collect()
     }

@@ -2,7 +2,7 @@
 
 use super::Error;
 use crate::logging::tell;
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
@@ -39,7 +39,7 @@ pub fn read_file(file: &Path) -> Result<Vec<u8>, Error> {
 
 /// Warns, once for each file, if others than its owner have access to a file with a private key.
 pub fn warn_if_shared(file: &Path) {
-    static WARNED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+    static WARNED: Mutex<SortedSet<PathBuf>> = Mutex::new(SortedSet::new());
     let mode = fs::metadata(file).map_or(0, |it| mode(&it));
     let who = match mode {
         _ if mode & 0o007 != 0 => "all users have",

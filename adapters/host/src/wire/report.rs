@@ -4,13 +4,13 @@
 //! service can decode it. Its text is a [`Report`] in hexadecimal digits.
 
 use super::protocol::ReplyBody;
+use crate::sorted::SortedMap;
 use crate::text::{hex, unhex};
 use quorate::id::{Index, Members, NodeId};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// The hash of each member's public key, in a group that tolerates lying members. Empty in any other group.
-pub(crate) type KeyHashes = BTreeMap<NodeId, u64>;
+pub(crate) type KeyHashes = SortedMap<NodeId, u64>;
 
 /// What a node says about its group.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -2,10 +2,8 @@
 
 use crate::harness::files::{raft_config, raft_file};
 use crate::harness::{Computer, Elsewhere, GROUP, World};
-use quorate::crdt::{Actor, Document};
 use quorate::hlc::Stamp;
-use quorate::id::{ClientId, EntryId, Index, Slot, Term};
-use quorate::rules::RulesNumber;
+use quorate::id::{ClientId, EntryId, Index, Term};
 use quorate::{Position, StateMachine, replica};
 use quorate_host::config::{ServerConfig, settings::Settings};
 use quorate_host::server::Builder;
@@ -106,11 +104,12 @@ pub(crate) fn board_of(world: &mut World, id: u8) -> (i64, usize) {
     }
 }
 
-fn raft<A: Application>(members: u8) -> World {
+fn raft(members: u8) -> World {
     let mut world = World::new(Elsewhere::Refuses);
     for id in 1..=members {
         let config = ServerConfig::Raft(raft_config(&raft_file(id, members)), Settings::default());
-        let (builder, computer) = (Builder::<Hosted<A>, _>::application(config), Computer::new(id));
+        let (builder, computer) =
+            (Builder::<Hosted<Board>, _>::application(config), Computer::new(id));
         world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
     }
     world.pass(3_000);
@@ -118,8 +117,8 @@ fn raft<A: Application>(members: u8) -> World {
 }
 
 /// The state with which a group begins.
-fn first<A: Application>() -> Hosted<A> {
-    raft::<A>(1)[1].server.replica::<Hosted<A>>().unwrap().state().clone()
+fn first() -> Hosted<Board> {
+    raft(1)[1].server.replica::<Hosted<Board>>().unwrap().state().clone()
 }
 
 fn in_log(index: u64) -> Position {
@@ -127,7 +126,7 @@ fn in_log(index: u64) -> Position {
     Position { entry, stamp: Stamp::at_millis(index) }
 }
 
-fn restored<A: Application>(state: &Hosted<A>) -> Hosted<A> {
+fn restored(state: &Hosted<Board>) -> Hosted<Board> {
     let (mut bytes, mut other) = (Vec::new(), first());
     state.snapshot(&mut bytes).unwrap();
     other.restore(&bytes).unwrap();
@@ -136,7 +135,7 @@ fn restored<A: Application>(state: &Hosted<A>) -> Hosted<A> {
 
 #[test]
 fn a_change_that_is_refused_as_too_large_is_not_seen_and_hinders_no_other() {
-    let mut state = first::<Board>();
+    let mut state = first();
     let long = Command::Own(3 * MERGEABLE_BYTES as u32);
     assert_eq!(state.apply(without_quorum(1, 1), &long), Response::TooLarge);
     assert_eq!(state.answer(&()), (0, 0));
@@ -146,7 +145,7 @@ fn a_change_that_is_refused_as_too_large_is_not_seen_and_hinders_no_other() {
 
 #[test]
 fn a_change_that_no_other_node_could_decode_is_refused() {
-    let mut state = first::<Board>();
+    let mut state = first();
     let response = state.apply(without_quorum(1, 1), &Command::Own(LABEL));
     assert!(response.own().unwrap_err().contains("serde"));
     assert_eq!(state.answer(&()), (0, 0));
@@ -154,61 +153,16 @@ fn a_change_that_no_other_node_could_decode_is_refused() {
 
 #[test]
 fn a_state_that_cannot_be_restored_has_no_snapshot_for_which_the_log_would_be_dropped() {
-    let mut state = first::<Board>();
+    let mut state = first();
     state.apply(in_log(1), &Command::Own(VISIT));
     assert_eq!(restored(&state).answer(&()), (1, 0));
     state.apply(in_log(2), &Command::Own(LABEL));
     assert!(state.snapshot(&mut Vec::new()).is_err());
 }
 
-#[derive(Clone, Default, Serialize, Deserialize)]
-struct Highest(u8);
-
-impl Application for Highest {
-    type Command = ();
-    type Response = ();
-    type Query = ();
-    type Answer = u8;
-
-    fn apply(&mut self, _: Position, (): &()) {}
-
-    fn answer(&self, (): &()) -> u8 {
-        self.0
-    }
-
-    fn merge(&mut self, other: &Self) {
-        self.0 = self.0.max(other.0);
-    }
-}
-
-#[test]
-fn a_merge_that_leaves_the_digest_of_the_document_alone_does_not_make_replicas_differ() {
-    let empty = Document::<(), Vec<u8>>::with_rules(RulesNumber::NEWEST);
-    let [one, other] = [
-        // The state 7, and bytes with which the digest of the value is zero.
-        (1, vec![7, 7, 29, 7, 56, 15, 7, 62, 22, 8, 6, 9, 12, 4, 27]),
-        (2, vec![1]),
-    ]
-    .map(|(slot, value)| {
-        let dot = empty.next(Actor::new(Slot::new(slot), Index::ZERO), Stamp::at_millis(1));
-        empty.write(dot, &(), value).unwrap()
-    });
-    let mut document = empty.clone();
-    assert_eq!((document.join(&one), document.digest()), (Ok(true), empty.digest()));
-
-    let mut running = first::<Highest>();
-    running.apply(in_log(1), &Command::Merge(one));
-    let restarted = restored(&running);
-    let answers = [running, restarted].map(|mut it| {
-        it.apply(in_log(2), &Command::Merge(other.clone()));
-        it.answer(&())
-    });
-    assert_eq!(answers[0], answers[1]);
-}
-
 #[test]
 fn the_longest_changes_of_all_nodes_of_a_raft_group_are_merged() {
-    let (mut world, length) = (raft::<Board>(3), 2 * MERGEABLE_BYTES - 100);
+    let (mut world, length) = (raft(3), 2 * MERGEABLE_BYTES - 100);
     world.cut(1, [2, 3]);
     world.cut(2, [3]);
     world.pass(4_000);

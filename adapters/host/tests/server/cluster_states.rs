@@ -1,6 +1,7 @@
 //! The states of a cluster's groups: a database for each, and states in memory that are large or beyond their limit.
 
 use crate::harness::{Computer, Elsewhere, End, Placed, World};
+use crate::texts::{HAS_ENCODED, Texts};
 use quorate::id::{ClientId, GroupId};
 use quorate::limits::Limits;
 use quorate::raft::Raft;
@@ -11,15 +12,13 @@ use quorate_host::config::ServerConfig;
 use quorate_host::disk::Disk;
 use quorate_host::group::cluster::directory;
 use quorate_host::server::{Builder, Listener, Server};
-use quorate_host::service::application::{Application, Command, Hosted, Response};
+use quorate_host::service::application::{Command, Hosted, Response};
 use quorate_host::service::database::{Commit, Database, Error, Note, OnDisk};
 use quorate_host::storage::platform::Platform;
 use quorate_host::wire::diagnostics::FIGURES;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize, Serializer};
-use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Write};
 use std::num::NonZeroU64;
@@ -134,43 +133,9 @@ impl Database for Count {
     }
 }
 
-thread_local!(static HAS_ENCODED: Cell<bool> = const { Cell::new(false) });
-
-fn noting<S: Serializer>(texts: &[String], to: S) -> Result<S::Ok, S::Error> {
-    HAS_ENCODED.set(true);
-    texts.serialize(to)
-}
-
 /// Whether the job that has just run has encoded a state in memory.
 fn is_encoding(touched: &str) -> bool {
     HAS_ENCODED.take() && touched.is_empty()
-}
-
-/// Each command adds its text, or removes the last one.
-#[derive(Clone, Default, Serialize, Deserialize)]
-struct Texts(#[serde(serialize_with = "noting")] Vec<String>);
-
-impl Application for Texts {
-    type Command = Option<String>;
-    type Response = usize;
-    type Query = ();
-    type Answer = usize;
-
-    fn apply(&mut self, _: Position, command: &Option<String>) -> usize {
-        match command {
-            Some(text) => self.0.push(text.clone()),
-            None => drop(self.0.pop()),
-        }
-        self.0.len()
-    }
-
-    fn answer(&self, (): &()) -> usize {
-        self.0.len()
-    }
-
-    fn shrinks(command: &Option<String>) -> Option<bool> {
-        Some(command.is_none())
-    }
 }
 
 /// Both kinds of states have the same requests and replies.

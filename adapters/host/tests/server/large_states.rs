@@ -2,67 +2,41 @@
 
 use crate::harness::files::{raft_config, raft_file};
 use crate::harness::{Computer, Elsewhere, End, GROUP, World};
+use crate::texts::{SAYS, Texts};
 use quorate::id::{ClientId, Index};
 use quorate::limits::Limits;
-use quorate::{Position, replica};
+use quorate::replica;
 use quorate_host::config::{ServerConfig, settings::Settings};
 use quorate_host::server::Builder;
-use quorate_host::service::application::{Application, Command, Hosted, Response};
+use quorate_host::service::application::{Command, Hosted, Response};
 use quorate_host::wire::diagnostics::FIGURES;
 use quorate_host::wire::frame::Kind;
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
-use serde::{Deserialize, Serialize};
 
-/// Each command says whether it adds its text or removes the last one. Only with `SAYS` the type says which of them shrink it.
-#[derive(Clone, Default, Serialize, Deserialize)]
-struct Texts<const SAYS: bool>(Vec<String>);
+type Said = ReplyBody<Response<Texts>, usize>;
 
-impl<const SAYS: bool> Application for Texts<SAYS> {
-    type Command = Option<String>;
-    type Response = ();
-    type Query = ();
-    type Answer = usize;
-
-    fn apply(&mut self, _: Position, command: &Option<String>) {
-        match command {
-            Some(text) => self.0.push(text.clone()),
-            None => drop(self.0.pop()),
-        }
-    }
-
-    fn answer(&self, (): &()) -> usize {
-        self.0.len()
-    }
-
-    fn shrinks(command: &Option<String>) -> Option<bool> {
-        SAYS.then_some(command.is_none())
-    }
-}
-
-type Said<const SAYS: bool> = ReplyBody<Response<Texts<SAYS>>, usize>;
-
-struct Rig<const SAYS: bool> {
+struct Rig {
     world: World,
     leader: u8,
     end: End,
     sequence: u64,
 }
 
-fn start<const SAYS: bool>(world: &mut World, id: u8, computer: Computer) {
+fn start(world: &mut World, id: u8, computer: Computer) {
     let config = ServerConfig::Raft(raft_config(&raft_file(id, 3)), Settings::default());
-    let opened =
-        Builder::<Hosted<Texts<SAYS>>, _>::application(config).open_on(&computer, world.now());
+    let opened = Builder::<Hosted<Texts>, _>::application(config).open_on(&computer, world.now());
     world.add(id, opened.unwrap(), computer);
 }
 
-impl<const SAYS: bool> Rig<SAYS> {
+impl Rig {
     /// Three nodes that take a snapshot after about 64 entries.
-    fn new(limits: fn(Limits) -> Limits) -> Self {
+    fn new(says: bool, limits: fn(Limits) -> Limits) -> Self {
+        SAYS.set(says);
         let mut world = World::new(Elsewhere::Refuses);
         for id in 1..=3 {
             let computer = Computer::new(id);
             computer.state().limits = limits;
-            start::<SAYS>(&mut world, id, computer);
+            start(&mut world, id, computer);
         }
         world.pass(3_000);
         let leader = world.leader();
@@ -75,7 +49,7 @@ impl<const SAYS: bool> Rig<SAYS> {
         it
     }
 
-    fn ask(&mut self, number: u64, ask: Ask<Command<Texts<SAYS>>, ()>) -> Said<SAYS> {
+    fn ask(&mut self, number: u64, ask: Ask<Command<Texts>, ()>) -> Said {
         self.end.send(Kind::Request, GROUP, &Request { number, ask });
         self.world.pass(1);
         self.end.take::<Reply<_, _>>(Kind::Reply, GROUP).body
@@ -114,8 +88,8 @@ const fn short(it: Limits) -> Limits {
 }
 
 /// The snapshots after 63, 126 and 189 entries have about 40 %, 80 % and 120 % of the limit.
-fn outgrows_its_limit<const SAYS: bool>(length: usize, limits: fn(Limits) -> Limits) {
-    let mut rig = Rig::<SAYS>::new(limits);
+fn outgrows_its_limit(says: bool, length: usize, limits: fn(Limits) -> Limits) {
+    let mut rig = Rig::new(says, limits);
     let taken = (0..250).take_while(|_| rig.change(Some(length))).count();
     assert!((170..200).contains(&taken), "{taken}");
     rig.world.pass(100);
@@ -131,14 +105,14 @@ fn outgrows_its_limit<const SAYS: bool>(length: usize, limits: fn(Limits) -> Lim
     assert!(matches!(rig.ask(1, Ask::Query(())), ReplyBody::Answer(it) if it == taken));
     assert_eq!(
         rig.change(Some(1)),
-        !SAYS,
+        !says,
         "a short command counts as one that shrinks, unless the state says"
     );
 
     (0..10).for_each(|_| assert!(rig.change(None)));
     rig.world.pass(4_000);
     assert!(!rig.change(Some(length)) && rig.world[rig.leader].said("writes are refused") == 1);
-    if SAYS {
+    if says {
         (0..27).for_each(|_| assert!(rig.change(None)));
         rig.world.pass(4_000);
         assert!(rig.figure("state_too_large") == 0 && rig.change(Some(length)));
@@ -149,14 +123,14 @@ fn outgrows_its_limit<const SAYS: bool>(length: usize, limits: fn(Limits) -> Lim
 
 #[test]
 fn a_state_beyond_its_limit_takes_only_what_shrinks_it() {
-    outgrows_its_limit::<true>(500, |it| Limits { snapshot: 74_900, ..short(it) });
-    outgrows_its_limit::<false>(500, |it| Limits { snapshot: 74_900, ..short(it) });
+    outgrows_its_limit(true, 500, |it| Limits { snapshot: 74_900, ..short(it) });
+    outgrows_its_limit(false, 500, |it| Limits { snapshot: 74_900, ..short(it) });
 }
 
 /// The log has room for 128 entries.
 #[test]
 fn a_state_that_stays_too_large_can_be_made_smaller_after_any_number_of_commands() {
-    let mut rig = Rig::<false>::new(|it| Limits { snapshot: 74_900, ..short(it) });
+    let mut rig = Rig::new(false, |it| Limits { snapshot: 74_900, ..short(it) });
     let taken = (0..250).take_while(|_| rig.change(Some(500))).count();
     let (away, before) = (rig.leader % 3 + 1, rig.start_of(rig.leader));
     let computer = rig.world.crash(away);
@@ -165,7 +139,7 @@ fn a_state_that_stays_too_large_can_be_made_smaller_after_any_number_of_commands
         rig.world.pass(4_000);
     }
     assert!(rig.figure("state_too_large") == 1 && rig.start_of(rig.leader) > before.plus(500));
-    start::<false>(&mut rig.world, away, computer);
+    start(&mut rig.world, away, computer);
     rig.world.pass(2_000);
     assert!(rig.start_of(away) > before.plus(500), "it has taken a snapshot above the limit");
     assert!(matches!(rig.ask(1, Ask::Query(())), ReplyBody::Answer(it) if it == taken));
@@ -176,7 +150,7 @@ fn a_state_that_stays_too_large_can_be_made_smaller_after_any_number_of_commands
 
 #[test]
 fn short_commands_get_only_a_part_of_the_reserve() {
-    let mut rig = Rig::<false>::new(|it| Limits { snapshot: 10_000, ..short(it) });
+    let mut rig = Rig::new(false, |it| Limits { snapshot: 10_000, ..short(it) });
     let taken = (0..1_000).take_while(|_| (rig.world.pass(150), rig.change(Some(100))).1).count();
     let bytes = rig.figure("state_bytes");
     assert!(taken < 300 && (20_000..30_000).contains(&bytes), "{taken} commands, {bytes} bytes");
@@ -184,12 +158,12 @@ fn short_commands_get_only_a_part_of_the_reserve() {
 
 #[test]
 fn the_same_holds_if_a_job_encodes_the_state() {
-    outgrows_its_limit::<true>(15_000, |it| Limits { snapshot: 2_220_000, ..short(it) });
+    outgrows_its_limit(true, 15_000, |it| Limits { snapshot: 2_220_000, ..short(it) });
 }
 
 #[test]
 fn commands_go_on_while_a_job_saves_a_snapshot_and_a_crash_loses_none() {
-    let mut rig = Rig::<true>::new(short);
+    let mut rig = Rig::new(true, short);
     (0..70).for_each(|_| assert!(rig.change(Some(15_000))));
     let before = [1, 2, 3].map(|id| rig.start_of(id));
     (1..=3).for_each(|id| rig.world[id].holds = |it| it.contains("new-beside"));
@@ -198,11 +172,11 @@ fn commands_go_on_while_a_job_saves_a_snapshot_and_a_crash_loses_none() {
 
     let follower = rig.leader % 3 + 1;
     let computer = rig.world.crash(follower);
-    start::<true>(&mut rig.world, follower, computer);
+    start(&mut rig.world, follower, computer);
     (1..=3).for_each(|id| rig.world[id].release());
     rig.world.pass(1_000);
     for id in 1..=3 {
-        let state = rig.world[id].server.replica::<Hosted<Texts<true>>>().unwrap().state().state();
+        let state = rig.world[id].server.replica::<Hosted<Texts>>().unwrap().state().state();
         assert!(
             state.0.len() == 150 && rig.start_of(id) > before[usize::from(id) - 1],
             "node {id}"

@@ -39,6 +39,7 @@ mod sizes;
 mod starting;
 mod stopping;
 mod streams;
+mod texts;
 mod tls;
 mod trials;
 mod verification;

@@ -6,10 +6,10 @@ mod operator;
 mod proofs;
 mod stops;
 
+use crate::application::Board;
 use crate::harness::computer::keys;
 use crate::harness::files::{cluster_config, hybrid_file, parse_hybrid};
 use crate::harness::{Computer, Elsewhere, End, GROUP, World};
-use quorate::Position;
 use quorate::client::broadcast::{Kind as Asking, Outcome};
 use quorate::group::{Decree, OPERATOR};
 use quorate::id::{ClientId, NodeId, Slot};
@@ -21,38 +21,14 @@ use quorate_host::config::{ServerConfig, council, hybrid};
 use quorate_host::group::council::{Answered, Asked};
 use quorate_host::group::hybrid::{Decided, Epoch, Generation, Present, Rules};
 use quorate_host::server::{Builder, Input};
-use quorate_host::service::application::{Application, Class, Command, Hosted, Response};
+use quorate_host::service::application::{Command, Hosted, Response};
 use quorate_host::wire::diagnostics::{GENERATION, named_in, request_under};
 use quorate_host::wire::frame::{Kind, value_of};
 use quorate_host::wire::protocol::{Hello, Reply};
-use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
 
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Sum(u32);
-
-impl Application for Sum {
-    type Command = u32;
-    type Response = u32;
-    type Query = ();
-    type Answer = u32;
-
-    fn apply(&mut self, _: Position, command: &u32) -> u32 {
-        self.0 += command;
-        self.0
-    }
-
-    fn answer(&self, (): &()) -> u32 {
-        self.0
-    }
-
-    fn class(_: &u32) -> Class {
-        Class::Critical
-    }
-}
-
-pub(crate) type State = Hosted<Sum>;
+pub(crate) type State = Hosted<Board>;
 
 /// The four founders, and this node.
 fn config(id: u8) -> hybrid::Config {
@@ -195,11 +171,11 @@ impl Client {
 }
 
 fn addition(amount: u32) -> Vec<u8> {
-    Asked::<_, ()>::Command(Decree::Critical(Command::<Sum>::Own(amount))).to_bytes().unwrap()
+    Asked::<_, ()>::Command(Decree::Critical(Command::<Board>::Own(amount))).to_bytes().unwrap()
 }
 
 fn sum_in(answer: &[u8]) -> u32 {
-    match Answered::<Decided<Response<Sum>>, Epoch>::from_bytes(answer) {
+    match Answered::<Decided<Response<Board>>, Epoch>::from_bytes(answer) {
         Some(Answered::Done(Decided::Done(response))) => response.own().unwrap(),
         _ => panic!("{answer:?}"),
     }

@@ -18,7 +18,8 @@ use quorate::id::{Digest, Members, Slot};
 use quorate::pbft::Message;
 use quorate::pbft::statement::CLIENT;
 use quorate::time::{Instant, Now, Span};
-use std::collections::{BTreeMap, VecDeque};
+use quorate_host::sorted::SortedMap;
+use std::collections::VecDeque;
 use std::rc::Rc;
 
 /// A write that is not durable yet: what to acknowledge then, the records, and whether they replace all others.
@@ -62,7 +63,7 @@ pub(super) struct ByzantineGroup {
     pub(super) book: Book,
     pub(super) oracle: Oracle,
     pub(super) processes: Vec<Process>,
-    pub(super) liars: BTreeMap<Slot, Liar>,
+    pub(super) liars: SortedMap<Slot, Liar>,
     /// If set, the liars also lie without a script.
     pub(super) habits: Option<Habits>,
     pub(super) overheard: Overheard<Rc<Packet>>,

@@ -19,7 +19,7 @@ use crate::swarm::hash::fold;
 use quorate::id::{Digest, Index, Members, Slot, View};
 use quorate::pbft::{Evidence, Message, Pbft, Phase, Prepared, Stable, Value, ViewChange, Vote};
 use quorate::quorum;
-use std::collections::{BTreeMap, BTreeSet};
+use quorate_host::sorted::{SortedMap, SortedSet};
 use std::fmt;
 
 /// A violated guarantee.
@@ -74,7 +74,7 @@ impl ViewStart {
     fn of(view: View, changes: &[(Slot, ViewChange)]) -> Self {
         let low = changes.iter().map(|it| it.1.stable.checkpoint.index).max();
         let low = low.unwrap_or(Index::ZERO);
-        let mut newest: BTreeMap<Index, (View, Value)> = BTreeMap::new();
+        let mut newest: SortedMap<Index, (View, Value)> = SortedMap::new();
         for claim in changes.iter().flat_map(|it| it.1.claims.iter()) {
             let known = newest.entry(claim.index).or_insert((claim.view, claim.value));
             if claim.view > known.0 {
@@ -103,14 +103,14 @@ pub struct Oracle {
     /// are checked, because guarantees about votes would always be violated first.
     has_too_many_liars: bool,
     book: Book,
-    decided: BTreeMap<Index, (Slot, Value)>,
+    decided: SortedMap<Index, (Slot, Value)>,
     executed: Vec<Value>,
-    requests: BTreeSet<u64>,
-    said: BTreeMap<(Slot, Subject), u64>,
-    voters: BTreeMap<(Phase, View, Index), Vec<(Value, Members)>>,
-    certified: BTreeMap<(Index, View), Value>,
+    requests: SortedSet<u64>,
+    said: SortedMap<(Slot, Subject), u64>,
+    voters: SortedMap<(Phase, View, Index), Vec<(Value, Members)>>,
+    certified: SortedMap<(Index, View), Value>,
     begun: Vec<ViewStart>,
-    entered: BTreeMap<Slot, ViewStart>,
+    entered: SortedMap<Slot, ViewStart>,
 }
 
 impl Oracle {
@@ -121,14 +121,14 @@ impl Oracle {
             liars,
             has_too_many_liars: liars.len() > quorum::liars(members.len()),
             book,
-            decided: BTreeMap::new(),
+            decided: SortedMap::new(),
             executed: Vec::new(),
-            requests: BTreeSet::new(),
-            said: BTreeMap::new(),
-            voters: BTreeMap::new(),
-            certified: BTreeMap::new(),
+            requests: SortedSet::new(),
+            said: SortedMap::new(),
+            voters: SortedMap::new(),
+            certified: SortedMap::new(),
             begun: Vec::new(),
-            entered: BTreeMap::new(),
+            entered: SortedMap::new(),
         }
     }
 

@@ -4,14 +4,14 @@
 use crate::pbft::What;
 use quorate::id::{Index, Slot, View};
 use quorate::pbft::{Checkpoint, Message, NewView, Pbft, Phase, Value, ViewChange};
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 
 /// The messages that a correct member has received and still holds in one incarnation.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Received {
-    votes: BTreeMap<(Slot, Phase, View, Index), Value>,
-    checkpoints: BTreeMap<Slot, Checkpoint>,
-    changes: BTreeMap<Slot, ViewChange>,
+    votes: SortedMap<(Slot, Phase, View, Index), Value>,
+    checkpoints: SortedMap<Slot, Checkpoint>,
+    changes: SortedMap<Slot, ViewChange>,
 }
 
 impl Received {

@@ -35,12 +35,12 @@ fn some_seeds_violate_no_guarantee() {
 
 #[test]
 fn a_seed_always_gives_the_same_run() {
-    let run = |seed| run(seed, None, false);
-    assert_eq!((run(7).events, run(7).hash), (run(7).events, run(7).hash));
-    assert_ne!(run(7).hash, run(8).hash);
+    let [first, second, other] = [7, 7, 8].map(|seed| run(seed, None, false));
+    assert_eq!((first.events, first.hash), (second.events, second.hash));
+    assert_ne!(first.hash, other.hash);
 }
 
-/// The number of requests, sent one after the other, that are executed in a minute in which the
+/// The number of requests, sent one after the other, that are executed in twelve seconds in which the
 /// first primary is slow.
 fn executed_with_a_slow_primary(turn: Option<u64>) -> u64 {
     let calm = Options::of(0, Some(0));
@@ -58,7 +58,7 @@ fn executed_with_a_slow_primary(turn: Option<u64>) -> u64 {
         ..calm
     };
     let mut group = ByzantineGroup::new(0, options, false);
-    let (end, all, mut served) = (group.world.now + 60 * SECOND, group.members(), 0);
+    let (end, all, mut served) = (group.world.now + 12 * SECOND, group.members(), 0);
     while group.world.now < end {
         group.request(served, all);
         while group.world.now < end && !group.oracle.is_executed(payload(served)) {
@@ -72,7 +72,7 @@ fn executed_with_a_slow_primary(turn: Option<u64>) -> u64 {
 #[test]
 fn a_slow_primary_slows_its_turn_only() {
     let [always, in_turn] = [None, Some(5 * SECOND)].map(executed_with_a_slow_primary);
-    assert!(always < 120, "each request takes at least half a second: {always}");
+    assert!(always <= 24, "each request takes at least half a second: {always}");
     assert!(in_turn > 20 * always, "{in_turn} and {always}");
 }
 

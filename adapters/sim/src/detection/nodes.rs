@@ -12,7 +12,7 @@ use quorate::membership::detector::{self, Detector, Verdict};
 use quorate::membership::gossip::{self, Gossip, Update, Updates};
 use quorate::rng::Rng;
 use quorate::time::{Instant, Now};
-use std::collections::BTreeSet;
+use quorate_host::sorted::SortedSet;
 
 /// The fault of a link from one node to another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -42,7 +42,7 @@ struct Node {
     /// It is paused until this time.
     paused_until: u64,
     /// The nodes that its detector suspects.
-    suspected: BTreeSet<NodeId>,
+    suspected: SortedSet<NodeId>,
     /// Set if it must restart with an incarnation above this one.
     outlived: Option<u64>,
 }
@@ -57,7 +57,7 @@ pub struct SimulatedNodes {
     world: World<usize, Flight>,
     nodes: Vec<Node>,
     /// The links that alternate between up and down.
-    flapping: BTreeSet<(usize, usize)>,
+    flapping: SortedSet<(usize, usize)>,
     incarnations: [Incarnations; 2],
     report: Report,
 }
@@ -88,7 +88,7 @@ impl SimulatedNodes {
             incarnation: 0,
             machines: None,
             paused_until: 0,
-            suspected: BTreeSet::new(),
+            suspected: SortedSet::new(),
             outlived: None,
         };
         let (lost, repeated) = (rng.below(80), Some(rng.below(40)));
@@ -103,7 +103,7 @@ impl SimulatedNodes {
             network,
             world,
             nodes: (0..count).map(node).collect(),
-            flapping: BTreeSet::new(),
+            flapping: SortedSet::new(),
             incarnations: Default::default(),
             report: Report::default(),
         };
@@ -137,7 +137,7 @@ impl SimulatedNodes {
             incarnation: incarnation.number(),
             machines: Some((detector, gossip)),
             paused_until: 0,
-            suspected: BTreeSet::new(),
+            suspected: SortedSet::new(),
             outlived: None,
         };
         self.incarnations.iter_mut().for_each(|of| of.forget(id(at)));

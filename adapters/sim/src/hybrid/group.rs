@@ -14,7 +14,8 @@ use quorate::id::{Digest, Members, Slot, View};
 use quorate::pbft::ViewChange;
 use quorate::rules::RulesNumber;
 use quorate::time::{Now, Span};
-use std::collections::{BTreeMap, VecDeque};
+use quorate_host::sorted::SortedMap;
+use std::collections::VecDeque;
 use std::rc::Rc;
 
 /// How many members may join during a run.
@@ -49,10 +50,10 @@ pub(super) struct HybridGroup {
     /// How far all civil clocks were set forward, in microseconds.
     pub(super) set_forward: u64,
     /// The payloads, view-change messages and states of the council. Its hosts would check their digests.
-    pub(super) payloads: BTreeMap<Digest, Vec<Request>>,
-    pub(super) requests: BTreeMap<Digest, Request>,
-    pub(super) views: BTreeMap<(u32, View), Vec<(Slot, ViewChange)>>,
-    pub(super) states: BTreeMap<Digest, Vec<u8>>,
+    pub(super) payloads: SortedMap<Digest, Vec<Request>>,
+    pub(super) requests: SortedMap<Digest, Request>,
+    pub(super) views: SortedMap<(u32, View), Vec<(Slot, ViewChange)>>,
+    pub(super) states: SortedMap<Digest, Vec<u8>>,
     pub(super) clients: Clients,
     pub(super) oracle: Oracle,
     pub(super) marks: Marks,
@@ -73,10 +74,10 @@ impl HybridGroup {
             largest_state: LARGEST,
             rules: RulesNumber::NEWEST,
             set_forward: 0,
-            payloads: BTreeMap::new(),
-            requests: BTreeMap::new(),
-            views: BTreeMap::new(),
-            states: BTreeMap::new(),
+            payloads: SortedMap::new(),
+            requests: SortedMap::new(),
+            views: SortedMap::new(),
+            states: SortedMap::new(),
             clients: Clients::default(),
             oracle: Oracle::new(liars > 0),
             marks: Marks::default(),

@@ -18,7 +18,7 @@ use quorate::pbft::{self, Phase, Vote};
 use quorate::raft::Message;
 use quorate::replica::{self, Body, Entry, Header};
 use quorate::time::Span;
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 use std::rc::Rc;
 
 /// How long a slow liar takes to answer, in microseconds: just less than an election timeout.
@@ -41,9 +41,9 @@ pub(super) struct Lies {
     pauses_until: u64,
     pub(super) overheard: Overheard<Rc<Packet>>,
     /// The hashes of the certificates that the liars have overheard.
-    pub(super) signed: std::collections::BTreeSet<u64>,
+    pub(super) signed: quorate_host::sorted::SortedSet<u64>,
     /// The payloads that lying primaries proposed to some members, each with the one that the others got.
-    equivocations: BTreeMap<Digest, Digest>,
+    equivocations: SortedMap<Digest, Digest>,
     count: u64,
 }
 

@@ -15,7 +15,8 @@ use quorate::raft::{self, Snapshot};
 use quorate::replica::{self, Entry, Header, Replica};
 use quorate::rules::RulesNumber;
 use quorate_host::signing::LogHash;
-use std::collections::{BTreeMap, VecDeque};
+use quorate_host::sorted::SortedMap;
+use std::collections::VecDeque;
 use std::rc::Rc;
 
 pub(super) type Machine = Group<Ledger, LogHash>;
@@ -109,7 +110,7 @@ pub(super) struct Process {
     /// Reads under way, each with what must be visible.
     pub(super) reads: VecDeque<(raft::Read, Moment)>,
     /// Critical commands that the council has accepted, until they have taken effect here.
-    pub(super) accepted: BTreeMap<ClientId, (u64, Index)>,
+    pub(super) accepted: SortedMap<ClientId, (u64, Index)>,
     /// The last snapshot that it has given to its disk.
     pub(super) stored: Option<Snapshot>,
     /// The state for signed reads.
@@ -124,7 +125,7 @@ impl Process {
         founding: Founding,
         boot: u64,
         disk: &Disk,
-        states: &BTreeMap<Digest, Vec<u8>>,
+        states: &SortedMap<Digest, Vec<u8>>,
         (largest_state, rules): (usize, RulesNumber),
     ) -> Self {
         let council = start_council(me, founding, boot, disk, (states, rules));
@@ -156,7 +157,7 @@ impl Process {
             council,
             submitted: VecDeque::new(),
             reads: VecDeque::new(),
-            accepted: BTreeMap::new(),
+            accepted: SortedMap::new(),
             stored: None,
             certified: CertifiedState::new(Ledger::new(rules)),
         }
@@ -169,7 +170,7 @@ pub(super) fn start_council(
     founding: Founding,
     boot: u64,
     disk: &Disk,
-    (states, rules): (&BTreeMap<Digest, Vec<u8>>, RulesNumber),
+    (states, rules): (&SortedMap<Digest, Vec<u8>>, RulesNumber),
 ) -> Council<Rules> {
     let Founding { generation, members, floor } = founding;
     let mut pbft = pbft::Config::lan(me, members, boot);

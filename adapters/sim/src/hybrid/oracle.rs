@@ -22,7 +22,7 @@ use quorate::group::{Mode, Opening};
 use quorate::id::{ClientId, EntryId, Index, Members, Slot};
 use quorate::lease::holder;
 use quorate::replica::Entry;
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 
 /// When a read began: how many commands were answered, and the newest epoch that was decided.
 #[derive(Clone, Copy, Debug)]
@@ -34,27 +34,27 @@ pub(super) struct Moment {
 /// How far a member's civil clock is behind at most, in microseconds.
 const SLOWEST: u64 = 50_000;
 
-type Entries = BTreeMap<Index, (EntryId, Entry<u64>)>;
+type Entries = SortedMap<Index, (EntryId, Entry<u64>)>;
 
 #[derive(Debug)]
 pub(super) struct Oracle {
     has_liars: bool,
-    openings: BTreeMap<u32, Opening<u64>>,
+    openings: SortedMap<u32, Opening<u64>>,
     /// The members by generation of the council.
-    members: BTreeMap<u32, Members>,
+    members: SortedMap<u32, Members>,
     /// The certified log, and without liars what was committed.
     certified: Entries,
     committed: Entries,
     /// The commands that were answered, in order.
     pub(super) answered: Vec<u64>,
     /// When each critical command was first sent.
-    sent: BTreeMap<u64, u64>,
+    sent: SortedMap<u64, u64>,
     /// The responses to critical commands, by client and sequence number.
-    responses: BTreeMap<(ClientId, u64), (u64, bool)>,
+    responses: SortedMap<(ClientId, u64), (u64, bool)>,
     /// The client that holds the lease by its own count, and until when.
     holder: Option<(ClientId, u64)>,
     /// The state at the beginning of each epoch.
-    states: BTreeMap<u32, Ledger>,
+    states: SortedMap<u32, Ledger>,
 }
 
 /// The entries of a member's log in a range.
@@ -88,15 +88,15 @@ impl Oracle {
     pub(super) fn new(has_liars: bool) -> Self {
         Self {
             has_liars,
-            openings: BTreeMap::new(),
-            members: BTreeMap::new(),
-            certified: BTreeMap::new(),
-            committed: BTreeMap::new(),
+            openings: SortedMap::new(),
+            members: SortedMap::new(),
+            certified: SortedMap::new(),
+            committed: SortedMap::new(),
             answered: Vec::new(),
-            sent: BTreeMap::new(),
-            responses: BTreeMap::new(),
+            sent: SortedMap::new(),
+            responses: SortedMap::new(),
             holder: None,
-            states: BTreeMap::new(),
+            states: SortedMap::new(),
         }
     }
 

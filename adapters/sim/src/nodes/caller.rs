@@ -16,9 +16,9 @@ use quorate::lease::{self, Name, Token};
 use quorate::replica;
 use quorate::time::Span;
 use quorate_host::service::either::Extended::First;
+use quorate_host::sorted::SortedMap;
 use quorate_host::wire::protocol::{Ask, ReplyBody};
 use quorate_host::wire::read_lease;
-use std::collections::BTreeMap;
 
 /// A client of a group.
 pub(super) struct Client {
@@ -38,12 +38,12 @@ pub(super) struct Callers {
     /// The client with the next deadline, and that time.
     pub(super) next: (usize, u64),
     /// Who was granted each token of each scope, by history.
-    tokens: BTreeMap<(usize, Name, Token), usize>,
+    tokens: SortedMap<(usize, Name, Token), usize>,
 }
 
 impl Default for Callers {
     fn default() -> Self {
-        Self { all: Vec::new(), next: (0, u64::MAX), tokens: BTreeMap::new() }
+        Self { all: Vec::new(), next: (0, u64::MAX), tokens: SortedMap::new() }
     }
 }
 

@@ -12,9 +12,9 @@ use quorate::lease::Name;
 use quorate::{data, replica};
 use quorate_host::service::data::{Answer, Query};
 use quorate_host::service::either::Extended::Second;
+use quorate_host::sorted::SortedMap;
 use quorate_host::wire::degraded;
 use quorate_host::wire::protocol::{Ask, ReplyBody};
-use std::collections::BTreeMap;
 
 /// The most changes in a run. Each has two bits, so that one which takes effect twice sets a bit that none has.
 const CHANGES: u32 = 31;
@@ -26,7 +26,7 @@ const OTHER: u32 = u32::MAX;
 pub(super) struct Counter {
     sent: u32,
     /// The changes that must not be lost. For those taken without a quorum, the place of the node that has them.
-    answered: BTreeMap<u32, Option<usize>>,
+    answered: SortedMap<u32, Option<usize>>,
     /// The counter, as the group has last said it.
     read: Option<i64>,
 }

@@ -20,8 +20,8 @@ use quorate_host::disk::Disk;
 use quorate_host::server::{Builder, Listener, Server};
 use quorate_host::service::application::Hosted;
 use quorate_host::service::database::{Commit, Database, Error, Note, OnDisk};
+use quorate_host::sorted::SortedMap;
 use quorate_host::storage::platform::Platform;
-use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::mem;
 use std::sync::{Arc, Mutex};
@@ -38,7 +38,7 @@ pub(super) struct Databases(Arc<Mutex<Shared>>, usize);
 #[derive(Default, Debug)]
 struct Shared {
     /// A hash of all commands up to each one, by its group.
-    chains: BTreeMap<(usize, EntryId), u64>,
+    chains: SortedMap<(usize, EntryId), u64>,
     /// How many commands were applied since the simulator has last asked.
     applied: u64,
 }
@@ -77,7 +77,7 @@ impl Image {
 pub(super) struct Simulated {
     disk: SimDisk,
     image: Image,
-    notes: BTreeMap<Vec<u8>, Vec<u8>>,
+    notes: SortedMap<Vec<u8>, Vec<u8>>,
     /// The number of the newest file.
     number: u64,
 }
@@ -87,7 +87,7 @@ impl Simulated {
     fn open(disk: SimDisk, all: Databases) -> Result<Self, Error> {
         let (names, image) = (disk.list()?, Image { vault: Vault::new(SERVER), chain: 0, all });
         let number = names.last().map_or(Ok(0), |it| it.parse())?;
-        let mut it = Self { disk, image, notes: BTreeMap::new(), number };
+        let mut it = Self { disk, image, notes: SortedMap::new(), number };
         for name in names.iter().rev() {
             let file = it.disk.open(name)?;
             let mut bytes = vec![0; it.disk.length(&file)? as usize];

@@ -5,12 +5,12 @@ use super::deployment::{Deployment, self_name};
 use super::tcp::{End, Owner};
 use crate::swarm::oracle::{Verdict, Violation};
 use quorate::id::GroupId;
+use quorate_host::sorted::SortedMap;
 use quorate_host::wire::frame::{self, HEAD, Kind};
 use quorate_host::wire::introduction::FirstFrame;
 use quorate_host::wire::protocol::{Ask, Request, Welcome};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -62,7 +62,7 @@ pub(super) struct Line {
 }
 
 /// The lines, by the numbers of their connections.
-pub(super) type Lines = BTreeMap<u64, Line>;
+pub(super) type Lines = SortedMap<u64, Line>;
 
 /// A frame from a node.
 pub(super) struct Heard<'a> {

@@ -7,8 +7,8 @@ use quorate::limits::Limits;
 use quorate::rng::Rng;
 use quorate_host::disk::{self, folder};
 use quorate_host::signing::{Keys, KeysError};
+use quorate_host::sorted::SortedMap;
 use quorate_host::storage::platform::Platform;
-use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -46,7 +46,7 @@ pub(super) struct DataFolder(Arc<Mutex<Tree>>);
 
 #[derive(Default, Debug)]
 struct Tree {
-    folders: BTreeMap<PathBuf, SimDisk>,
+    folders: SortedMap<PathBuf, SimDisk>,
     /// Whether the platform notices that it is a copy.
     is_copy: bool,
     /// How many bytes could be written to each folder when the disk began to fill up.

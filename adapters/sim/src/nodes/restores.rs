@@ -7,8 +7,8 @@ use super::node::{Damage, Node};
 use super::platform::DataFolder;
 use super::state;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
+use quorate_host::sorted::SortedSet;
 use quorate_host::storage::backup::{Backup, restore_on};
-use std::collections::BTreeSet;
 
 /// For how long nodes are started, and after how long one group must be left, in microseconds.
 const STARTS: u64 = 6_000_000;
@@ -18,7 +18,7 @@ const SETTLED: u64 = 30_000_000;
 #[derive(Default)]
 pub(super) struct Restores {
     /// The places of those that have led their new group.
-    pub(super) leaders: BTreeSet<usize>,
+    pub(super) leaders: SortedSet<usize>,
 }
 
 impl Restores {

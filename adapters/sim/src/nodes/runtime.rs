@@ -18,11 +18,11 @@ use quorate_host::disk::folder::Identity;
 use quorate_host::group::Stopped;
 use quorate_host::group::cluster::HAS_MOVED;
 use quorate_host::server::{ConnectionId, Input, Job, Listener, Output, Server};
+use quorate_host::sorted::{SortedMap, SortedSet};
 use quorate_host::storage::platform::Platform;
 use quorate_host::storage::store::DiskFailed;
 use quorate_host::stream::Stream;
 use quorate_host::wire::frame;
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::{io, mem};
@@ -36,11 +36,11 @@ pub(super) struct Process {
     pub(super) number: u64,
     pub(super) server: Server,
     listeners: Vec<Listener>,
-    streams: BTreeMap<ConnectionId, (Stream, End)>,
+    streams: SortedMap<ConnectionId, (Stream, End)>,
     /// The streams that have something to do.
-    ready: BTreeSet<ConnectionId>,
+    ready: SortedSet<ConnectionId>,
     inputs: Vec<Input>,
-    jobs: BTreeMap<u64, Job>,
+    jobs: SortedMap<u64, Job>,
     /// When it takes its next step.
     pub(super) step_at: u64,
     spins: u32,
@@ -122,10 +122,10 @@ impl Deployment {
             first: server.raft().map_or(EntryId::ZERO, |it| it.log().last()),
             server,
             listeners,
-            streams: BTreeMap::new(),
-            ready: BTreeSet::new(),
+            streams: SortedMap::new(),
+            ready: SortedSet::new(),
             inputs: Vec::new(),
-            jobs: BTreeMap::new(),
+            jobs: SortedMap::new(),
             step_at: self.world.now,
             spins: 0,
             must_stop: false,

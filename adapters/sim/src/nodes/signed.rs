@@ -21,7 +21,7 @@ use quorate_host::group::hybrid::{Decided, Rules};
 use quorate_host::service::application::Hosted;
 use quorate_host::service::either::Extended::First;
 use quorate_host::signing::{Hello, Reply};
-use std::collections::{BTreeMap, BTreeSet};
+use quorate_host::sorted::{SortedMap, SortedSet};
 use std::sync::Arc;
 
 /// How many clients have keys, and the number before those of their keys.
@@ -44,16 +44,16 @@ pub(super) struct Signers {
     /// How many notes were sent. That is also the last note.
     sent: u64,
     /// What the notes have added up to, by their count, and the last of them if its client was answered.
-    seen: BTreeMap<u64, (Notes, Option<u64>)>,
+    seen: SortedMap<u64, (Notes, Option<u64>)>,
     /// Since the faults have ended: the clients that were answered, and the nodes that have executed a request.
-    pub(super) answered: BTreeSet<usize>,
-    pub(super) executing: BTreeSet<usize>,
+    pub(super) answered: SortedSet<usize>,
+    pub(super) executing: SortedSet<usize>,
 }
 
 impl Default for Signers {
     fn default() -> Self {
         let (answered, executing) = Default::default();
-        let seen = BTreeMap::from([(0, (Notes::default(), None))]);
+        let seen = SortedMap::from([(0, (Notes::default(), None))]);
         Self { all: Vec::new(), tick_at: u64::MAX, sent: 0, seen, answered, executing }
     }
 }

@@ -9,8 +9,9 @@ use super::deployment::{Deployment, Due};
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::Verdict;
 use quorate_host::server::ConnectionId;
+use quorate_host::sorted::SortedMap;
 use quorate_host::wire::socket;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::net::{IpAddr, SocketAddr};
 
@@ -93,7 +94,7 @@ pub(super) struct Connection {
     window: usize,
 }
 
-pub(super) type Connections = BTreeMap<u64, Connection>;
+pub(super) type Connections = SortedMap<u64, Connection>;
 
 impl Connection {
     /// This side, and the other one.

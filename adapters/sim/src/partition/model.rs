@@ -14,7 +14,7 @@ use super::traced::Made;
 use quorate::crdt::{Dot, VersionVector};
 use quorate::data::{Command, Data, Text};
 use quorate::lease::Name;
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 
 /// One change of a name.
 #[derive(Debug)]
@@ -75,7 +75,7 @@ impl Reading<'_> {
 
 /// All changes that were ever made, by name.
 #[derive(Default, Debug)]
-pub(super) struct Model(BTreeMap<Name, Vec<Change>>);
+pub(super) struct Model(SortedMap<Name, Vec<Change>>);
 
 /// What a counter with this sum shows. Additions on several sides can together leave its range.
 pub(super) fn nearest(sum: i128) -> i64 {

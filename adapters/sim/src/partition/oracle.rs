@@ -23,7 +23,7 @@ use quorate::group::Mergeable;
 use quorate::id::{ClientId, Index};
 use quorate::lease::Name;
 use quorate::{Refused, StateMachine};
-use std::collections::{BTreeMap, BTreeSet};
+use quorate_host::sorted::{SortedMap, SortedSet};
 
 /// How many messages about changes, and how many bytes, it may take to merge them, for each pair of members.
 const TRAFFIC_LIMIT: (u64, u64) = (2_000, 1_000_000);
@@ -51,18 +51,18 @@ pub(super) struct Oracle {
     settings: Settings,
     model: Model,
     /// The response to each request, and its change.
-    applied: BTreeMap<(Request, Taker), (Response, Option<Dot>)>,
+    applied: SortedMap<(Request, Taker), (Response, Option<Dot>)>,
     /// The changes of each actor, in order.
-    changes: BTreeMap<Actor, Vec<Dot>>,
+    changes: SortedMap<Actor, Vec<Dot>>,
     /// The last change of each actor that must not be lost. A state that contains it contains the actor's earlier ones.
-    promised: BTreeMap<Actor, Dot>,
+    promised: SortedMap<Actor, Dot>,
     /// The hash of the state at each index of the log.
-    states: BTreeMap<Index, u64>,
+    states: SortedMap<Index, u64>,
     /// The changes in the newest of these states.
     committed: VersionVector,
     /// The hashes of the documents that were compared with the model.
-    compared: BTreeSet<u64>,
-    watched: BTreeMap<usize, Watched>,
+    compared: SortedSet<u64>,
+    watched: SortedMap<usize, Watched>,
     /// How many messages about changes were sent, and their bytes.
     pub(super) traffic: (u64, u64),
     pub(super) marks: Marks,
@@ -77,13 +77,13 @@ impl Oracle {
         Self {
             settings,
             model: Model::default(),
-            applied: BTreeMap::new(),
-            changes: BTreeMap::new(),
-            promised: BTreeMap::new(),
-            states: BTreeMap::new(),
+            applied: SortedMap::new(),
+            changes: SortedMap::new(),
+            promised: SortedMap::new(),
+            states: SortedMap::new(),
             committed: VersionVector::new(),
-            compared: BTreeSet::new(),
-            watched: BTreeMap::new(),
+            compared: SortedSet::new(),
+            watched: SortedMap::new(),
             traffic: (0, 0),
             marks: Marks::default(),
         }

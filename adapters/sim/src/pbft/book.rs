@@ -3,20 +3,20 @@
 use super::What;
 use quorate::id::{Digest, GroupId, Slot, View};
 use quorate::pbft::{Checkpoint, Message, Scope, Stable, Statement, Value, ViewChange, Vote};
+use quorate_host::sorted::{SortedMap, SortedSet};
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 /// The record of all signatures. A Byzantine member can sign anything, but only in its own name.
 #[derive(Clone, Debug, Default)]
 pub struct Book {
-    votes: Rc<RefCell<BTreeSet<(Slot, Vote)>>>,
-    checkpoints: Rc<RefCell<BTreeSet<(Slot, Checkpoint)>>>,
-    pub(super) states: Rc<RefCell<BTreeMap<Checkpoint, Vec<Value>>>>,
+    votes: Rc<RefCell<SortedSet<(Slot, Vote)>>>,
+    checkpoints: Rc<RefCell<SortedSet<(Slot, Checkpoint)>>>,
+    pub(super) states: Rc<RefCell<SortedMap<Checkpoint, Vec<Value>>>>,
     /// Digests of the signed bytes of all other statements.
-    others: Rc<RefCell<BTreeSet<u64>>>,
+    others: Rc<RefCell<SortedSet<u64>>>,
     /// The requests that clients have signed; `None` if members accept any request.
-    asked: Rc<RefCell<Option<BTreeSet<Digest>>>>,
+    asked: Rc<RefCell<Option<SortedSet<Digest>>>>,
 }
 
 /// A buffer that grows.

@@ -2,7 +2,7 @@
 
 use super::MOST_MOMENTS;
 use crate::trace::{Moment, Trace, What};
-use std::collections::{BTreeMap, BTreeSet};
+use quorate_host::sorted::{SortedMap, SortedSet};
 
 /// Space above the first row and below the last one.
 const TOP: u32 = 18;
@@ -108,8 +108,8 @@ fn gap(idle: u64, pitch: u32) -> u32 {
 struct Row {
     at: u64,
     /// The lanes that have a mark in the row, and whether they only send.
-    lanes: BTreeMap<usize, bool>,
-    sent: BTreeSet<u64>,
+    lanes: SortedMap<usize, bool>,
+    sent: SortedSet<u64>,
     is_closed: bool,
 }
 

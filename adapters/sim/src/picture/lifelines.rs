@@ -3,7 +3,7 @@
 
 use super::layout::Layout;
 use crate::trace::{Moment, What};
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 use std::fmt::Write as _;
 
 /// The number of colours for terms. The term's number selects one.
@@ -94,7 +94,7 @@ fn write_bands(layout: &Layout<'_>, out: &mut String) {
         );
     };
     let whose = |moment: &Moment| Some(moment.lane).filter(|lane| layout.x(*lane).is_some());
-    let mut open: BTreeMap<Option<usize>, u32> = BTreeMap::new();
+    let mut open: SortedMap<Option<usize>, u32> = SortedMap::new();
     let skipped = layout.skipped.iter().map(|moment| (moment, 0));
     for (moment, y) in skipped.chain(layout.places.iter().map(|place| (place.moment, place.y))) {
         let lane = whose(moment);

@@ -5,7 +5,7 @@ use super::layout::{Layout, Place};
 use super::lifelines::colour;
 use super::text::{brief, millis, plain};
 use crate::trace::{Moment, What};
-use std::collections::{BTreeMap, BTreeSet};
+use quorate_host::sorted::{SortedMap, SortedSet};
 use std::fmt::Write as _;
 
 /// The least distance between two labels in one lane, and in the margin.
@@ -56,17 +56,17 @@ struct Departure {
 /// The state that marks share.
 struct Marks<'l> {
     layout: &'l Layout<'l>,
-    departures: BTreeMap<u64, Departure>,
+    departures: SortedMap<u64, Departure>,
     /// The messages that were received or lost.
-    ended: BTreeSet<u64>,
+    ended: SortedSet<u64>,
     /// The messages received so far. A second receipt is a duplicate.
-    heard: BTreeSet<u64>,
+    heard: SortedSet<u64>,
     /// The position from which each lane, and the margin, may have its next label.
-    free: BTreeMap<Option<usize>, u32>,
+    free: SortedMap<Option<usize>, u32>,
 }
 
 pub(super) fn write(layout: &Layout<'_>, out: &mut String) {
-    let (mut departures, mut ended) = (BTreeMap::new(), BTreeSet::new());
+    let (mut departures, mut ended) = (SortedMap::new(), SortedSet::new());
     for Place { moment, y, .. } in &layout.places {
         match (moment.what, layout.x(moment.lane)) {
             (What::Sent { message, to }, Some(x)) => {
@@ -78,7 +78,7 @@ pub(super) fn write(layout: &Layout<'_>, out: &mut String) {
             _ => {}
         }
     }
-    let (heard, free) = (BTreeSet::new(), BTreeMap::new());
+    let (heard, free) = (SortedSet::new(), SortedMap::new());
     let mut marks = Marks { layout, departures, ended, heard, free };
     layout.places.iter().for_each(|place| marks.mark(place, out));
 }

@@ -7,10 +7,10 @@ use super::language::Node;
 use super::run::{Member, Packet, ScriptRun};
 use quorate::id::{EntryId, Index, Members, Slot};
 use quorate::raft::{Configuration, Message, Pace, Peer, Raft, Write};
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 use std::io;
 
-type Texts = BTreeMap<EntryId, String>;
+type Texts = SortedMap<EntryId, String>;
 
 /// Writes the state of every node.
 pub(super) fn nodes(group: &ScriptRun, out: &mut dyn io::Write) -> io::Result<()> {

@@ -11,7 +11,7 @@ use super::hosted::Hosted;
 use super::options::Options;
 use super::oracle::Violation;
 use super::run::caught;
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 
 /// The violation that a shortened run must still show.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -54,7 +54,7 @@ pub(super) fn play<H: Hosted>(
     actions: &[Action],
     sought: Sought<'_>,
 ) -> Played<H> {
-    let mut packets: BTreeMap<PacketId, Packet<H::Entry>> = BTreeMap::new();
+    let mut packets: SortedMap<PacketId, Packet<H::Entry>> = SortedMap::new();
     for (place, action) in actions.iter().enumerate() {
         let packet = match action.act {
             Act::Deliver(id) | Act::Corrupt(id, _) => match packets.get(&id) {

@@ -7,7 +7,7 @@ use super::hosted::Hosted;
 use super::oracle::{Verdict, Violation};
 use crate::trace::What as Shape;
 use quorate::id::EntryId;
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 use std::fmt;
 
 /// What a state machine does wrong.
@@ -149,7 +149,7 @@ pub struct Outcome {
 /// The outcome of each entry on the first member that applied it.
 #[derive(Debug, Default)]
 pub struct StateLog {
-    outcomes: BTreeMap<u64, (usize, Outcome)>,
+    outcomes: SortedMap<u64, (usize, Outcome)>,
     bytes: usize,
     /// What members applied in the last step, if the event log is wanted.
     pub(super) applied: Option<Vec<String>>,

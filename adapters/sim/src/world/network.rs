@@ -1,7 +1,7 @@
 //! The network: which addresses reach each other, and how packets are lost, repeated and delayed.
 
 use crate::choices::Choices;
-use std::collections::{BTreeMap, BTreeSet};
+use quorate_host::sorted::{SortedMap, SortedSet};
 
 /// A random duration: `least`, and less than `spread` more.
 #[derive(Clone, Copy, Debug)]
@@ -68,16 +68,16 @@ impl Network {
 #[derive(Debug)]
 pub(crate) struct Splits<A> {
     /// No packet passes from one side to another. An address that is not listed is on side 0.
-    pub(crate) sides: BTreeMap<A, u64>,
+    pub(crate) sides: SortedMap<A, u64>,
     /// The addresses that reach no other one.
-    pub(crate) isolated: BTreeSet<A>,
+    pub(crate) isolated: SortedSet<A>,
     /// The links that are cut in one direction, as (sender, receiver).
-    pub(crate) cuts: BTreeSet<(A, A)>,
+    pub(crate) cuts: SortedSet<(A, A)>,
 }
 
 impl<A: Ord + Copy> Splits<A> {
     pub(super) const fn new() -> Self {
-        Self { sides: BTreeMap::new(), isolated: BTreeSet::new(), cuts: BTreeSet::new() }
+        Self { sides: SortedMap::new(), isolated: SortedSet::new(), cuts: SortedSet::new() }
     }
 
     /// Puts these addresses on one side, and all others on another.

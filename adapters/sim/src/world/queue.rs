@@ -1,11 +1,11 @@
 //! The event queue: what will happen, in the order of time.
 
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 
 /// Events with their times. Of two at the same time, the one that was planned first comes first.
 #[derive(Debug)]
 pub(crate) struct Queue<E> {
-    events: BTreeMap<(u64, u64), E>,
+    events: SortedMap<(u64, u64), E>,
     /// The last number that was given out, and that of the last event that was taken.
     given: u64,
     taken: u64,
@@ -13,7 +13,7 @@ pub(crate) struct Queue<E> {
 
 impl<E> Queue<E> {
     pub(super) const fn new() -> Self {
-        Self { events: BTreeMap::new(), given: 0, taken: 0 }
+        Self { events: SortedMap::new(), given: 0, taken: 0 }
     }
 
     /// A number that is larger than all earlier ones.

@@ -9,8 +9,8 @@ use quorate::lease::{self, Custody, Token};
 use quorate::time::Span;
 use quorate_host::client::group::SignedRequest;
 use quorate_host::client::hybrid_cluster::{Client, Transport};
+use quorate_host::sorted::SortedMap;
 use quorate_std::council::cluster::Connections;
-use std::collections::BTreeMap;
 
 const DURATION: Span = Span::secs(600);
 
@@ -19,7 +19,7 @@ pub(super) struct Holders {
     groups: Vec<GroupId>,
     /// The client that holds the leases, and the token in each group.
     holder: usize,
-    tokens: BTreeMap<GroupId, Token>,
+    tokens: SortedMap<GroupId, Token>,
     pub(super) commands: usize,
 }
 
@@ -39,7 +39,7 @@ impl Holders {
             clients,
             groups: groups.to_vec(),
             holder: 0,
-            tokens: BTreeMap::new(),
+            tokens: SortedMap::new(),
             commands: 0,
         })
     }

@@ -6,13 +6,13 @@
 
 use super::timing::SHORT_TICK;
 use crate::threads::boxed;
+use quorate_host::sorted::SortedSet;
 use rustix::process::{
     Pid, Signal, WaitOptions, getpgid, getpid, kill_process, kill_process_group,
     test_kill_process_group, wait,
 };
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithOrigin;
-use std::collections::BTreeSet;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -84,7 +84,7 @@ pub(super) struct Processes {
     /// The command's own process group, until that is empty.
     group: Option<Pid>,
     /// The children that this process had before, such as those of a shell's `> >(tee log)`.
-    strangers: BTreeSet<i32>,
+    strangers: SortedSet<i32>,
 }
 
 impl Processes {
@@ -92,7 +92,7 @@ impl Processes {
     pub(super) fn adopt() -> io::Result<Self> {
         #[cfg(target_os = "linux")]
         rustix::process::set_child_subreaper(Some(getpid()))?;
-        let mut processes = Self { command: None, group: None, strangers: BTreeSet::new() };
+        let mut processes = Self { command: None, group: None, strangers: SortedSet::new() };
         if processes.reap_children().1 {
             processes.strangers = processes.descendants().iter().map(|it| it.id).collect();
         }
@@ -200,14 +200,14 @@ impl Processes {
     fn descendants(&self) -> Vec<Process> {
         let mut rest = if cfg!(target_os = "linux") { listed_in_proc() } else { listed_by_ps() };
         rest.retain(|it| !self.strangers.contains(&it.id));
-        let mut parents = BTreeSet::from([getpid().as_raw_pid()]);
+        let mut parents = SortedSet::from([getpid().as_raw_pid()]);
         parents.extend(self.command.map(Pid::as_raw_pid));
         below(parents, rest)
     }
 }
 
 /// The descendants of these processes in a table, parents first.
-fn below(mut parents: BTreeSet<i32>, mut rest: Vec<Process>) -> Vec<Process> {
+fn below(mut parents: SortedSet<i32>, mut rest: Vec<Process>) -> Vec<Process> {
     let mut found = Vec::new();
     while !parents.is_empty() {
         let children: Vec<_> = rest.extract_if(.., |it| parents.contains(&it.parent)).collect();
@@ -251,7 +251,7 @@ fn listed_in_proc() -> Vec<Process> {
         let (parent, group) = (inner(parent, "NSpid:")?, inner(id, "NSpgid:")?);
         Some(Process { id: inner(id, "NSpid:")?, parent, group })
     };
-    below(BTreeSet::from([outermost]), all).into_iter().filter_map(translated).collect()
+    below(SortedSet::from([outermost]), all).into_iter().filter_map(translated).collect()
 }
 
 /// An id of a process in each namespace, from that of `/proc` to its own.

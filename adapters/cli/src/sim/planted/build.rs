@@ -3,7 +3,7 @@
 use super::checkout::Copy;
 use super::patch::Patch;
 use crate::output::{plain, tell};
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -62,8 +62,8 @@ impl Workshop {
     /// wrong with which, by their names.
     ///
     /// Those that fit beside each other are built together, and apart only if that does not compile.
-    pub(super) fn check<'a>(&self, patches: &'a [Patch]) -> BTreeMap<&'a str, String> {
-        let mut wrong = BTreeMap::new();
+    pub(super) fn check<'a>(&self, patches: &'a [Patch]) -> SortedMap<&'a str, String> {
+        let mut wrong = SortedMap::new();
         let mut groups = vec![patches.iter().collect::<Vec<_>>()];
         while let Some(group) = groups.pop() {
             let Some((first, rest)) = group.split_first() else { continue };

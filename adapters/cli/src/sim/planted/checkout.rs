@@ -1,7 +1,7 @@
 //! The source checkout, and the copy of it that bugs are planted in.
 
 use super::patch::Patch;
-use std::collections::BTreeSet;
+use quorate_host::sorted::SortedSet;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -52,7 +52,7 @@ impl Copy {
 /// Copies what is in one folder and differs in the other, and removes what is only in the other.
 fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
-    let mut kept = BTreeSet::new();
+    let mut kept = SortedSet::new();
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let (kind, name) = (entry.file_type()?, entry.file_name());

@@ -17,7 +17,7 @@ use build::Workshop;
 use clap::Args;
 use hunt::{Catch, Hunt, Trail};
 use patch::Patch;
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::thread;
@@ -62,7 +62,7 @@ impl Fate {
 }
 
 /// The highest seed at which a bug was seen, of each machine and hunt: the control runs as far.
-type Reach = BTreeMap<(String, u32), u64>;
+type Reach = SortedMap<(String, u32), u64>;
 
 impl Planted {
     pub(crate) fn run(self) -> ExitCode {
@@ -199,7 +199,7 @@ impl Planted {
         let processors = || thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let jobs = self.jobs.map_or_else(processors, |jobs| jobs as usize);
         let (queue, done) =
-            (Mutex::new(things.into_iter().enumerate()), Mutex::new(BTreeMap::new()));
+            (Mutex::new(things.into_iter().enumerate()), Mutex::new(SortedMap::new()));
         let next = || queue.lock().ok()?.next();
         thread::scope(|scope| {
             for _ in 0..jobs {

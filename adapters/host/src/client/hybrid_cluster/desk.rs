@@ -2,11 +2,11 @@
 
 use super::{Client, Outcome, Ticket};
 use crate::service::Service;
+use crate::sorted::SortedMap;
 use quorate::client::broadcast::Kind;
 use quorate::codec::Codec;
 use quorate::id::GroupId;
 use quorate::time::{Now, Span};
-use std::collections::BTreeMap;
 
 type Tell = Box<dyn FnOnce(Outcome) + Send>;
 
@@ -22,14 +22,14 @@ pub struct Errand {
 pub struct Desk<S> {
     /// The runtime moves its bytes.
     pub client: Client<S>,
-    waiting: BTreeMap<Ticket, Tell>,
+    waiting: SortedMap<Ticket, Tell>,
 }
 
 impl<S: Service<Command: Codec>> Desk<S> {
     /// A desk for this client, without requests.
     #[must_use]
     pub const fn new(client: Client<S>) -> Self {
-        Self { client, waiting: BTreeMap::new() }
+        Self { client, waiting: SortedMap::new() }
     }
 
     /// Begins a request.

@@ -7,10 +7,11 @@ use crate::config::council::Config;
 use crate::group::hybrid_cluster::wire::ToNode;
 use crate::service::Service;
 use crate::signing::{Keys, PublicKey, Reply};
+use crate::sorted::SortedMap;
 use quorate::client::broadcast::{self, Kind};
 use quorate::id::{ClientId, GroupId, Slot};
 use quorate::time::{Instant, Now, Span};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 pub(super) struct Waiting {
@@ -30,15 +31,15 @@ pub(super) struct Lane {
     caller: Option<Caller>,
     pub(super) generation: Option<u32>,
     council: GroupId,
-    members: BTreeMap<Slot, Endpoint>,
+    members: SortedMap<Slot, Endpoint>,
     /// The generation in which each node has said that it takes part.
-    pub(super) said: BTreeMap<PublicKey, Option<u32>>,
+    pub(super) said: SortedMap<PublicKey, Option<u32>>,
     calls: Vec<Call>,
     pub(super) sends: Vec<(Endpoint, ToNode)>,
     pub(super) ended: Vec<(Ticket, Outcome)>,
 }
 
-pub(super) fn endpoints(council: &Config) -> BTreeMap<Slot, Endpoint> {
+pub(super) fn endpoints(council: &Config) -> SortedMap<Slot, Endpoint> {
     let all = council.members.iter();
     all.filter_map(|it| {
         Some((

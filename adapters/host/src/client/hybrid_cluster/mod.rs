@@ -20,6 +20,7 @@ use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use crate::group::hybrid_cluster::wire::{FromNode, Standing, ToNode};
 use crate::service::Service;
 use crate::signing::{Hello, Keys, MOST_COMMAND, PublicKey, Speaker};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::tls::Identity;
 use crate::wire::frame;
 use directory::{Reading, Round};
@@ -30,7 +31,6 @@ use quorate::group::OPERATOR;
 use quorate::id::{ClientId, GroupId};
 use quorate::rng::Rng;
 use quorate::time::{Instant, Now, Span};
-use std::collections::{BTreeMap, BTreeSet};
 use std::marker::PhantomData;
 use std::sync::Arc;
 
@@ -78,14 +78,14 @@ pub struct Client<S> {
     round_at: Instant,
     directory: Option<Directory>,
     reading: Reading,
-    lanes: BTreeMap<(GroupId, ClientId), Lane>,
+    lanes: SortedMap<(GroupId, ClientId), Lane>,
     /// Those that have a request.
-    busy: BTreeSet<(GroupId, ClientId)>,
+    busy: SortedSet<(GroupId, ClientId)>,
     tickets: u64,
-    frames: BTreeMap<Endpoint, Vec<u8>>,
-    ended: BTreeMap<Ticket, Outcome>,
+    frames: SortedMap<Endpoint, Vec<u8>>,
+    ended: SortedMap<Ticket, Outcome>,
     /// What nodes have said to [`ask_standing`](Self::ask_standing), and to the last question of the operator.
-    standings: BTreeMap<(GroupId, PublicKey), Option<Standing>>,
+    standings: SortedMap<(GroupId, PublicKey), Option<Standing>>,
     question: Option<(PublicKey, u64, Option<Option<String>>)>,
     state: PhantomData<fn() -> S>,
 }
@@ -284,12 +284,12 @@ impl<S: Service<Command: Codec>> Client<S> {
     }
 
     /// The frames to send to each node. They may be lost.
-    pub fn take_frames(&mut self) -> BTreeMap<Endpoint, Vec<u8>> {
+    pub fn take_frames(&mut self) -> SortedMap<Endpoint, Vec<u8>> {
         std::mem::take(&mut self.frames)
     }
 
     /// The requests that have ended.
-    pub fn take_ended(&mut self) -> BTreeMap<Ticket, Outcome> {
+    pub fn take_ended(&mut self) -> SortedMap<Ticket, Outcome> {
         std::mem::take(&mut self.ended)
     }
 

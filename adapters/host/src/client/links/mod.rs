@@ -4,11 +4,11 @@ pub(crate) mod quota;
 
 pub use quota::{Quota, Reservation, SendQueue, Waiting, join};
 
+use crate::sorted::SortedMap;
 use crate::wire::frame::{self, Kind};
 use quorate::id::{GroupId, Members, Slot};
 use quota::TOGETHER;
 use serde::Serialize;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,14 +23,14 @@ const BULK: usize = 2 << 20;
 pub struct Links {
     kind: Kind,
     group: GroupId,
-    links: BTreeMap<Slot, (SendQueue, Quota)>,
+    links: SortedMap<Slot, (SendQueue, Quota)>,
 }
 
 impl Links {
     /// No queues yet. The frames will be of this kind.
     #[must_use]
     pub const fn new(kind: Kind, group: GroupId) -> Self {
-        Self { kind, group, links: BTreeMap::new() }
+        Self { kind, group, links: SortedMap::new() }
     }
 
     /// Adds the queue for a member, which puts its frames into a channel of the runtime.

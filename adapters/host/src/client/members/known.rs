@@ -4,13 +4,13 @@ use crate::client::session::{Failure, KnownGroup};
 use crate::config::hybrid::Config;
 use crate::group::hybrid::{Present, Search, council_of};
 use crate::service::Service;
+use crate::sorted::SortedMap;
 use crate::wire::diagnostics::GENERATION;
 use crate::wire::generation::generation_of;
 use crate::wire::protocol::Member;
 use quorate::codec::Codec;
 use quorate::id::{GroupId, Members, NodeId, Slot};
 use quorate::quorum;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How long one node may take for all parts of its proof. Otherwise a liar could make a round last for minutes.
@@ -30,7 +30,7 @@ pub struct KnownMembers {
     /// How long the node that is asked has taken for its answers.
     took: Duration,
     /// The addresses of the nodes that have said in this round that they have this generation, with the members that they named.
-    said: BTreeMap<String, Said>,
+    said: SortedMap<String, Said>,
     /// What the other clients of the same handle know.
     shared: KnownGroup,
 }
@@ -57,7 +57,7 @@ impl KnownMembers {
     pub fn new(config: Config) -> Self {
         let known = generation_of(GroupId::new(config.node.group.id), config.council.group);
         let search = Search::of_client(&config, known);
-        let (took, said) = (Duration::ZERO, BTreeMap::new());
+        let (took, said) = (Duration::ZERO, SortedMap::new());
         Self {
             trusted: config,
             founders: None,

@@ -27,6 +27,7 @@ use crate::service::Service;
 use crate::signing::{
     Hello, Keys, MOST_COMMAND, Reply, Request, RollError, Speaker, Verifier, nonce, shared,
 };
+use crate::sorted::SortedMap;
 use quorate::client::broadcast::{self, Client, Input, Kind, Outcome, Output};
 use quorate::id::{ClientId, Digest, Index, Members, Slot};
 use quorate::machine::Machine as _;
@@ -34,7 +35,6 @@ use quorate::quorum;
 use quorate::rng::Rng;
 use quorate::time::{Instant, Now, Span};
 use sharing::Group;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -64,7 +64,7 @@ struct Pending {
     unsigned: Option<(Members, u64)>,
     /// The names that it had under the same number in earlier councils, one for each change of the members.
     former_names: Vec<Digest>,
-    refusals: BTreeMap<Slot, Refusal>,
+    refusals: SortedMap<Slot, Refusal>,
     /// How often it was sent with a new number.
     attempts: u32,
     /// When it was last sent earlier than planned.
@@ -260,7 +260,7 @@ impl Caller {
             signed: None,
             unsigned: None,
             former_names: Vec::new(),
-            refusals: BTreeMap::new(),
+            refusals: SortedMap::new(),
             attempts: 0,
             hurried_at: now.mono,
         });

@@ -5,12 +5,12 @@ use crate::group::council::wire::Refusal;
 use crate::group::council::{Answered, reads_the_log};
 use crate::service::Service;
 use crate::signing::{Checked, Reply, shared};
+use crate::sorted::SortedMap;
 use quorate::client::broadcast::{Answer, Input, Kind};
 use quorate::id::{Digest, Slot};
 use quorate::quorum;
 use quorate::state_machine::Position;
 use quorate::time::Now;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl Caller {
@@ -35,7 +35,7 @@ impl Caller {
             return;
         };
         // One member after the other: a liar spoils only its own batch, and replies to ended requests are not checked.
-        let mut by_member = BTreeMap::<Slot, Vec<Reply>>::new();
+        let mut by_member = SortedMap::<Slot, Vec<Reply>>::new();
         replies.into_iter().for_each(|it| by_member.entry(it.from).or_default().push(it));
         let mut calls = Vec::new();
         for mut replies in by_member.into_values() {

@@ -2,11 +2,11 @@
 
 use crate::service::rules::Policy;
 use crate::signing::Signature;
+use crate::sorted::SortedMap;
 use quorate::id::{Members, Slot};
 use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Span};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// Begins every message. Version 0.1.0 ignores bytes that begin like this.
 const MARK: &[u8] = b"rules number";
@@ -64,9 +64,9 @@ struct Round {
     number: u64,
     length: Span,
     ends: Instant,
-    answers: BTreeMap<Slot, u8>,
+    answers: SortedMap<Slot, u8>,
     /// The answers of the round before.
-    before: BTreeMap<Slot, u8>,
+    before: SortedMap<Slot, u8>,
     /// The members whose decree was checked. A liar can cost one check of a signature in each round.
     checked: Members,
     has_decreed: bool,
@@ -95,14 +95,14 @@ pub(crate) struct Agreement {
     rules: RulesNumber,
     /// `None` unless this member wants a higher number.
     round: Option<Round>,
-    decrees: BTreeMap<Slot, Decree>,
+    decrees: SortedMap<Slot, Decree>,
     /// The members that did not agree to a higher number in the last round.
     held_by: Members,
 }
 
 impl Agreement {
     pub(crate) fn new(me: Slot, policy: Policy) -> Self {
-        let (decrees, held_by) = (BTreeMap::new(), Members::NONE);
+        let (decrees, held_by) = (SortedMap::new(), Members::NONE);
         Self {
             me,
             policy,

@@ -1,9 +1,9 @@
 //! When a node that starts may take part in its groups: see [`known`](super::known).
 
 use super::known::Known;
+use crate::sorted::SortedSet;
 use quorate::id::NodeId;
 use quorate::time::{Instant, Span};
-use std::collections::BTreeSet;
 
 /// How long a node that has taken part before waits for the answers of the others.
 const PATIENCE: Span = Span::millis(500);
@@ -12,7 +12,7 @@ const PATIENCE: Span = Span::millis(500);
 #[derive(Clone, Debug)]
 pub struct Admission {
     /// The nodes that have not answered yet.
-    missing: BTreeSet<NodeId>,
+    missing: SortedSet<NodeId>,
     /// A start with a data folder that is a copy counts as the first.
     is_first: bool,
     until: Option<Instant>,

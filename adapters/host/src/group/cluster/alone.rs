@@ -14,6 +14,7 @@ use crate::group::raft::driver::age::Freshness;
 use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::service::queries::TOO_MUCH;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::asides::{Key, Records};
 use crate::storage::divergence::{self, OpenError, Outcome};
 use crate::storage::shared_log::Task;
@@ -27,7 +28,7 @@ use quorate::quorum::Vote;
 use quorate::replica::{self, Replica};
 use quorate::rng::Rng;
 use quorate::time::{Instant, Now, Span};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// What the bytes of the messages between such members begin with.
 const MARK: &[u8] = b"alone";
@@ -42,8 +43,8 @@ pub(crate) struct Alone<S: Service> {
     config: Config,
     /// `None` unless the state merges.
     pub(super) merges: Option<Box<dyn Merges<S>>>,
-    groups: BTreeMap<GroupId, Scheduled<S>>,
-    due: BTreeSet<(Instant, GroupId)>,
+    groups: SortedMap<GroupId, Scheduled<S>>,
+    due: SortedSet<(Instant, GroupId)>,
     /// Those of the replicas that this node has given up, the oldest first. A client may still repeat a change.
     former: VecDeque<(GroupId, Box<dyn Merging<S>>)>,
     /// The records that are on their way to the disk, in order, each with its number.
@@ -53,7 +54,7 @@ pub(crate) struct Alone<S: Service> {
     /// The time of the first turn.
     began: Option<Instant>,
     /// The groups that take changes without a quorum.
-    degraded: BTreeSet<GroupId>,
+    degraded: SortedSet<GroupId>,
 }
 
 impl<S: Service> Default for Alone<S> {
@@ -96,10 +97,10 @@ impl<S: Service> Alone<S> {
     }
 
     /// The figures of one group, or for the directory their sums over all groups.
-    pub(super) fn figures(&self, group: GroupId) -> BTreeMap<&'static str, u64> {
+    pub(super) fn figures(&self, group: GroupId) -> SortedMap<&'static str, u64> {
         let names = ["degraded", "degraded_overdue", "unmerged_bytes"].into_iter();
         let mut sums =
-            BTreeMap::from_iter(names.filter(|_| self.merges.is_some()).map(|it| (it, 0)));
+            SortedMap::from_iter(names.filter(|_| self.merges.is_some()).map(|it| (it, 0)));
         let last = if group == DIRECTORY { NODES } else { group };
         for (name, value) in self.groups.range(group..=last).flat_map(|it| it.1.0.figures()) {
             *sums.entry(name).or_default() += value;
@@ -445,7 +446,7 @@ impl<S: Service> Driver<S> {
             seen(&self.node, **group).and_then(|replica| it.0.farewell(replica)).is_some()
         };
         let open = self.alone.groups.iter().filter(lacks).map(|it| *it.0);
-        let all = BTreeSet::from_iter(open.chain(self.alone.leftovers.groups()));
+        let all = SortedSet::from_iter(open.chain(self.alone.leftovers.groups()));
         Some(format!(
             "this node ends with changes that were taken without a quorum, and that their groups may lack (groups: {}, the first is \
              group {}); keep its data folder until they are merged",

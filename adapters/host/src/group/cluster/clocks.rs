@@ -11,11 +11,11 @@ use super::wire::encode_marked;
 use crate::logging::{Level, Line};
 use crate::observer::readable;
 use crate::service::Service;
+use crate::sorted::SortedMap;
 use quorate::hlc;
 use quorate::id::NodeId;
 use quorate::time::{Instant, Span, Wall};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// What the bytes of these messages begin with.
 const MARK: &[u8] = b"civil clock";
@@ -43,7 +43,7 @@ enum Difference {
 #[derive(Default, Debug)]
 pub(super) struct Clocks {
     /// With the time of the message that showed it.
-    differing: BTreeMap<NodeId, (Difference, Instant)>,
+    differing: SortedMap<NodeId, (Difference, Instant)>,
     send_at: Instant,
     log_at: Instant,
 }

@@ -17,6 +17,7 @@ use crate::group::raft::jobs::{Finished, Job};
 use crate::group::{Stopped, earlier};
 use crate::logging::Line;
 use crate::service::Service;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::asides;
 use quorate::Refused;
 use quorate::hlc::Stamp;
@@ -26,7 +27,7 @@ use quorate::node::{Input, Node};
 use quorate::replica::detached::{Backlog, Output, committed};
 use quorate::replica::{self, Body, Replica, Request};
 use quorate::time::Instant;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// What the bytes of the messages between databases begin with. The group follows in 8 bytes, little-endian.
 const MARK: &[u8] = b"database";
@@ -57,10 +58,10 @@ struct Open<S: Service> {
 pub(super) struct Databases<S: Service> {
     /// `None` if the states are in memory.
     maker: Option<Box<dyn Maker<S>>>,
-    open: BTreeMap<GroupId, Open<S>>,
-    due: BTreeSet<(Instant, GroupId)>,
+    open: SortedMap<GroupId, Open<S>>,
+    due: SortedSet<(Instant, GroupId)>,
     /// Those that were closed. Each waits for so many jobs and records.
-    closed: BTreeMap<Key, usize>,
+    closed: SortedMap<Key, usize>,
     /// Those whose record is on its way to the disk, in order.
     removals: VecDeque<Key>,
     fetching: Fetching,
@@ -149,8 +150,8 @@ impl<S: Service> Databases<S> {
         &self,
         node: &Node<State<S>>,
         group: GroupId,
-    ) -> BTreeMap<&'static str, u64> {
-        let (mut sums, last) = (BTreeMap::new(), if group == DIRECTORY { NODES } else { group });
+    ) -> SortedMap<&'static str, u64> {
+        let (mut sums, last) = (SortedMap::new(), if group == DIRECTORY { NODES } else { group });
         for (it, replica) in
             self.open.range(group..=last).filter_map(|it| Some((it.1, node.group(*it.0)?)))
         {

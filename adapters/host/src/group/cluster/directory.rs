@@ -10,13 +10,14 @@ use super::map::Map;
 use super::map::change::{Change, Master};
 use crate::config::cluster::NODES;
 use crate::service::Service;
+use crate::sorted::SortedSet;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::id::{GroupId, NodeId};
 use quorate::limits::GROUPS;
 use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The group whose state is the directory.
 pub const DIRECTORY: GroupId = GroupId::ZERO;
@@ -103,7 +104,7 @@ pub enum Answer {
 /// The groups that exist, and the numbers of those that were removed.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Directory {
-    groups: BTreeSet<GroupId>,
+    groups: SortedSet<GroupId>,
     /// The numbers of removed groups: the last number of each range, by the first.
     removed: BTreeMap<u64, u64>,
     /// The nodes that were replaced, in order. A node can be among them several times.

@@ -1,8 +1,8 @@
 //! Which groups of a node may fetch the state of a database. The chunks of more would crowd out the messages of the others.
 
+use crate::sorted::{SortedMap, SortedSet};
 use quorate::id::GroupId;
 use quorate::time::{Instant, Span};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// How many fetch at a time.
 const MOST: usize = 4;
@@ -12,10 +12,10 @@ const STALLED: Span = Span::secs(1);
 #[derive(Default)]
 pub(super) struct Fetching {
     /// Each with the time of its last progress.
-    active: BTreeMap<GroupId, Instant>,
+    active: SortedMap<GroupId, Instant>,
     /// The others, in the order in which they have asked.
-    line: BTreeSet<(Instant, GroupId)>,
-    waiting_since: BTreeMap<GroupId, Instant>,
+    line: SortedSet<(Instant, GroupId)>,
+    waiting_since: SortedMap<GroupId, Instant>,
 }
 
 impl Fetching {

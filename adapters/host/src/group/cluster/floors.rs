@@ -18,13 +18,13 @@ use super::map::membership::MOST as NODES;
 use crate::disk::origin::IF_NEWEST;
 use crate::logging::{Level, Line};
 use crate::service::Service;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::shared_log::Task;
 use quorate::id::{EntryId, GroupId, Incarnation, NodeId, Term};
 use quorate::limits::GROUPS;
 use quorate::raft::{Message, Raft};
 use quorate::time::{Instant, Span};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 /// How often the node repeats its questions, and compares its groups with their floors.
@@ -83,13 +83,13 @@ pub(crate) struct Floors {
     data: PathBuf,
     stage: Stage,
     /// The nodes that have not listed all their groups, each with the question that it must answer next.
-    missing: BTreeMap<NodeId, Question>,
+    missing: SortedMap<NodeId, Question>,
     /// All nodes that were asked, and the first question.
-    asked: BTreeSet<NodeId>,
+    asked: SortedSet<NodeId>,
     first: Question,
     /// The highest version of the map that a node had when all had answered.
     version: u64,
-    floors: BTreeMap<GroupId, Floor>,
+    floors: SortedMap<GroupId, Floor>,
     next_at: Instant,
     /// When the stage began, and whether the log says what is missing now.
     began: Option<Instant>,
@@ -107,7 +107,7 @@ impl Floors {
             asked: others.iter().copied().collect(),
             first,
             version: 0,
-            floors: BTreeMap::new(),
+            floors: SortedMap::new(),
             next_at: Instant::ORIGIN,
             began: None,
             is_logged: false,

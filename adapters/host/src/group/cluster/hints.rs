@@ -6,11 +6,11 @@ use super::directory::DIRECTORY;
 use super::driver::Driver;
 use super::wire::NODES;
 use crate::service::Service;
+use crate::sorted::SortedMap;
 use crate::storage::asides::{Key, Records};
 use crate::storage::divergence::merged_at;
 use quorate::id::{EntryId, GroupId};
 use quorate::time::Span;
-use std::collections::BTreeMap;
 
 const KEY: Key = (NODES, 1);
 /// The pause between two records is one millisecond for each group, within these bounds.
@@ -18,9 +18,9 @@ const SHORTEST: u64 = 500;
 const LONGEST: u64 = 5_000;
 
 /// The newest entry of each group that these records name as applied.
-pub(crate) fn applied_in(records: &Records) -> BTreeMap<GroupId, EntryId> {
+pub(crate) fn applied_in(records: &Records) -> SortedMap<GroupId, EntryId> {
     let saved = records.get(&KEY).and_then(|it| postcard::from_bytes(it.first()?).ok());
-    let mut all: BTreeMap<GroupId, EntryId> = saved.unwrap_or_default();
+    let mut all: SortedMap<GroupId, EntryId> = saved.unwrap_or_default();
     for (group, entry) in
         records.iter().filter_map(|(key, it)| Some((key.0, merged_at(it.first()?)?)))
     {

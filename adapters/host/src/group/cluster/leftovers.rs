@@ -7,6 +7,7 @@ use super::driver::Driver;
 use super::wire::encode_marked;
 use crate::group::degraded::Missing;
 use crate::service::Service;
+use crate::sorted::SortedMap;
 use crate::storage::asides::Key;
 use crate::storage::shared_log::Task;
 use quorate::crdt::Progress;
@@ -14,7 +15,6 @@ use quorate::id::{ClientId, GroupId, NodeId};
 use quorate::replica::Request;
 use quorate::time::{Instant, Span};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 const MARK: &[u8] = b"leftover";
 /// The pause between two offers.
@@ -30,7 +30,7 @@ enum Message {
 
 pub(super) struct Leftovers<S> {
     /// `None` for records without changes, which only have to be removed.
-    copies: BTreeMap<Key, Option<(S, Option<Progress>)>>,
+    copies: SortedMap<Key, Option<(S, Option<Progress>)>>,
     next_at: Instant,
     /// The last sequence number with which this node has submitted a part.
     sequence: u64,
@@ -38,7 +38,7 @@ pub(super) struct Leftovers<S> {
 
 impl<S> Default for Leftovers<S> {
     fn default() -> Self {
-        Self { copies: BTreeMap::new(), next_at: Instant::ORIGIN, sequence: 0 }
+        Self { copies: SortedMap::new(), next_at: Instant::ORIGIN, sequence: 0 }
     }
 }
 

@@ -8,6 +8,7 @@ use super::driver::Driver;
 use super::view::Whereabouts;
 use super::wire::encode_marked;
 use crate::service::Service;
+use crate::sorted::{SortedMap, SortedSet};
 use quorate::Machine as _;
 use quorate::id::{Incarnation, NodeId};
 use quorate::limits::SEEDS;
@@ -16,7 +17,6 @@ use quorate::membership::gossip::{self, Input, Output, State, Update};
 use quorate::membership::{Address, Gossip};
 use quorate::time::{Instant, Span};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// What the bytes of these messages begin with.
 const MARK: &[u8] = b"gossip";
@@ -43,9 +43,9 @@ pub(super) struct Liveness {
     /// When to look for nodes that are connected, and that gossip has not found.
     look_at: Instant,
     /// The last start of each other node that was heard, and when.
-    heard: BTreeMap<NodeId, (Incarnation, Instant)>,
+    heard: SortedMap<NodeId, (Incarnation, Instant)>,
     /// The nodes that have said that their disk hangs, and since when this one waits for its own.
-    stuck: BTreeSet<NodeId>,
+    stuck: SortedSet<NodeId>,
     pub(super) writes_since: Option<Instant>,
 }
 
@@ -63,8 +63,8 @@ impl Liveness {
         Self {
             gossip: Gossip::new(config),
             look_at: Instant::ORIGIN,
-            heard: BTreeMap::new(),
-            stuck: BTreeSet::new(),
+            heard: SortedMap::new(),
+            stuck: SortedSet::new(),
             writes_since: None,
         }
     }

@@ -12,13 +12,13 @@ use super::map::{RULES, parts};
 use super::state::OneOf;
 use crate::logging::{Level, Line};
 use crate::service::Service;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::backup::is_from_clock;
 use quorate::StateMachine as _;
 use quorate::id::{ClientId, Index, NodeId, Slot};
 use quorate::node::Input;
 use quorate::replica::{self, Request};
 use quorate::time::{Instant, Span};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The shortest time between two changes of the map, and the longest between two looks at the nodes.
 const PAUSE: Span = Span::millis(20);
@@ -29,10 +29,10 @@ const PATIENCE: u64 = 5;
 #[derive(Default, Debug)]
 pub(crate) struct Planner {
     /// The lives of all nodes, for the first map. Only a server knows them.
-    pub(crate) lives: BTreeMap<NodeId, Life>,
-    silent_since: BTreeMap<NodeId, Instant>,
+    pub(crate) lives: SortedMap<NodeId, Life>,
+    silent_since: SortedMap<NodeId, Instant>,
     /// What the last plan without a step was made from: the version of the map, the number of groups, and the silent nodes.
-    settled: Option<(u64, usize, BTreeSet<NodeId>)>,
+    settled: Option<(u64, usize, SortedSet<NodeId>)>,
     /// The last entry and the last sequence number that this node has submitted.
     submitted: Index,
     sequence: u64,
@@ -116,7 +116,8 @@ impl<S: Service> Driver<S> {
                 },
             ))
         };
-        let mut nodes: BTreeMap<_, _> = self.settings.slots().map(record).collect::<Option<_>>()?;
+        let mut nodes: SortedMap<_, _> =
+            self.settings.slots().map(record).collect::<Option<_>>()?;
         nodes
             .entry(self.view.me)
             .and_modify(|it| (it.description, it.is_described) = (self.view.description(), true));
@@ -131,7 +132,7 @@ impl<S: Service> Driver<S> {
     }
 
     /// The nodes that have not answered for a while.
-    fn silent_nodes(&mut self) -> BTreeSet<NodeId> {
+    fn silent_nodes(&mut self) -> SortedSet<NodeId> {
         let (now, patience) = (self.now.mono, self.settings.election_timeout.times(PATIENCE));
         let since = |node| (node, self.planner.silent_since.get(&node).copied().unwrap_or(now));
         let all = self.view.membership().into_iter().flat_map(|it| it.nodes.keys().copied());
@@ -146,7 +147,7 @@ impl<S: Service> Driver<S> {
     }
 
     /// Dismisses a node that has been silent for too long, if enough others answer to take its replicas.
-    fn eviction(&self, silent: &BTreeSet<NodeId>, io: &mut impl Io) -> Option<Change> {
+    fn eviction(&self, silent: &SortedSet<NodeId>, io: &mut impl Io) -> Option<Change> {
         let (longest, nodes) = (self.settings.evict_after?, self.view.membership()?);
         let (node, record) = nodes.nodes.iter().find(|(node, it)| {
             let is_overdue = self

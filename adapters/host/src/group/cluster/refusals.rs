@@ -14,8 +14,8 @@
 
 use super::known::{Known, Meaning, REPLACED, Refusal};
 use super::slot_of;
+use crate::sorted::SortedMap;
 use quorate::id::NodeId;
-use std::collections::BTreeMap;
 
 /// What the log says while too few nodes say that this one was replaced.
 const UNCONFIRMED: &str = "it says that nodes were replaced; this node waits until most other nodes say so, because this one \
@@ -37,7 +37,7 @@ pub(crate) enum Check {
 
 /// The last refusal of each other node that has not accepted this one since.
 #[derive(Default, Debug)]
-pub(crate) struct Refusals(BTreeMap<NodeId, Refusal>);
+pub(crate) struct Refusals(SortedMap<NodeId, Refusal>);
 
 impl Refusals {
     pub(crate) fn accepted_by(&mut self, node: NodeId) {

@@ -7,12 +7,12 @@ use super::state::State;
 use super::wire::NODES;
 use crate::observer::health::Readiness;
 use crate::service::{Service, size};
+use crate::sorted::SortedMap;
 use crate::wire::protocol::{Member, Status};
 use quorate::StateMachine as _;
 use quorate::id::{GroupId, NodeId, Slot};
 use quorate::replica::Replica;
 use quorate::rules::RulesNumber;
-use std::collections::BTreeMap;
 
 /// The role of a node that has no replica of a group, or whose replica is not in the configuration.
 const NONE: &str = "none";
@@ -65,9 +65,9 @@ impl<S: Service> Driver<S> {
     }
 
     /// The size of one state in memory, or for the directory the highest values of all groups.
-    fn figures_of_size(&self, group: GroupId) -> BTreeMap<&'static str, u64> {
+    fn figures_of_size(&self, group: GroupId) -> SortedMap<&'static str, u64> {
         let groups = self.groups.range(group..=if group == DIRECTORY { NODES } else { group });
-        let mut most = BTreeMap::new();
+        let mut most = SortedMap::new();
         for (name, value) in groups.filter_map(|it| self.node.group(*it.0)).flat_map(size::figures)
         {
             most.entry(name).and_modify(|it| *it = value.max(*it)).or_insert(value);

@@ -10,13 +10,13 @@ use crate::group::agreement::{Agreement, Group, Message};
 use crate::observer::rules_line;
 use crate::service::Service;
 use crate::service::rules::{self, Policy};
+use crate::sorted::SortedSet;
 use quorate::StateMachine as _;
 use quorate::id::{GroupId, Members, NodeId, Slot};
 use quorate::node::Input;
 use quorate::replica;
 use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Span};
-use std::collections::BTreeSet;
 
 const _: () = assert!(
     RulesNumber::NEWEST.number() == super::map::RULES,
@@ -31,7 +31,7 @@ const PAUSE: Span = Span::millis(20);
 pub(crate) struct Raising {
     pub(super) agreement: Agreement,
     /// The groups that this node may lead and whose number may be lower than that of the directory.
-    behind: BTreeSet<GroupId>,
+    behind: SortedSet<GroupId>,
     next_at: Instant,
 }
 
@@ -40,7 +40,7 @@ impl Raising {
     pub(crate) fn new(me: Slot, policy: Policy, is_server: bool) -> Self {
         let most = RulesNumber::new(super::map::RULES - 1).filter(|_| !is_server);
         let agreement = Agreement::new(me, policy).up_to(most.unwrap_or(RulesNumber::NEWEST));
-        Self { agreement, behind: BTreeSet::new(), next_at: Instant::ORIGIN }
+        Self { agreement, behind: SortedSet::new(), next_at: Instant::ORIGIN }
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {

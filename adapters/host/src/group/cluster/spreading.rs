@@ -6,11 +6,11 @@
 use super::Io;
 use super::driver::Driver;
 use crate::service::Service;
+use crate::sorted::SortedMap;
 use quorate::id::{GroupId, NodeId};
 use quorate::node::Input;
 use quorate::replica;
 use quorate::time::{Instant, Span};
-use std::collections::BTreeMap;
 
 /// How long a node must have run before it gets leaders. One that crashes again and again would otherwise stop their groups each time.
 pub(super) const STEADY: Span = Span::secs(5);
@@ -24,9 +24,9 @@ const AGAIN: Span = Span::secs(1);
 #[derive(Default, Debug)]
 pub(super) struct Spreading {
     /// From when on each other node may get leaders.
-    steady: BTreeMap<NodeId, Instant>,
+    steady: SortedMap<NodeId, Instant>,
     /// When to hand over each group, and the next of these times.
-    owed: BTreeMap<GroupId, Instant>,
+    owed: SortedMap<GroupId, Instant>,
     next_at: Option<Instant>,
 }
 

@@ -4,9 +4,9 @@ use super::map::Map;
 use super::map::change::Change;
 use super::map::membership::{Description, Membership, Record};
 use crate::config::cluster::{Config, Place};
+use crate::sorted::SortedMap;
 use quorate::id::{Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// How many of its former [marks](Description::mark) a node remembers. A peer that was down while the folder was copied
 /// more often than this refuses the node.
@@ -54,9 +54,9 @@ pub(crate) struct View {
     pub(crate) is_founder: bool,
     pub(crate) stored: Stored,
     pub(crate) is_stored: bool,
-    whereabouts: BTreeMap<NodeId, Whereabouts>,
+    whereabouts: SortedMap<NodeId, Whereabouts>,
     /// The nodes to which a connection is open, each with its address.
-    pub(crate) reached: BTreeMap<NodeId, String>,
+    pub(crate) reached: SortedMap<NodeId, String>,
     /// Rises when the nodes or their addresses change.
     pub(crate) revision: u64,
     /// The changes that this node must ask the directory for.
@@ -84,8 +84,8 @@ impl View {
             is_founder: !stored.founders.is_empty(),
             stored,
             is_stored: true,
-            whereabouts: BTreeMap::new(),
-            reached: BTreeMap::new(),
+            whereabouts: SortedMap::new(),
+            reached: SortedMap::new(),
             revision: 0,
             wishes: Vec::new(),
             gone: None,

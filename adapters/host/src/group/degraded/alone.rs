@@ -4,6 +4,7 @@ use super::{Merging, Seen};
 use crate::group::raft::driver::Errand;
 use crate::service::Service;
 use crate::service::application::MERGEABLE_BYTES;
+use crate::sorted::SortedMap;
 use crate::storage::divergence::Divergence;
 use crate::storage::unmerged::Changes;
 use crate::wire::degraded::{accepts, answered};
@@ -19,7 +20,6 @@ use quorate::replica;
 use quorate::rng::Rng;
 use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, Refused};
-use std::collections::BTreeMap;
 
 /// The most clients that wait until their changes are durable.
 const WAITING: usize = 4_096;
@@ -47,7 +47,7 @@ pub(crate) struct Alone<S: Service + Mergeable> {
     degraded: Degraded<S>,
     disk: Divergence,
     /// The connection and the number of the last change that each client waits for.
-    waiting: BTreeMap<ClientId, (u64, u64)>,
+    waiting: SortedMap<ClientId, (u64, u64)>,
     errands: Vec<Errand<S>>,
     /// The session with which this node submits what was changed without a quorum.
     client: ClientId,
@@ -89,7 +89,7 @@ impl<S: Service + Mergeable> Alone<S> {
         Self {
             degraded,
             disk,
-            waiting: BTreeMap::new(),
+            waiting: SortedMap::new(),
             errands: Vec::new(),
             // Sessions with higher numbers belong to critical commands.
             client: ClientId::new(rng.draw() >> 2),

@@ -5,11 +5,11 @@
 //!
 //! Each message travels as a [`Packet::State`](super::Packet::State). Version 0.1.0 drops it, because its digest is wrong.
 
+use crate::sorted::SortedMap;
 use quorate::group::Checkpoint;
 use quorate::id::Slot;
 use quorate::limits::MOST;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// The longest state that travels whole.
 const WHOLE: usize = crate::wire::frame::MOST - 4_096;
@@ -71,14 +71,14 @@ pub(super) enum Next {
 pub(super) struct Copies {
     of: Option<Checkpoint>,
     /// What each member has sent. None once its copy was whole.
-    received: BTreeMap<Slot, Option<Vec<u8>>>,
+    received: SortedMap<Slot, Option<Vec<u8>>>,
 }
 
 impl Copies {
     /// Takes chunks of this state only, or of none.
     pub(super) fn want(&mut self, checkpoint: Option<Checkpoint>) {
         if self.of != checkpoint {
-            *self = Self { of: checkpoint, received: BTreeMap::new() };
+            *self = Self { of: checkpoint, received: SortedMap::new() };
         }
     }
 

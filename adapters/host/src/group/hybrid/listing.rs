@@ -3,20 +3,20 @@
 use crate::config::hybrid::Config;
 use crate::service::Service;
 use crate::signing::{PublicKey, Verifier};
+use crate::sorted::SortedMap;
 use quorate::group::{Clients, Listed, Listing, OFFERED, Offer, lister_of};
 use quorate::id::{ClientId, Slot};
 use quorate::lease::Name;
-use std::collections::BTreeMap;
 
 /// The most differences that a node names one by one.
 const NAMED: usize = 8;
 
 /// The key and the holder of each `[[client]]`.
-pub(crate) struct Tables(BTreeMap<ClientId, (PublicKey, Option<Name>)>);
+pub(crate) struct Tables(SortedMap<ClientId, (PublicKey, Option<Name>)>);
 
 impl Tables {
     pub(crate) fn of(config: &Config) -> Self {
-        let holders: BTreeMap<_, _> = config.holders.iter().copied().collect();
+        let holders: SortedMap<_, _> = config.holders.iter().copied().collect();
         let table = |(client, key)| (client, (key, holders.get(&client).copied()));
         Self(config.clients().map(table).collect())
     }

@@ -1,19 +1,19 @@
 //! How often a member is sent what it lacks. A short request can cause much work, so each member is served once in a while.
 
+use crate::sorted::SortedMap;
 use quorate::id::Slot;
 use quorate::time::{Instant, Span};
-use std::collections::BTreeMap;
 
 /// When each member's next request of one kind may be answered.
 pub(super) struct Pauses<R> {
     pause: Span,
     /// With the newest request that came before that time. A correct member sends one if the round trip is shorter than the pause.
-    next: BTreeMap<Slot, (Instant, Option<R>)>,
+    next: SortedMap<Slot, (Instant, Option<R>)>,
 }
 
 impl<R> Pauses<R> {
     pub(super) const fn new(pause: Span) -> Self {
-        Self { pause, next: BTreeMap::new() }
+        Self { pause, next: SortedMap::new() }
     }
 
     /// The request, if it may be answered now. Otherwise [`take_due`](Self::take_due) returns it after the pause.

@@ -6,6 +6,7 @@
 use crate::group::council::{self, Answered, Asked, Understood};
 use crate::service::Service;
 use crate::signing::LogHash;
+use crate::sorted::SortedMap;
 use crate::wire::frame;
 use quorate::codec::Codec;
 use quorate::group::{CertifiedState, Group};
@@ -14,7 +15,6 @@ use quorate::state_machine::Position;
 use quorate::time::{Instant, Span};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::collections::BTreeMap;
 
 /// How long a read waits after its client has last sent it.
 const WAITS: Span = Span::secs(10);
@@ -72,7 +72,7 @@ struct Read<S: Service<Command: Codec>> {
 
 /// The reads that wait at a member: the last of each client.
 pub(super) struct Reads<S: Service<Command: Codec>> {
-    waiting: BTreeMap<ClientId, Read<S>>,
+    waiting: SortedMap<ClientId, Read<S>>,
     /// Made for the first read that the replica's own state cannot answer.
     second: Option<CertifiedState<S>>,
     /// The last epoch that this member has wished to end.
@@ -83,7 +83,7 @@ pub(super) struct Reads<S: Service<Command: Codec>> {
 
 impl<S: Service<Command: Codec>> Reads<S> {
     pub(super) const fn new() -> Self {
-        Self { waiting: BTreeMap::new(), second: None, wished: None, certifies: 0 }
+        Self { waiting: SortedMap::new(), second: None, wished: None, certifies: 0 }
     }
 
     /// Takes a client's read, unless its query cannot be decoded.

@@ -7,10 +7,10 @@ pub use crate::storage::open_files::reserve_files;
 use crate::clock::Clock;
 use crate::logging::tell;
 use crate::observer::refusals::Refusals;
+use crate::sorted::SortedMap;
 use crate::storage::open_files::files_for_connections;
 use crate::wire::address_book::Book;
 use crate::wire::frame;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -34,7 +34,7 @@ pub enum Ending {
 pub type End = Box<dyn Fn(Ending) + Send>;
 
 /// Connections by number, each with the function that closes it.
-type Connections = BTreeMap<u64, (Peer, End)>;
+type Connections = SortedMap<u64, (Peer, End)>;
 
 /// The most connections that clients leave to members: enough for each member of the largest group, and for some peers
 /// that have not sent their hello.
@@ -85,7 +85,7 @@ impl ConnectionTable {
         // An eighth is for members, or more if that is few.
         let members = (most / 8).max(MEMBERS.min(most / 2));
         let clients = most.saturating_sub(members);
-        let connections = Mutex::new(Some(BTreeMap::new()));
+        let connections = Mutex::new(Some(SortedMap::new()));
         Self {
             connections,
             most,
@@ -126,7 +126,7 @@ impl ConnectionTable {
 
     /// The open connections, how many there may be, and how many were refused or closed for each reason, by name.
     pub fn figures(&self) -> impl Iterator<Item = (String, u64)> {
-        let open = self.connections().as_ref().map_or(0, BTreeMap::len);
+        let open = self.connections().as_ref().map_or(0, SortedMap::len);
         self.refusals().figures(open, self.most).into_iter()
     }
 
@@ -192,7 +192,7 @@ impl ConnectionTable {
 
     /// Closes the connections of members that have left, and of those whose slot now belongs to another.
     pub fn close_removed(&self, book: &Book) {
-        for (peer, end) in self.connections().iter().flat_map(BTreeMap::values) {
+        for (peer, end) in self.connections().iter().flat_map(SortedMap::values) {
             if matches!(peer, Peer::Member(slot, id) if !book.is_member(*slot, *id)) {
                 end(Ending::AtOnce);
             }
@@ -237,7 +237,7 @@ impl ConnectionTable {
 
     /// Closes every connection, and accepts no more. Clients still receive the replies that wait.
     pub fn close(&self) {
-        for (peer, end) in self.connections().take().into_iter().flat_map(BTreeMap::into_values) {
+        for (peer, end) in self.connections().take().into_iter().flat_map(SortedMap::into_values) {
             end(if peer == Peer::Client { Ending::Politely } else { Ending::AtOnce });
         }
     }

@@ -3,8 +3,8 @@
 use crate::client::links::{PACKETS, Quota};
 use crate::config::council::Config;
 use crate::signing::{Hello, Speaker, Verifier};
+use crate::sorted::SortedMap;
 use quorate::id::{ClientId, GroupId, Slot};
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -32,11 +32,11 @@ pub struct Access {
     group: GroupId,
     verifier: Arc<Verifier>,
     /// The quota of each member and client for packets that wait. A new connection does not reset it.
-    quotas: BTreeMap<Speaker, Quota>,
+    quotas: SortedMap<Speaker, Quota>,
     /// The same for the clients that the group lists and the file does not.
-    added: Mutex<BTreeMap<ClientId, Quota>>,
+    added: Mutex<SortedMap<ClientId, Quota>>,
     /// When the log last said that a peer was refused.
-    reported: Mutex<BTreeMap<Speaker, Instant>>,
+    reported: Mutex<SortedMap<Speaker, Instant>>,
 }
 
 impl fmt::Debug for Access {

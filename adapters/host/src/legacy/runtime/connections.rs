@@ -1,8 +1,8 @@
 //! Which of the connections that other members and clients have opened stay open.
 
 use crate::signing::Speaker;
+use crate::sorted::SortedMap;
 use crate::storage::open_files::files_for_connections;
-use std::collections::BTreeMap;
 use std::fmt;
 
 /// How many connections may be open that have not proved who connects, if the process may open enough files.
@@ -37,7 +37,7 @@ impl Connection {
 /// replaces the old one, so a member that has restarted is served at once. A client has a few, because several programs
 /// can use its key. So no peer takes the connections of others.
 pub struct Connections {
-    open: BTreeMap<u64, Connection>,
+    open: SortedMap<u64, Connection>,
     /// The most connections whose peer is not known.
     unknown: usize,
     /// The most connections of clients.
@@ -60,7 +60,7 @@ impl Connections {
     /// No connections yet. They will use less than half of so many files, because the node may have another port.
     fn with_files(files: usize) -> Self {
         let (unknown, clients) = (UNKNOWN.min(files / 8).max(1), CLIENTS.min(files / 4).max(1));
-        Self { open: BTreeMap::new(), unknown, clients }
+        Self { open: SortedMap::new(), unknown, clients }
     }
 
     /// Whether a connection whose peer is not known yet can be added. If there are too many of these, closes the oldest;
@@ -88,7 +88,7 @@ impl Connections {
         if let Some(it) = self.open.get_mut(&number) {
             it.who = Some(who);
         }
-        let mut counts = BTreeMap::<Speaker, usize>::new();
+        let mut counts = SortedMap::<Speaker, usize>::new();
         let clients = self.open.values().filter_map(|it| it.who);
         for client in clients.filter(|it| matches!(it, Speaker::Client(_))) {
             let count = counts.entry(client).or_default();

@@ -11,13 +11,13 @@ use crate::group::raft::member::{Host, Inbox, Member};
 use crate::group::raft::record::{Ends, GroupRecord};
 use crate::logging::Line;
 use crate::service::Service;
+use crate::sorted::SortedMap;
 use crate::storage::store::{DiskFailed, Done, Task};
 use crate::wire::address_book::{Book, Entry};
 use crate::wire::protocol::Hello;
 use quorate::id::{NodeId, Slot};
 use quorate::replica::{Output, Replica};
 use quorate::time::{Instant, Now, Span};
-use std::collections::BTreeMap;
 use std::ops::DerefMut;
 use std::sync::Arc;
 
@@ -75,13 +75,13 @@ pub struct Work<S: Service, M = Replica<S>>(pub(super) Member<S, M, Out>);
 pub(super) struct Out {
     wires: Wires,
     /// The channel to each other member, and the address book's entry for which it was opened.
-    links: BTreeMap<Slot, (Entry, Link)>,
+    links: SortedMap<Slot, (Entry, Link)>,
     /// The channels to nodes that are only asked who they are.
-    inquiries: BTreeMap<NodeId, Link>,
+    inquiries: SortedMap<NodeId, Link>,
     /// Whether a link could not be started.
     lacks_links: bool,
     /// The channel for the replies to each client.
-    clients: BTreeMap<u64, Put<Vec<u8>>>,
+    clients: SortedMap<u64, Put<Vec<u8>>>,
     /// Whether the disk thread has ended.
     disk_is_gone: bool,
     /// The frames of this turn, while the log is empty.
@@ -226,7 +226,7 @@ impl<S: Service, M: Core<S>> Work<S, M> {
     /// The event loop of a node that starts.
     #[must_use]
     pub fn new(driver: Driver<S, M>, wires: Wires) -> Self {
-        let (links, inquiries, clients) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let (links, inquiries, clients) = (SortedMap::new(), SortedMap::new(), SortedMap::new());
         let (lacks_links, disk_is_gone, relink_at) = (false, false, Instant::ORIGIN);
         let held = wires.house.book.record().is_blank().then(Vec::new);
         let out =

@@ -11,6 +11,7 @@ use crate::group::raft::database::{Allowance, Attached, Attachment, Served};
 use crate::group::raft::jobs::{Job, job};
 use crate::service::application::Hosted;
 use crate::service::database::{Database, Error};
+use crate::sorted::SortedSet;
 use crate::start::StartError;
 use crate::storage::database::{self, Worker, spool, subfolder};
 use crate::storage::platform::Platform;
@@ -19,7 +20,6 @@ use quorate::id::GroupId;
 use quorate::replica::Replica;
 use quorate::replica::detached::{Detached, StateBehind};
 use quorate::time::Now;
-use std::collections::BTreeSet;
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -190,7 +190,7 @@ impl<D, P: Platform> Folders<D, P> {
 
     /// Removes all transfers, and the databases that a crash has left.
     fn keep_only(&self, replicas: impl Iterator<Item = Key>) -> Result<(), crate::disk::Error> {
-        let kept = BTreeSet::from_iter(replicas.map(|(group, since)| subfolder(group, since)));
+        let kept = SortedSet::from_iter(replicas.map(|(group, since)| subfolder(group, since)));
         let (folder, is_own) = (self.data.join(database::FOLDER), |name: &str| {
             name.split_once('-')
                 .is_some_and(|it| [it.0, it.1].iter().all(|it| it.parse::<u64>().is_ok()))

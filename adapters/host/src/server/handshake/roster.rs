@@ -9,6 +9,7 @@ use crate::server::dialer::{Attempt, Failure, Greeting, LinkId, Miss, Target, Ve
 use crate::server::io::ConnectionId;
 use crate::service::Service;
 use crate::service::size::command_in;
+use crate::sorted::SortedMap;
 use crate::tls::{Role, one_node};
 use crate::wire::address_book::{Book, Entry};
 use crate::wire::frame::{self, Frames, Kind};
@@ -16,7 +17,6 @@ use crate::wire::introduction::FirstFrame;
 use crate::wire::protocol::{Hello, MemberMessage, Welcome};
 use quorate::id::GroupId;
 use quorate::time::{Instant, Span};
-use std::collections::BTreeMap;
 
 /// How long a member has for its answer.
 pub(in crate::server) const PATIENCE: Span = Span::secs(5);
@@ -127,7 +127,7 @@ struct Link {
 /// The links of a member of a Raft group.
 #[derive(Default)]
 pub(in crate::server) struct Roster {
-    links: BTreeMap<LinkId, Link>,
+    links: SortedMap<LinkId, Link>,
     /// Set once the other members have said that this node is no member any more.
     pub(in crate::server) gone: Option<Gone>,
 }
@@ -156,7 +156,7 @@ impl Roster {
         let asked = asked.map(|(to, address)| {
             (LinkId::Node(to), (Ends { group, hello: Hello::Client, to, address }, None))
         });
-        let mut wanted: BTreeMap<_, _> = members.chain(asked).collect();
+        let mut wanted: SortedMap<_, _> = members.chain(asked).collect();
         self.links.retain(|id, link| {
             let stays = wanted.get(id).is_some_and(|it| it.1 == link.entry);
             if stays {

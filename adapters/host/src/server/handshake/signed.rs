@@ -10,12 +10,12 @@ use crate::server::io::{Bytes, ConnectionId, Lane, Told};
 use crate::server::verification::{OneCouncil, Verification};
 use crate::service::Service;
 use crate::signing::{Hello, Reply, Request, Speaker, Verifier};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::tls::Identity;
 use crate::wire::frame::{self, Frames, Kind};
 use quorate::id::{ClientId, GroupId, Members, Slot};
 use quorate::time::{Instant, Span};
 use serde::de::DeserializeOwned;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// How often a peer that is refused is reported. Anybody can claim to be a member.
@@ -46,10 +46,10 @@ pub(in crate::server) struct Signed<S: Service> {
     verifier: Arc<Verifier>,
     nonces: Nonces,
     /// For each member and client of the file: from when on the log may say again that it was refused.
-    report_at: BTreeMap<Speaker, Instant>,
+    report_at: SortedMap<Speaker, Instant>,
     /// The connections on which each client gets replies, and the clients on each connection.
-    connections: BTreeSet<(ClientId, ConnectionId)>,
-    sharers: BTreeMap<ConnectionId, Vec<ClientId>>,
+    connections: SortedSet<(ClientId, ConnectionId)>,
+    sharers: SortedMap<ConnectionId, Vec<ClientId>>,
     /// The packets of this step, with their lengths.
     arrived: Vec<((ConnectionId, Speaker), Packet, usize)>,
     pub(in crate::server) verification: Verification<OneCouncil<S>>,
@@ -81,8 +81,8 @@ impl<S: Service> Signed<S> {
             verifier,
             nonces: Nonces::new(secret),
             report_at: listed.map(|it| (it, Instant::ORIGIN)).collect(),
-            connections: BTreeSet::new(),
-            sharers: BTreeMap::new(),
+            connections: SortedSet::new(),
+            sharers: SortedMap::new(),
             arrived: Vec::new(),
             lines: Vec::new(),
         }

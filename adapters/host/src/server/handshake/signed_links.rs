@@ -8,13 +8,13 @@ use crate::server::Io;
 use crate::server::dialer::{Attempt, Failure, Greeting, LinkId, Miss, Target, Verdict};
 use crate::server::io::{Bytes, Lane};
 use crate::signing::{Hello, Signer};
+use crate::sorted::SortedMap;
 use crate::tls::rustls::pki_types::ServerName;
 use crate::tls::{Identity, any_member, is_of_tls};
 use crate::wire::frame::{self, Kind};
 use quorate::id::{GroupId, Members, Slot};
 use quorate::time::{Instant, Span};
 use serde::Serialize;
-use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Arc;
 
 /// How long a member has for its nonce.
@@ -50,7 +50,7 @@ type Greet = Box<dyn Fn(Slot, u64) -> Option<Hello> + Send>;
 pub(in crate::server) struct SignedLinks {
     group: GroupId,
     pub(in crate::server) hello: Greet,
-    members: BTreeMap<Slot, Health>,
+    members: SortedMap<Slot, Health>,
     /// The lines for the log, until the node takes them.
     pub(in crate::server) lines: Vec<String>,
 }
@@ -70,7 +70,7 @@ impl SignedLinks {
 
     /// No links yet. Their frames will name this group.
     pub(in crate::server) fn new(group: GroupId, hello: Greet) -> Self {
-        Self { group, hello, members: BTreeMap::new(), lines: Vec::new() }
+        Self { group, hello, members: SortedMap::new(), lines: Vec::new() }
     }
 
     /// Keeps a link to each other member of this council, and to no others. Their certificates have this name.
@@ -90,8 +90,8 @@ impl SignedLinks {
         for member in config.members.iter().filter(|it| Slot::new(it.slot) != config.me) {
             let (to, address, name) =
                 (Slot::new(member.slot), member.address.clone(), name.clone());
-            if let Entry::Vacant(free) = self.members.entry(to) {
-                free.insert(Health { address: address.clone(), ..Health::default() });
+            if !self.members.contains_key(&to) {
+                self.members.insert(to, Health { address: address.clone(), ..Health::default() });
                 io.open_link(
                     LinkId::Member(to),
                     Target { address, name, group: self.group, patience: PATIENCE, pause: PAUSE },

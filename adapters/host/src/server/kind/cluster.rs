@@ -292,7 +292,7 @@ impl<S: Service> Node for ClusterNode<S> {
         {
             self.turn_at = now.after(PACE);
             if self.driver.view.membership().is_none() {
-                self.driver.planner.lives.clone_from(&self.nodes.known.nodes);
+                self.driver.planner.lives = self.nodes.known.nodes.clone().into_iter().collect();
                 self.driver.planner.lives.insert(self.driver.me(), self.life);
             }
             for result in self.finished.drain(..) {

@@ -16,12 +16,12 @@ use super::keys::PublicKey;
 use super::roll::Roll;
 use super::validity::Claim;
 use super::wire::{Reply, Request, Signed};
+use crate::sorted::SortedMap;
 use ed25519_zebra::VerificationKey;
 use quorate::id::{ClientId, Digest, Slot, View};
 use quorate::pbft::statement::CLIENT;
 use quorate::pbft::{Checkpoint, Config, Message, Scope, Statement};
 use quorate::rules::RulesNumber;
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, RwLock};
 
@@ -53,9 +53,9 @@ pub struct Verifier {
     /// The keys from before replacements of members, which still count in certificates.
     former: RwLock<Vec<Former>>,
     /// The keys of clients that count instead of those in the roll. None locks a client out.
-    replaced: RwLock<BTreeMap<ClientId, Option<VerificationKey>>>,
+    replaced: RwLock<SortedMap<ClientId, Option<VerificationKey>>>,
     /// The keys of clients that other members have in their rolls. Their requests are valid here, but they cannot connect.
-    foreign: RwLock<BTreeMap<ClientId, VerificationKey>>,
+    foreign: RwLock<SortedMap<ClientId, VerificationKey>>,
     /// Whether requests with a [shared](super::shared) signature are valid.
     takes_shared: AtomicBool,
     made: AtomicU64,

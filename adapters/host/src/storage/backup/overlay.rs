@@ -1,8 +1,8 @@
 //! A disk that reads a folder and keeps every change in memory. Opening a log writes to it, so this is how a log is only read.
 
 use crate::disk::{Disk, Error};
+use crate::sorted::SortedMap;
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::FileExt as _;
@@ -13,7 +13,7 @@ use std::rc::Rc;
 #[derive(Debug)]
 pub(crate) struct Overlay {
     path: PathBuf,
-    files: RefCell<BTreeMap<String, Rc<RefCell<Content>>>>,
+    files: RefCell<SortedMap<String, Rc<RefCell<Content>>>>,
 }
 
 /// A file as it would be after the changes.
@@ -30,7 +30,7 @@ pub(crate) struct Content {
 impl Overlay {
     /// Lists a folder. One that does not exist is empty.
     pub(crate) fn of(path: &Path) -> Result<Self, Error> {
-        let mut files = BTreeMap::new();
+        let mut files = SortedMap::new();
         let mut list = || {
             for entry in fs::read_dir(path)? {
                 let entry = entry?;

@@ -14,6 +14,7 @@ pub(crate) mod spool;
 
 use crate::service::application::{Command, Response};
 use crate::service::database::{Commit, Database, Error, OnDisk};
+use crate::sorted::SortedSet;
 use crate::storage::platform::Platform;
 use crate::storage::store::OpenError;
 use crate::wire::protocol::session_of;
@@ -24,7 +25,6 @@ use quorate::id::{ClientId, EntryId, GroupId, Index};
 use quorate::replica::detached::Sessions;
 use quorate::replica::{Body, Outcome};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::path::Path;
 
@@ -145,7 +145,7 @@ impl<D: Database> Worker<D> {
         is_durable: bool,
         mut answer: impl FnMut(Index, Outcome<'_, Response<OnDisk<D>>>),
     ) -> Result<(), Error> {
-        let (mut transaction, mut changed) = (self.database.begin()?, BTreeSet::new());
+        let (mut transaction, mut changed) = (self.database.begin()?, SortedSet::new());
         for (entry, stamp, body) in entries {
             if entry.index <= self.at.entry.index {
                 continue;
@@ -181,7 +181,7 @@ impl<D: Database> Worker<D> {
     fn commit(
         &mut self,
         transaction: D::Transaction,
-        changed: BTreeSet<ClientId>,
+        changed: SortedSet<ClientId>,
         is_durable: bool,
     ) -> Result<(), Error> {
         let position = postcard::to_stdvec(&(self.owner, self.at.entry, self.at.stamp))?;

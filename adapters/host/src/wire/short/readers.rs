@@ -1,8 +1,8 @@
 //! How members agree on the short form.
 
+use crate::sorted::SortedMap;
 use quorate::id::{Members, Slot};
 use quorate::time::{Instant, Span};
-use std::collections::BTreeMap;
 
 /// The members that read the short form.
 ///
@@ -16,7 +16,7 @@ pub(crate) struct Readers {
     /// Whether this node's host reads it.
     and_me: bool,
     /// The last question to each member.
-    asked: BTreeMap<Slot, Question>,
+    asked: SortedMap<Slot, Question>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -43,11 +43,11 @@ pub(crate) fn is_meant(bytes: &[u8]) -> bool {
 
 impl Readers {
     pub(crate) const NONE: Self =
-        Self { others: Members::NONE, and_me: false, asked: BTreeMap::new() };
+        Self { others: Members::NONE, and_me: false, asked: SortedMap::new() };
 
     /// For groups that version 0.1 did not have: every member reads the short form.
     pub(crate) const ALL: Self =
-        Self { others: Members::first(Members::MOST), and_me: true, asked: BTreeMap::new() };
+        Self { others: Members::first(Members::MOST), and_me: true, asked: SortedMap::new() };
 
     /// Records that this node's host reads the short form.
     pub(crate) const fn add_me(&mut self) {

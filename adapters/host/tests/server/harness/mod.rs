@@ -15,6 +15,7 @@ use quorate::time::{Instant, Now, Wall};
 use quorate_host::config::settings::Settings;
 use quorate_host::group::Stopped;
 use quorate_host::server::{ConnectionId, Input, Listener, Output, Server};
+use quorate_host::sorted::SortedMap;
 use quorate_host::stream::Stream;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -27,7 +28,7 @@ pub(crate) struct Node {
     pub(crate) server: Server,
     pub(crate) computer: Computer,
     listeners: Vec<Listener>,
-    streams: BTreeMap<ConnectionId, (Stream, End)>,
+    streams: SortedMap<ConnectionId, (Stream, End)>,
     /// The node to which each connection leads that this one has opened.
     targets: BTreeMap<ConnectionId, u8>,
     /// The connections for which an order has come while they did not exist.
@@ -70,8 +71,13 @@ impl Node {
     fn exchange(&mut self) -> bool {
         let mut has_moved = false;
         self.streams.retain(|_, (stream, end)| {
-            let before = end.moved;
-            has_moved |= stream.exchange(end, &mut self.inputs) || end.moved != before;
+            if end.is_idle && end.is_calm() {
+                return true;
+            }
+            let before = (end.moved, self.inputs.len());
+            let has_more = stream.exchange(end, &mut self.inputs);
+            has_moved |= has_more || end.moved != before.0;
+            end.is_idle = !has_more && (end.moved, self.inputs.len()) == before && end.is_calm();
             !stream.is_over()
         });
         has_moved
@@ -92,7 +98,7 @@ pub(crate) struct World {
     micros: u64,
     /// By how many milliseconds all civil clocks were set forward.
     pub(crate) set_forward: u64,
-    nodes: BTreeMap<u8, Node>,
+    nodes: SortedMap<u8, Node>,
     pub(crate) elsewhere: Elsewhere,
     /// How long bytes take from one node to another.
     pub(crate) delay_ms: usize,
@@ -182,7 +188,7 @@ impl World {
             server: opened.0,
             computer,
             listeners: opened.1,
-            streams: BTreeMap::new(),
+            streams: SortedMap::new(),
             targets: BTreeMap::new(),
             missed: BTreeSet::new(),
             inputs: Vec::new(),
@@ -329,7 +335,10 @@ impl World {
         match output {
             Output::Connect(dial) => self.dial(id, dial.address(), Stream::dialed(*dial)),
             Output::Order(connection, order) => match node.streams.get_mut(&connection) {
-                Some((stream, _)) => stream.obey(order),
+                Some((stream, end)) => {
+                    end.is_idle = false;
+                    stream.obey(order);
+                }
                 None => drop(node.missed.insert(connection)),
             },
             Output::Run(job) => {

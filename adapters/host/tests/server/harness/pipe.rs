@@ -29,18 +29,28 @@ pub(crate) struct End {
     outgoing: Rc<RefCell<Way>>,
     /// How many bytes this end has read and written.
     pub(crate) moved: usize,
+    /// Whether the stream at this end has found nothing to do, and has had no order since.
+    pub(crate) is_idle: bool,
 }
 
 pub(crate) fn pipe() -> (End, End) {
     let (one, other) = (Rc::<RefCell<Way>>::default(), Rc::<RefCell<Way>>::default());
-    let near = End { incoming: Rc::clone(&one), outgoing: Rc::clone(&other), moved: 0 };
-    (near, End { incoming: other, outgoing: one, moved: 0 })
+    let end = |incoming, outgoing| End { incoming, outgoing, moved: 0, is_idle: false };
+    (end(Rc::clone(&one), Rc::clone(&other)), end(other, one))
 }
 
 impl End {
     /// Whether the other end is dropped.
     pub(crate) fn is_closed(&self) -> bool {
         Rc::strong_count(&self.incoming) == 1
+    }
+
+    /// Whether a read would block, and a write would take all bytes.
+    pub(crate) fn is_calm(&self) -> bool {
+        let (incoming, outgoing) = (self.incoming.borrow(), self.outgoing.borrow());
+        let has_news =
+            !incoming.bytes.is_empty() || incoming.is_shut || incoming.read_error.is_some();
+        !has_news && !self.is_closed() && outgoing.room.is_none() && outgoing.write_error.is_none()
     }
 
     /// Lets bytes take so many milliseconds in each direction.

@@ -16,10 +16,10 @@ use quorate_host::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use quorate_host::group::hybrid_cluster::wire::FromNode;
 use quorate_host::server::{Builder, Liar};
 use quorate_host::service::either::Extended;
+use quorate_host::sorted::SortedMap;
 use quorate_host::wire::diagnostics;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Hello, Reply, ReplyBody};
-use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The numbers of the keys. Ann and Bob have them as their ids too.
@@ -84,7 +84,7 @@ pub(crate) fn parse(file: &str) -> Config {
 
 /// The connections of one client: for each, the frames that wait for the handshake.
 #[derive(Default)]
-pub(crate) struct Wires(BTreeMap<Endpoint, (End, Option<Vec<u8>>)>);
+pub(crate) struct Wires(SortedMap<Endpoint, (End, Option<Vec<u8>>)>);
 
 fn port(of: &Endpoint) -> u16 {
     of.address.rsplit(':').next().unwrap().parse().unwrap()
@@ -134,7 +134,7 @@ impl Wires {
     }
 
     /// Sends frames to these nodes.
-    pub(crate) fn put(&mut self, world: &mut World, all: BTreeMap<Endpoint, Vec<u8>>) {
+    pub(crate) fn put(&mut self, world: &mut World, all: SortedMap<Endpoint, Vec<u8>>) {
         for (to, frames) in all {
             match self.0.get_mut(&to) {
                 Some((_, Some(waiting))) => waiting.extend(frames),
@@ -168,7 +168,7 @@ pub(crate) struct Rig {
     pub(crate) first: u8,
     pub(crate) founders: u8,
     pub(crate) replicas: u8,
-    clients: BTreeMap<u8, (Client<Both>, Wires)>,
+    clients: SortedMap<u8, (Client<Both>, Wires)>,
     seed: u64,
 }
 
@@ -180,7 +180,7 @@ impl Rig {
             first: 1,
             founders,
             replicas,
-            clients: BTreeMap::new(),
+            clients: SortedMap::new(),
             seed: 0,
         }
     }

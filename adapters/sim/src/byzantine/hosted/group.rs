@@ -19,9 +19,10 @@ use quorate::time::{Now, Span};
 use quorate_host::config::council::{self, Config};
 use quorate_host::group::council::{Effect, Member, Packet, check};
 use quorate_host::signing::{Keys, Signer, Vault, Verifier};
+use quorate_host::sorted::{SortedMap, SortedSet};
 use quorate_host::start::council::open_with_segments;
 use quorate_host::storage::council::{Store, Task};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// By how many microseconds the clocks of lying primaries are wrong. Each run has one of these.
@@ -64,8 +65,8 @@ pub(super) struct HostedGroup {
     pub(super) members: Members,
     pub(super) configs: Vec<Config>,
     pub(super) processes: Vec<Process>,
-    pub(super) liars: BTreeMap<Slot, Vec<Lie>>,
-    pub(super) signers: BTreeMap<Slot, Signer>,
+    pub(super) liars: SortedMap<Slot, Vec<Lie>>,
+    pub(super) signers: SortedMap<Slot, Signer>,
     /// If set, the liars also lie without a script.
     pub(super) habits: Option<Habits>,
     pub(super) overheard: Overheard<Arc<Packet>>,
@@ -428,7 +429,7 @@ impl HostedGroup {
     }
 
     /// The processes whose host does not run.
-    pub(super) fn stopped(&self) -> BTreeSet<usize> {
+    pub(super) fn stopped(&self) -> SortedSet<usize> {
         let all = self.processes.iter().enumerate();
         all.filter(|it| it.1.host.is_none()).map(|it| it.0).collect()
     }

@@ -5,7 +5,7 @@ use quorate::hlc::Stamp;
 use quorate::id::{Index, Members, Slot, View};
 use quorate::pbft::Checkpoint;
 use quorate_host::signing::{Accusation, Verifier};
-use std::collections::{BTreeMap, BTreeSet};
+use quorate_host::sorted::{SortedMap, SortedSet};
 use std::ops::RangeInclusive;
 
 /// The record of everything that was observed.
@@ -14,10 +14,10 @@ pub(super) struct Oracle {
     liars: Members,
     /// All executed commands, in order.
     pub(super) order: Vec<u64>,
-    asked: BTreeSet<u64>,
+    asked: SortedSet<u64>,
     /// The requests that took effect, in any of their variants.
-    done: BTreeSet<u64>,
-    states: BTreeMap<Index, Checkpoint>,
+    done: SortedSet<u64>,
+    states: SortedMap<Index, Checkpoint>,
 }
 
 /// Builds a command from its client, the number of the request, and the variant if the client is

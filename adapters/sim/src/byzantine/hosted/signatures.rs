@@ -7,13 +7,13 @@ use quorate_host::group::council::Packet;
 use quorate_host::signing::{
     Certificate, Proofs, Signature, SignedNewView, SignedStable, SignedViewChange, Signer, Verifier,
 };
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 
 /// Signatures, each under a hash of its signer and of what it signs.
 #[derive(Default, Debug)]
 pub(crate) struct Signatures {
-    messages: BTreeMap<u64, Signature>,
-    changes: BTreeMap<u64, SignedViewChange>,
+    messages: SortedMap<u64, Signature>,
+    changes: SortedMap<u64, SignedViewChange>,
 }
 
 impl Signatures {

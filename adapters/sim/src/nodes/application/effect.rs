@@ -3,7 +3,7 @@
 use super::failure::{Finding, Mistake};
 use super::subject::{State, Subject};
 use quorate::Position;
-use std::collections::BTreeSet;
+use quorate_host::sorted::SortedSet;
 
 /// How often a command is repeated to name a mistake. Two orders of a `HashMap` are missed once in 2^31 times.
 const REPEATS: usize = 32;
@@ -130,7 +130,7 @@ fn diagnose(subject: &Subject, before: &dyn State, cause: Cause<'_>) -> Result<M
 /// Why repetitions have these different results. A clock does not return to a value, and does not only reorder bytes.
 fn varying(mut results: Vec<Vec<u8>>) -> Mistake {
     results.dedup();
-    let returns = BTreeSet::from_iter(&results).len() < results.len();
+    let returns = SortedSet::from_iter(&results).len() < results.len();
     results.iter_mut().for_each(|it| it.sort_unstable());
     let reorders = results.iter().all(|it| *it == results[0]);
     if returns || reorders { Mistake::HashOrder } else { Mistake::WallClock }
@@ -148,5 +148,5 @@ pub(super) fn of_defaults(subject: &Subject, one: &dyn State, other: &dyn State)
 /// Whether equal states have several encodings.
 pub(super) fn is_unordered(subject: &Subject, state: &dyn State) -> bool {
     let encodings = (0..REPEATS).map(|_| subject.restored(state).and_then(|it| it.encode()));
-    BTreeSet::from_iter(encodings).len() > 1
+    SortedSet::from_iter(encodings).len() > 1
 }

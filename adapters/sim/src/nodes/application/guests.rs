@@ -18,9 +18,10 @@ use quorate_host::group::hybrid::{Certified, Decided};
 use quorate_host::service::MAX_COMMAND_BYTES;
 use quorate_host::service::application::{Application as _, Class, Command, Response};
 use quorate_host::signing::MOST_COMMAND;
+use quorate_host::sorted::{SortedMap, SortedSet};
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
 use quorate_host::wire::{degraded, read_lease};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// For how long a client repeats a request that is refused, and its pause, in microseconds.
 const PATIENCE: u64 = 5_000_000;
@@ -48,12 +49,12 @@ struct Waiting {
 /// The requests that have not ended, by their steps, and what the clients have seen. A script limits their number.
 #[derive(Default)]
 pub(in crate::nodes) struct Guests {
-    waiting: BTreeMap<u32, Waiting>,
+    waiting: SortedMap<u32, Waiting>,
     /// The requests that wait for a client with a key, and what each such client sends.
     queue: VecDeque<(u32, Wish)>,
     signing: [Option<(u32, Wish)>; SIGNED as usize],
     /// The steps whose commands were answered without a quorum.
-    pub(super) promised: BTreeSet<u32>,
+    pub(super) promised: SortedSet<u32>,
     /// When a request was last answered.
     pub(super) answered_at: u64,
     pub(super) totals: Totals,

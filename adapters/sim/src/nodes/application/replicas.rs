@@ -7,17 +7,17 @@ use crate::swarm::oracle::{Verdict, ensure};
 use quorate::Position;
 use quorate::id::EntryId;
 use quorate_host::service::application::Class;
-use std::collections::{BTreeMap, BTreeSet};
+use quorate_host::sorted::{SortedMap, SortedSet};
 
 /// What the correct nodes have applied. A script limits the number of steps.
 #[derive(Default)]
 pub(in crate::nodes) struct Replicas {
     /// Where the command of each step was first applied, and by which node.
-    places: BTreeMap<u32, (Position, usize)>,
+    places: SortedMap<u32, (Position, usize)>,
     /// A hash of the state after each step. A council applies a batch of commands at one entry.
-    states: BTreeMap<(EntryId, u32), u64>,
+    states: SortedMap<(EntryId, u32), u64>,
     /// For each node that has applied a probe: the changes without a quorum that it had at its last one.
-    pub(super) probed: BTreeMap<usize, BTreeSet<u32>>,
+    pub(super) probed: SortedMap<usize, SortedSet<u32>>,
 }
 
 impl Replicas {

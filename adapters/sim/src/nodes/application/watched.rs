@@ -9,9 +9,9 @@ use super::subject::{State, Subject};
 use crate::swarm::hash::fold;
 use quorate::Position;
 use quorate_host::service::application::{Application, Class, Counter, laws};
+use quorate_host::sorted::{SortedMap, SortedSet};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 /// A run keeps no more samples once they have so many bytes. Each counts for at least a thousand.
@@ -43,7 +43,7 @@ pub(super) struct Applied {
     /// A hash of the state after it.
     pub(super) state: u64,
     /// After a probe: the steps in the state whose commands were applied without a quorum.
-    pub(super) merged: Option<BTreeSet<u32>>,
+    pub(super) merged: Option<SortedSet<u32>>,
 }
 
 /// Commands with their effects, to be applied again when the wall clock shows another time.
@@ -51,7 +51,7 @@ pub(super) struct Applied {
 pub(super) struct Samples {
     first: Option<Box<dyn State>>,
     /// By a hash of the state, the position and the command.
-    all: BTreeMap<u64, Sample>,
+    all: SortedMap<u64, Sample>,
     bytes: usize,
 }
 
@@ -134,7 +134,7 @@ pub(in crate::nodes) struct Watched {
     origin: Origin,
     /// The steps whose commands were applied without a quorum, and their number. The set shows a change that is lost. The counter
     /// falls behind if a node makes a change without its earlier ones, which would spoil the user's counters too.
-    merged: (BTreeSet<u32>, Counter),
+    merged: (SortedSet<u32>, Counter),
 }
 
 impl Clone for Watched {

@@ -11,7 +11,7 @@ use quorate::pbft::{
 };
 use quorate::time::{Instant, Now};
 use quorate::{Event, Machine, Refused};
-use std::collections::{BTreeMap, BTreeSet};
+use quorate_host::sorted::{SortedMap, SortedSet};
 
 /// A host with its machine.
 #[derive(Clone, Debug)]
@@ -23,10 +23,10 @@ pub struct Peer {
     /// All values executed since the beginning of the group.
     pub executed: Vec<Value>,
     /// All decided values, executed or not.
-    decided: BTreeMap<Index, Value>,
-    payloads: BTreeSet<Digest>,
-    requests: BTreeSet<Digest>,
-    proposed: BTreeSet<Digest>,
+    decided: SortedMap<Index, Value>,
+    payloads: SortedSet<Digest>,
+    requests: SortedSet<Digest>,
+    proposed: SortedSet<Digest>,
     new_view: Option<(View, Vec<(Slot, ViewChange)>)>,
     fetching: Option<Checkpoint>,
     /// The last payload that was requested.
@@ -63,10 +63,10 @@ impl Subject for Peer {
             book: setup.book.clone(),
             proposes: setup.proposes,
             executed: Vec::new(),
-            decided: BTreeMap::new(),
-            payloads: BTreeSet::new(),
-            requests: BTreeSet::new(),
-            proposed: BTreeSet::new(),
+            decided: SortedMap::new(),
+            payloads: SortedSet::new(),
+            requests: SortedSet::new(),
+            proposed: SortedSet::new(),
             new_view: None,
             fetching: None,
             wanting: None,
@@ -254,7 +254,7 @@ impl Peer {
 
     /// Removes requests that were executed, in any of their variants.
     fn forget(&mut self, now: Now, executed: &[Value], effects: &mut Vec<Effect<Self>>) {
-        let executed: BTreeSet<_> = executed.iter().map(|it| request_of(it.digest)).collect();
+        let executed: SortedSet<_> = executed.iter().map(|it| request_of(it.digest)).collect();
         let is_done = |it: &Digest| executed.contains(&request_of(*it));
         let done: Vec<_> = self.requests.iter().copied().filter(is_done).collect();
         self.requests.retain(|it| !is_done(it));

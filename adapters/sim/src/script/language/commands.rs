@@ -6,8 +6,8 @@ use super::{
 };
 use quorate::id::Slot;
 use quorate::raft::Change;
+use quorate_host::sorted::SortedSet;
 use quorate_host::text::typed;
-use std::collections::BTreeSet;
 
 pub(super) struct Parser {
     /// The number of nodes that the script has added so far.
@@ -188,7 +188,7 @@ impl Parser {
             (false, false) => vec![rest],
         };
         let mut groups = Vec::new();
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         for part in parts {
             let part = part.trim_matches(|c: char| c.is_whitespace() || "(),|".contains(c));
             let group = set(part)?;
@@ -237,7 +237,7 @@ impl Parser {
 
     /// Checks that these nodes exist, and removes duplicates.
     fn all_known(&self, mut nodes: Vec<Node>) -> Result<Vec<Node>, String> {
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         nodes.retain(|node| seen.insert(*node));
         match nodes.iter().find(|node| **node > self.nodes) {
             None => Ok(nodes),

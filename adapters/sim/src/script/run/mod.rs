@@ -25,22 +25,22 @@ use quorate::id::{EntryId, Index, Members, Slot, Term};
 use quorate::limits::Limits;
 use quorate::raft::{Base, Change, Configuration, Input, Message, Raft, Snapshot, Write};
 use quorate::time::Instant;
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 
 /// The most messages that `status` lists.
 const MOST_SHOWN: usize = 100;
 
 /// The simulated group that a script controls: all nodes and the network.
 pub(super) struct ScriptRun {
-    pub(super) nodes: BTreeMap<Node, Member>,
+    pub(super) nodes: SortedMap<Node, Member>,
     /// The messages in flight, oldest first.
     pub(super) network: Vec<Packet>,
     /// The contents of entries, by identity. A leader's no-op entry has none.
-    pub(super) texts: BTreeMap<EntryId, String>,
+    pub(super) texts: SortedMap<EntryId, String>,
     /// The parts of the network. Nodes that are in none form one more part.
     parts: Vec<Vec<Node>>,
     /// All snapshots that were ever taken. Snapshots of two members up to one entry are equal.
-    snapshots: BTreeMap<EntryId, Base>,
+    snapshots: SortedMap<EntryId, Base>,
     /// Whether `campaign` leaves the clocks of the other nodes as they are (check-quorum).
     is_loyal: bool,
     /// Whether nodes hold a pre-vote before an election.
@@ -50,11 +50,11 @@ pub(super) struct ScriptRun {
 impl ScriptRun {
     pub(super) const fn new() -> Self {
         Self {
-            nodes: BTreeMap::new(),
+            nodes: SortedMap::new(),
             network: Vec::new(),
-            texts: BTreeMap::new(),
+            texts: SortedMap::new(),
             parts: Vec::new(),
-            snapshots: BTreeMap::new(),
+            snapshots: SortedMap::new(),
             is_loyal: false,
             pre_vote: true,
         }

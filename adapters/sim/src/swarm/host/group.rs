@@ -26,7 +26,8 @@ use quorate::raft::{Read, Write};
 use quorate::replica::Header;
 use quorate::rng::Rng;
 use quorate::time::Wall;
-use std::collections::{BTreeMap, VecDeque};
+use quorate_host::sorted::SortedMap;
+use std::collections::VecDeque;
 use std::rc::Rc;
 
 /// A message in transit.
@@ -114,7 +115,7 @@ pub struct SimulatedGroup<H: Hosted> {
     /// The states of a user's state machine, and what was found wrong with one of them.
     pub(crate) state_log: StateLog,
     pub(crate) mismatch: Option<Mismatch>,
-    pub(crate) fences: BTreeMap<Name, (Fence, Token)>,
+    pub(crate) fences: SortedMap<Name, (Fence, Token)>,
     /// The owner of each slot.
     pub(crate) owners: SlotOwners,
     /// Which events happened, and how often.
@@ -190,7 +191,7 @@ impl<H: Hosted> SimulatedGroup<H> {
             members,
             segment_bytes,
             sent: Vec::new(),
-            fences: BTreeMap::new(),
+            fences: SortedMap::new(),
             owners: SlotOwners::new(setup.members, setup.founders()),
             marks: Marks::default(),
             counts: Counts::default(),

@@ -16,7 +16,7 @@ use quorate::id::{Members, Slot, Term};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use quorate::raft::Configured;
-use std::collections::BTreeSet;
+use quorate_host::sorted::SortedSet;
 
 /// The owner of each slot.
 #[derive(Debug)]
@@ -28,8 +28,8 @@ pub(crate) struct SlotOwners {
     pub(crate) arrived: Vec<u8>,
     /// Incarnations that were asked to leave or were replaced; and those of them that were leader
     /// at that time.
-    leaving: BTreeSet<MemberId>,
-    leaving_leaders: BTreeSet<MemberId>,
+    leaving: SortedSet<MemberId>,
+    leaving_leaders: SortedSet<MemberId>,
     /// The record of all rosters.
     pub(crate) register: Register,
 }
@@ -40,8 +40,8 @@ impl SlotOwners {
             earlier_owners: vec![0; usize::from(members)],
             known: vec![vec![0; usize::from(members)]; usize::from(members)],
             arrived: Vec::new(),
-            leaving: BTreeSet::new(),
-            leaving_leaders: BTreeSet::new(),
+            leaving: SortedSet::new(),
+            leaving_leaders: SortedSet::new(),
             register: Register::new(founders),
         }
     }

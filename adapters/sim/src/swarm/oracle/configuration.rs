@@ -5,7 +5,7 @@
 use super::{Canon, Trail, Verdict, ensure};
 use quorate::id::{EntryId, Members, Slot, Term};
 use quorate::raft::Configuration;
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 
 /// Every configuration that was ever appended, by its entry.
 #[derive(Clone, Debug)]
@@ -14,7 +14,7 @@ pub(super) struct Configurations {
     /// Whether joining members know the founders.
     informed: bool,
     /// By index, then by the hash of the entry.
-    made: BTreeMap<u64, Vec<(u64, Configuration)>>,
+    made: SortedMap<u64, Vec<(u64, Configuration)>>,
 }
 
 /// A configuration, and the index of its entry.
@@ -36,7 +36,7 @@ pub(super) struct Leader {
 
 impl Configurations {
     pub(super) const fn new(founders: Members, informed: bool) -> Self {
-        Self { founders, informed, made: BTreeMap::new() }
+        Self { founders, informed, made: SortedMap::new() }
     }
 
     /// Records that an entry contains a configuration.

@@ -7,7 +7,7 @@ use quorate::hlc::Stamp;
 use quorate::lease::{self, Name, Token};
 use quorate::replica::{Body, Request};
 use quorate::time::Span;
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 
 /// The last grant of a scope.
 #[derive(Clone, Copy, Debug)]
@@ -39,11 +39,11 @@ impl Grant {
 pub struct Leases {
     /// The largest number of leases in the table.
     room: usize,
-    grants: BTreeMap<Name, Grant>,
+    grants: SortedMap<Name, Grant>,
     /// The time of the last entry that concerned leases, or of the last leader's no-op entry.
     now: Stamp,
     /// For each scope, the indices at which it became held or free, in order.
-    held: BTreeMap<Name, Vec<(u64, bool)>>,
+    held: SortedMap<Name, Vec<(u64, bool)>>,
     /// The number of expired leases that were removed.
     pub swept: u64,
     /// The number of scopes that were granted again without a release.
@@ -55,9 +55,9 @@ impl Leases {
     pub const fn new(room: usize) -> Self {
         Self {
             room,
-            grants: BTreeMap::new(),
+            grants: SortedMap::new(),
             now: Stamp::ZERO,
-            held: BTreeMap::new(),
+            held: SortedMap::new(),
             swept: 0,
             regranted: 0,
         }

@@ -4,7 +4,7 @@ use crate::history::{self, History, Model, Step};
 use crate::swarm::host::process::{Call, End, Operation, Process};
 use crate::swarm::oracle::Violation;
 use crate::swarm::workload::append;
-use std::collections::BTreeSet;
+use quorate_host::sorted::SortedSet;
 
 /// The most steps of the search for one register. A history with many unknown outcomes can need far
 /// more steps, so the search gives up; the run counts how often it did.
@@ -60,7 +60,7 @@ pub(crate) fn check(processes: &[Process]) -> Result<u64, Violation> {
 fn check_within(processes: &[Process], budget: u64) -> Result<u64, Violation> {
     let mut undecided = 0;
     let operations = || processes.iter().flat_map(|process| &process.history);
-    let keys: BTreeSet<u8> = operations().map(|operation| operation.key).collect();
+    let keys: SortedSet<u8> = operations().map(|operation| operation.key).collect();
     for key in keys {
         let mut history = History::new();
         for operation in operations().filter(|operation| operation.key == key) {

@@ -9,19 +9,20 @@ use quorate::id::{Members, NodeId, Slot};
 use quorate::membership::Roster;
 use quorate::membership::roster::{Member, MemberId};
 use quorate::raft::Configuration;
+use quorate_host::sorted::SortedMap;
 use std::collections::BTreeMap;
 
 /// The members of a roster, by slot.
-type Owners = BTreeMap<Slot, Member>;
+type Owners = SortedMap<Slot, Member>;
 
 /// Every roster, and every owner of every slot.
 #[derive(Clone, Debug)]
 pub struct Register {
     founders: Members,
     /// By the index of the entry that produced it.
-    rosters: BTreeMap<u64, Owners>,
+    rosters: SortedMap<u64, Owners>,
     /// The owners of each slot, with the entries that gave it to them.
-    given: BTreeMap<Slot, Vec<(u64, MemberId)>>,
+    given: SortedMap<Slot, Vec<(u64, MemberId)>>,
 }
 
 /// The first incarnation of the node that founded the group at a slot. The simulator numbers the
@@ -34,7 +35,7 @@ pub(crate) fn founder_at(slot: Slot) -> MemberId {
 impl Register {
     /// A group whose founders are not in the roster yet.
     pub const fn new(founders: Members) -> Self {
-        Self { founders, rosters: BTreeMap::new(), given: BTreeMap::new() }
+        Self { founders, rosters: SortedMap::new(), given: SortedMap::new() }
     }
 
     /// The founders that were not in the roster up to an entry.

@@ -9,7 +9,7 @@ use quorate::limits::Limits;
 use quorate::raft::Snapshot;
 use quorate::replica::{Body, Entry, Request};
 use quorate::{Position, StateMachine};
-use std::collections::BTreeMap;
+use quorate_host::sorted::SortedMap;
 
 /// A state machine and the client sessions (Ongaro 2014, section 6.3).
 #[derive(Clone, Debug)]
@@ -17,7 +17,7 @@ struct Fold {
     at: u64,
     vault: Vault,
     /// For each session, the newest sequence number and the last entry.
-    sessions: BTreeMap<ClientId, (u64, u64)>,
+    sessions: SortedMap<ClientId, (u64, u64)>,
     limit: usize,
 }
 
@@ -76,7 +76,7 @@ pub struct Reference {
     /// on. Only the first is there if the machine under test does not use this state.
     states: Vec<(usize, u64)>,
     /// The response to each command when it took effect.
-    answers: BTreeMap<(ClientId, u64), Response>,
+    answers: SortedMap<(ClientId, u64), Response>,
     leases: Leases,
 }
 
@@ -84,12 +84,12 @@ impl Reference {
     /// The state before the first entry.
     pub fn new(limits: Limits) -> Self {
         let (vault, limit) = (Vault::new(limits), limits.within().sessions);
-        let newest = Fold { at: 0, vault, sessions: BTreeMap::new(), limit };
+        let newest = Fold { at: 0, vault, sessions: SortedMap::new(), limit };
         let states = vec![named(&newest.vault)];
         Self {
             newest,
             states,
-            answers: BTreeMap::new(),
+            answers: SortedMap::new(),
             leases: Leases::new(limits.within().leases),
         }
     }

@@ -34,6 +34,7 @@ use super::view::View;
 use super::wire::{Batch, Frames};
 use crate::observer::health::DiskProbe;
 use crate::service::Service;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::backup::transfer::Kept;
 use crate::storage::store::Done;
 use crate::wire::protocol::ReplyBody;
@@ -41,7 +42,6 @@ use quorate::Machine as _;
 use quorate::id::{GroupId, Incarnation, NodeId, Slot, Term};
 use quorate::node::{Input, Node};
 use quorate::time::{Instant, Now};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The most messages that wait in one group, and the most requests. Further requests are refused, and further messages are dropped.
 pub const WAITING: usize = 4_096;
@@ -117,12 +117,12 @@ impl<S: Service> Group<S> {
 pub struct Driver<S: Service> {
     pub(super) node: Node<State<S>>,
     pub(super) settings: Settings<S>,
-    pub(super) groups: BTreeMap<GroupId, Group<S>>,
+    pub(super) groups: SortedMap<GroupId, Group<S>>,
     pub(super) backlog: Backlog,
     pub(super) outbox: Stepped,
     pub(super) jobs: Jobs,
     pub(super) databases: Databases<S>,
-    pub(crate) frames: BTreeMap<NodeId, Frames>,
+    pub(crate) frames: SortedMap<NodeId, Frames>,
     /// An encoded message.
     item: Vec<u8>,
     /// The last durable record of a group in the log. Records about other nodes do not count: each would make the others
@@ -133,17 +133,17 @@ pub struct Driver<S: Service> {
     /// Whether the directory has had all entries of its log since this start. Before, it may list groups that were removed.
     pub(super) knows_directory: bool,
     /// The groups that may have other members than they should, and when to take the next steps.
-    pub(super) changing: BTreeSet<GroupId>,
+    pub(super) changing: SortedSet<GroupId>,
     pub(super) change_at: Instant,
     /// The nodes of which the log says that they do not answer.
-    pub(super) silent: BTreeSet<NodeId>,
+    pub(super) silent: SortedSet<NodeId>,
     /// Set once the node was asked to stop: until when it waits for others to lead.
     pub(super) leaving: Option<Instant>,
     pub(super) raising: Raising,
     /// Set while the data folder is a copy.
     pub(crate) floors: Option<Floors>,
     /// The nodes that have started with a copy of their data folder, each with that start.
-    pub(super) copies: BTreeMap<NodeId, Incarnation>,
+    pub(super) copies: SortedMap<NodeId, Incarnation>,
     /// `None` unless a server runs the probes of the disk.
     pub(crate) probe: Option<DiskProbe>,
     pub(super) backup: Kept,
@@ -194,13 +194,13 @@ impl<S: Service> Driver<S> {
             last: life.last,
             directory_changed: true,
             knows_directory: false,
-            changing: BTreeSet::new(),
+            changing: SortedSet::new(),
             change_at: Instant::ORIGIN,
-            silent: BTreeSet::new(),
+            silent: SortedSet::new(),
             leaving: None,
             raising,
             floors: None,
-            copies: BTreeMap::new(),
+            copies: SortedMap::new(),
             probe: None,
             backup: Kept::default(),
             clocks: Clocks::default(),

@@ -6,9 +6,10 @@ use super::membership::{Description, MOST, Membership, Record};
 use super::placement::{Arrival, Course, Placement};
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::{owners, slots};
+use crate::sorted::SortedSet;
 use quorate::id::{GroupId, Incarnation, Index, Members, NodeId, Slot};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// The epoch of all placements in a cluster that begins anew.
 pub(crate) const FIRST_EPOCH: u64 = 1;
@@ -103,7 +104,7 @@ impl Master {
     }
 
     /// Makes changes, which share one version. `groups` are those that exist.
-    pub(crate) fn apply(&mut self, changes: Vec<Change>, groups: &BTreeSet<GroupId>) {
+    pub(crate) fn apply(&mut self, changes: Vec<Change>, groups: &SortedSet<GroupId>) {
         let (of_nodes, of_groups): (Vec<_>, Vec<_>) = changes.into_iter().partition(|it| {
             matches!(it, Change::Admit(_) | Change::Describe(..) | Change::Dismiss(..))
         });
@@ -227,7 +228,7 @@ impl Master {
     fn change_group(
         &mut self,
         change: Change,
-        exist: &BTreeSet<GroupId>,
+        exist: &SortedSet<GroupId>,
         version: u64,
     ) -> Option<()> {
         let Map { membership, groups, .. } = &mut self.map;
@@ -241,7 +242,7 @@ impl Master {
             Change::FoundAt(group, nodes, at)
                 if exist.contains(&group) && !groups.contains_key(&group) =>
             {
-                let nodes = BTreeSet::from_iter(nodes);
+                let nodes = SortedSet::from_iter(nodes);
                 let is_sound =
                     (1..Members::MOST).contains(&nodes.len()) && nodes.iter().all(is_able);
                 groups.insert(

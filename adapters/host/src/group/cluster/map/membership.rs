@@ -1,8 +1,8 @@
 //! The nodes of a cluster.
 
+use crate::sorted::SortedMap;
 use quorate::id::{Incarnation, Members, NodeId, Slot};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// The most nodes of a cluster.
 pub(crate) const MOST: usize = Members::MOST;
@@ -18,7 +18,7 @@ pub(crate) struct Membership {
     pub(crate) replication_factor: u8,
     /// For the nodes that join, in milliseconds.
     pub(crate) election_timeout_ms: u64,
-    pub(crate) nodes: BTreeMap<NodeId, Record>,
+    pub(crate) nodes: SortedMap<NodeId, Record>,
 }
 
 /// One node.

@@ -9,11 +9,11 @@ pub(super) mod parts;
 pub(crate) mod placement;
 pub(super) mod steps;
 
+use crate::sorted::SortedMap;
 use membership::Membership;
 use placement::Placement;
 use quorate::id::GroupId;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// The rules number from which on the directory keeps a map.
 pub(crate) const RULES: u8 = 6;
@@ -25,7 +25,7 @@ pub(crate) struct Map {
     pub(crate) membership: Membership,
     /// The version of the placements. Zero in a copy that has none yet.
     pub(crate) version: u64,
-    pub(crate) groups: BTreeMap<GroupId, Placement>,
+    pub(crate) groups: SortedMap<GroupId, Placement>,
     /// The version in which a group was last removed.
     removal: u64,
 }
@@ -43,7 +43,7 @@ pub(super) struct Update {
 impl Map {
     /// A copy without placements.
     pub(crate) const fn of(membership: Membership) -> Self {
-        Self { membership, version: 0, groups: BTreeMap::new(), removal: 0 }
+        Self { membership, version: 0, groups: SortedMap::new(), removal: 0 }
     }
 
     pub(super) fn since(&self, after: u64) -> Update {

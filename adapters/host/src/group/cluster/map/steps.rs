@@ -5,9 +5,9 @@ use super::change::Change;
 use super::membership::{Membership, Record};
 use super::placement::{Course, Placement};
 use crate::group::cluster::directory::{DIRECTORY, Directory};
+use crate::sorted::SortedSet;
 use quorate::id::{GroupId, Members, NodeId, Slot};
 use quorate::membership::placement::{self, Source, Step, plan};
-use std::collections::BTreeSet;
 
 /// The most members of the directory.
 const DIRECTORY_MEMBERS: usize = 7;
@@ -18,7 +18,7 @@ const AT_ONCE: u32 = 16;
 pub(in crate::group::cluster) fn next_steps(
     directory: &Directory,
     map: &Map,
-    silent: &BTreeSet<NodeId>,
+    silent: &SortedSet<NodeId>,
 ) -> Vec<Change> {
     let (all, ids) = (&map.membership.nodes, Vec::from_iter(map.membership.nodes.keys().copied()));
     let node = |(own, (id, record)): (u8, (&NodeId, &Record))| {
@@ -70,7 +70,7 @@ fn directory_size(nodes: &[placement::Node], directory: &placement::Group, least
     let kept = vacant.min(usize::from(directory.lost - directory.lost_joining));
     let most = DIRECTORY_MEMBERS.min((zones.len() + kept).max(least.into()));
     let outlasts_a_zone = |size: &usize| {
-        let each = BTreeSet::from_iter(&zones)
+        let each = SortedSet::from_iter(&zones)
             .into_iter()
             .map(|zone| zones.iter().filter(|it| *it == zone).count());
         each.map(|it| it.min((size - 1) / 2)).sum::<usize>() + kept >= *size

@@ -6,9 +6,10 @@
 //! memory, because one program can ask again after the request of another was executed.
 
 use crate::signing::Reply;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::council::LastRequest;
 use quorate::id::{ClientId, Digest};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// How many requests of each client are remembered.
@@ -44,9 +45,9 @@ struct History {
 /// The executed requests of all clients.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Executed {
-    clients: BTreeMap<ClientId, History>,
+    clients: SortedMap<ClientId, History>,
     /// The clients whose last request is not in the log yet.
-    unsaved: BTreeSet<ClientId>,
+    unsaved: SortedSet<ClientId>,
 }
 
 impl Executed {

@@ -8,10 +8,10 @@ use super::{Effect, Member};
 use crate::group::council::{MemberStatus, Packet};
 use crate::observer::health::{DiskProbe, Readiness};
 use crate::service::Service;
+use crate::sorted::SortedMap;
 use quorate::id::{Incarnation, Members, Slot};
 use quorate::membership::detector::Message;
 use quorate::time::{Instant, Now, Span};
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ pub(super) struct Health {
     /// `None` unless a server runs the probes.
     probe: Option<DiskProbe>,
     /// When each other member last answered a ping.
-    pongs: BTreeMap<Slot, Instant>,
+    pongs: SortedMap<Slot, Instant>,
     pinged_at: Option<Instant>,
     /// Since when the checks find no quorum.
     doubts_since: Option<Instant>,

@@ -24,6 +24,7 @@ use super::{Effect, Member};
 use crate::group::council::wire::{Heard, MOST_PAYLOAD, Packet, Understood};
 use crate::service::Service;
 use crate::signing::{FormerKeys, Signed};
+use crate::sorted::SortedMap;
 use crate::storage::council::{Entry, Task};
 use crate::storage::records::Record;
 use crate::storage::store::DiskFailed;
@@ -34,7 +35,6 @@ use quorate::pbft::Message;
 use quorate::quorum;
 use quorate::time::{Instant, Now};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 
 /// The digest in the question. No payload has it.
@@ -58,12 +58,12 @@ pub(super) struct Joining<S: Service> {
     is_new: bool,
     failure: Option<String>,
     /// When each other member was first heard.
-    heard: BTreeMap<Slot, Instant>,
-    answers: BTreeMap<Slot, Introduction>,
+    heard: SortedMap<Slot, Instant>,
+    answers: SortedMap<Slot, Introduction>,
     /// The members that have begun with another state.
     strangers: Members,
     /// The newest request of each client that has arrived meanwhile, with its sender.
-    requests: BTreeMap<ClientId, (Slot, Understood<S>)>,
+    requests: SortedMap<ClientId, (Slot, Understood<S>)>,
 }
 
 impl<S: Service> Joining<S> {
@@ -73,10 +73,10 @@ impl<S: Service> Joining<S> {
             doubts_node: false,
             is_new: false,
             failure: None,
-            heard: BTreeMap::new(),
-            answers: BTreeMap::new(),
+            heard: SortedMap::new(),
+            answers: SortedMap::new(),
             strangers: Members::NONE,
-            requests: BTreeMap::new(),
+            requests: SortedMap::new(),
         }
     }
 
@@ -222,7 +222,7 @@ impl<S: Service> Member<S> {
     fn supported_former_keys(&self) -> Vec<FormerKeys> {
         let liars = quorum::liars(self.council.pbft().config().members.len());
         let answers = self.joining.iter().flat_map(|it| it.answers.values());
-        let mut named = BTreeMap::<_, Vec<_>>::new();
+        let mut named = SortedMap::<_, Vec<_>>::new();
         for keys in answers.flat_map(|it| &it.former) {
             named.entry(keys.members.clone()).or_default().push(keys.until);
         }

@@ -26,6 +26,7 @@ use crate::observer::{Durations, EventLog};
 use crate::service::Service;
 use crate::service::rules::Policy;
 use crate::signing::{Accusation, Reply, Request, Signed, SignedStable, Signer, Vault, Verifier};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::council::{Done, Task};
 use crate::storage::records::Outbox;
 use joining::Joining;
@@ -38,7 +39,6 @@ use quorate::pbft::{self, Checkpoint, Message};
 use quorate::time::{Instant, Now};
 use quota::{Quota, Served};
 use states::Fetch;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use step::Out;
 
@@ -69,26 +69,26 @@ pub struct Member<S: Service> {
     verifier: Arc<Verifier>,
     vault: Vault,
     /// The payloads by digest, each with the highest position at which it was proposed.
-    payloads: BTreeMap<Digest, (Index, Vec<u8>)>,
+    payloads: SortedMap<Digest, (Index, Vec<u8>)>,
     /// How many payloads were written to the log since its last full image.
     logged: usize,
     /// The newest waiting request of each client, with the digest by which the machine knows it.
-    requests: BTreeMap<ClientId, (Digest, Request)>,
+    requests: SortedMap<ClientId, (Digest, Request)>,
     /// Which request was executed under each number of a client.
     executed: Executed,
     /// The requests of the position that was executed in the current step.
     current: Vec<Request>,
     /// The names of those among them whose replies may share a signature.
-    sharing: BTreeSet<Digest>,
+    sharing: SortedSet<Digest>,
     /// The last reply to each client.
-    replies: BTreeMap<ClientId, Arc<Reply>>,
+    replies: SortedMap<ClientId, Arc<Reply>>,
     /// The states from the last but one stable checkpoint on, durable or being written, for members that lack
     /// one. Also older ones that were just sent to a member.
-    states: BTreeMap<Index, (Checkpoint, Vec<u8>)>,
+    states: SortedMap<Index, (Checkpoint, Vec<u8>)>,
     /// The payloads that the machine has asked for since the last step.
     wanted: Vec<Digest>,
     /// The payloads that this member does not have and requests from others.
-    missing: BTreeSet<Digest>,
+    missing: SortedSet<Digest>,
     /// When they were last requested.
     asked_at: Instant,
     /// Set while more packets are about to be handled. The primary proposes after the last one.
@@ -98,11 +98,11 @@ pub struct Member<S: Service> {
     /// The digest of the backup with which this council began, if it did.
     pub(crate) origin: Option<Digest>,
     /// What each member was sent lately because it had asked for it.
-    served: BTreeMap<Slot, Served>,
+    served: SortedMap<Slot, Served>,
     /// How much each client was sent lately in reply to stale reads.
-    stale: BTreeMap<ClientId, Quota>,
+    stale: SortedMap<ClientId, Quota>,
     /// The newest vote of each other member. This field and the next two have locks only because [`sift`](Self::sift) takes `&self`.
-    votes: Mutex<BTreeMap<Slot, Signed<Message>>>,
+    votes: Mutex<SortedMap<Slot, Signed<Message>>>,
     seen: Mutex<Seen>,
     records: Mutex<Outbox>,
     /// Set until a member whose log was empty takes part.
@@ -130,8 +130,8 @@ impl<S: Service> std::fmt::Debug for Member<S> {
 /// What a member has read from its disk, beside the machine.
 pub(crate) struct Recovered {
     pub(crate) vault: Vault,
-    pub(crate) payloads: BTreeMap<Digest, (Index, Vec<u8>)>,
-    pub(crate) states: BTreeMap<Index, (Checkpoint, Vec<u8>)>,
+    pub(crate) payloads: SortedMap<Digest, (Index, Vec<u8>)>,
+    pub(crate) states: SortedMap<Index, (Checkpoint, Vec<u8>)>,
     pub(crate) executed: Executed,
     pub(crate) is_log_empty: bool,
     pub(crate) syncs: Arc<Durations>,
@@ -158,20 +158,20 @@ impl<S: Service> Member<S> {
             vault,
             logged: payloads.len(),
             payloads,
-            requests: BTreeMap::new(),
+            requests: SortedMap::new(),
             executed,
             current: Vec::new(),
-            sharing: BTreeSet::new(),
-            replies: BTreeMap::new(),
+            sharing: SortedSet::new(),
+            replies: SortedMap::new(),
             states,
             wanted: Vec::new(),
-            missing: BTreeSet::new(),
+            missing: SortedSet::new(),
             asked_at: Instant::ORIGIN,
             hears_more: false,
             gathers: false,
             origin: None,
-            served: BTreeMap::new(),
-            stale: BTreeMap::new(),
+            served: SortedMap::new(),
+            stale: SortedMap::new(),
             votes: Mutex::default(),
             seen: Mutex::default(),
             records: Mutex::default(),

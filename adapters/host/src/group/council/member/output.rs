@@ -5,13 +5,13 @@ use crate::group::council::wire::Packet;
 use crate::group::council::{Answered, Asked};
 use crate::service::Service;
 use crate::signing::{Reply, Request, Unsigned};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::council::{Entry, Proof, Task};
 use crate::wire::frame;
 use quorate::council::Council;
 use quorate::id::{ClientId, Digest, Members, View};
 use quorate::pbft::{self, Checkpoint, Message, Phase, Vote, Write};
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A reply of at most this many bytes is kept for each client, until its next request is answered.
@@ -202,7 +202,7 @@ impl<S: Service> Member<S> {
         // A member that fetches a state may take longer than until the next checkpoint is stable.
         let former = self.states.range(..low).next_back().map_or(low, |it| *it.0);
         let sent = self.served.values().filter_map(|it| it.state).map(|it| it.0);
-        let sent: BTreeSet<_> = sent.collect();
+        let sent: SortedSet<_> = sent.collect();
         self.states.retain(|index, _| *index >= former || sent.contains(index));
     }
 
@@ -259,7 +259,7 @@ pub(super) fn is_needed<S: Service>(council: &Council<S>, it: Digest) -> bool {
 
 /// Removes the oldest long replies, until the others take at most `most` bytes. For the client of a removed
 /// one it is as if the reply had been lost.
-fn forget(replies: &mut BTreeMap<ClientId, Arc<Reply>>, most: usize) {
+fn forget(replies: &mut SortedMap<ClientId, Arc<Reply>>, most: usize) {
     let of = |it: &Arc<Reply>| (it.entry, it.client, it.result.len());
     let mut long: Vec<_> = replies.values().map(of).filter(|it| it.2 > LONG).collect();
     long.sort_unstable();

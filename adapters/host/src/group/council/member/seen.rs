@@ -6,10 +6,10 @@
 //! after the next start of either member.
 
 use crate::signing::Signed;
+use crate::sorted::SortedMap;
 use quorate::id::{Digest, GroupId, Slot};
 use quorate::pbft::{Message, Scope};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// A message, and the scope in which it was signed.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -30,4 +30,4 @@ impl Scoped {
 }
 
 /// The messages, by their senders. Their signatures are not checked: a member that sends a wrong one only loses its own protection.
-pub(crate) type Seen = BTreeMap<Slot, Scoped>;
+pub(crate) type Seen = SortedMap<Slot, Scoped>;

@@ -21,6 +21,7 @@ use crate::config::hybrid::{Config, as_client};
 use crate::group::council::{self, Beginning};
 use crate::service::Service;
 use crate::signing::{PublicKey, Roll, SignedStable, Verifier, state_digest};
+use crate::sorted::SortedMap;
 use crate::storage::records::Record;
 use crate::wire::generation::group_of;
 use answers::PART;
@@ -30,7 +31,6 @@ use quorate::limits::Limits;
 use quorate::quorum;
 use search::PARTS;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// Why a node has stopped that must be started again: the members of its group have changed.
 pub const MEMBERS_CHANGED: &str = "the members of the group have changed; start the node again";
@@ -244,7 +244,7 @@ impl Generation {
             signers.iter().all(|it| keys.contains(&it.1))
                 && link.is_signed_by::<S>(group, &keys, liars)
         };
-        let mut all = BTreeMap::from_iter(self.earlier.iter().map(|it| (it.number, it.clone())));
+        let mut all = SortedMap::from_iter(self.earlier.iter().map(|it| (it.number, it.clone())));
         // A small council has fewer signers than a later one has liars. Then the members with which it has ended must vouch for it.
         let mut next = self;
         let mut good = Vec::new();

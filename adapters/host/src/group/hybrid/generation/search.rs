@@ -4,12 +4,12 @@ use super::Generation;
 use super::answers::{PART, Present};
 use crate::config::hybrid::Config;
 use crate::service::Service;
+use crate::sorted::SortedMap;
 use crate::text::unhex;
 use crate::wire::diagnostics;
 use quorate::codec::Codec;
 use quorate::id::{Members, Slot};
 use quorate::quorum;
-use std::collections::BTreeMap;
 
 /// The most parts that a node fetches.
 pub(super) const PARTS: u64 = 256;
@@ -26,7 +26,7 @@ pub struct Search {
     /// The nodes, each with its slot if that is known.
     nodes: Vec<(String, Option<Slot>)>,
     /// In which generation each node takes part, as it says.
-    said: BTreeMap<Slot, u32>,
+    said: SortedMap<Slot, u32>,
     /// How many nodes to ask without a pause, because one has spoken of a newer generation.
     hurries: usize,
     /// The newest generation that is known.
@@ -40,7 +40,7 @@ pub struct Search {
     /// The last newer generation that was proved, and that the node does not enter: it is no member, or too few take part.
     passed: Option<Box<Generation>>,
     /// The length of the last proof of the known generation that the node at each place has sent, and the last such proof.
-    compared: BTreeMap<usize, usize>,
+    compared: SortedMap<usize, usize>,
     copy: Option<Box<Generation>>,
 }
 
@@ -67,7 +67,7 @@ impl Search {
         let nodes: Vec<_> = others.map(|it| (it.address.clone(), slot_of(it.id))).collect();
         let at = usize::try_from(place).unwrap_or_default();
         let at = at.checked_rem(nodes.len()).unwrap_or(0);
-        let (said, bytes) = (BTreeMap::new(), Vec::new());
+        let (said, bytes) = (SortedMap::new(), Vec::new());
         Self {
             nodes,
             said,
@@ -79,7 +79,7 @@ impl Search {
             length: 0,
             bytes,
             passed: None,
-            compared: BTreeMap::new(),
+            compared: SortedMap::new(),
             copy: None,
         }
     }

@@ -7,12 +7,12 @@ use crate::group::hybrid::rules::{Decided, Epoch};
 use crate::group::raft::member::Host;
 use crate::service::Service;
 use crate::signing::{Reply, Unsigned};
+use crate::sorted::SortedMap;
 use quorate::codec::Codec;
 use quorate::group::Answer;
 use quorate::id::{ClientId, Index};
 use quorate::replica::Outcome;
 use quorate::state_machine::Position;
-use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ pub(crate) struct Accepted {
 }
 
 /// Such commands, by their client and their position in the council.
-pub(crate) type AllAccepted = BTreeMap<(ClientId, Index), Accepted>;
+pub(crate) type AllAccepted = SortedMap<(ClientId, Index), Accepted>;
 
 /// Adds a command, and drops the oldest one of its client if that has too many.
 fn keep(all: &mut AllAccepted, (client, index): (ClientId, Index), accepted: Accepted) {

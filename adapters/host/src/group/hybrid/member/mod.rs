@@ -25,6 +25,7 @@ use crate::group::raft::member::{Host, Inbox};
 use crate::group::{Stopped, earlier};
 use crate::service::Service;
 use crate::signing::{Accusation, LogHash, Reply, Signer, Verifier};
+use crate::sorted::SortedMap;
 use crate::storage::council::Done;
 use crate::wire::generation::generation_of;
 use quorate::codec::Codec;
@@ -33,7 +34,6 @@ use quorate::hlc::Stamp;
 use quorate::id::{ClientId, GroupId, Index, Members, Slot};
 use quorate::time::{Instant, Now, Span};
 use quorate::{Event, pbft};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// What the runtime must do for the council, in any order except that the tasks for the disk keep theirs.
@@ -108,9 +108,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             others,
             council,
             node,
-            accepted: BTreeMap::new(),
-            answered: BTreeMap::new(),
-            inherited: BTreeMap::new(),
+            accepted: SortedMap::new(),
+            answered: SortedMap::new(),
+            inherited: SortedMap::new(),
             followed: None,
             segments: Pauses::new(BETWEEN_SEGMENTS),
             states: Pauses::new(BETWEEN_STATES),

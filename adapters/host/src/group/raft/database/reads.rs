@@ -3,10 +3,10 @@
 use super::{Done, Orders};
 use crate::logging::Level;
 use crate::service::database::{Database, Error};
+use crate::sorted::SortedSet;
 use crate::wire::protocol::ReplyBody;
 use quorate::id::Index;
 use quorate::time::{Instant, Span};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// How many queries wait. Further clients are asked to try again.
@@ -25,7 +25,7 @@ pub(super) struct Reads<D: Database> {
     waiting: Vec<(Index, From, D::Query)>,
     running: usize,
     /// The clients whose queries the jobs have.
-    asked: BTreeSet<From>,
+    asked: SortedSet<From>,
     /// The newest view, and its last entry.
     pub(super) view: Option<(Index, Arc<D::View>)>,
     quiet_until: Instant,
@@ -36,7 +36,7 @@ impl<D: Database> Reads<D> {
         Self {
             waiting: Vec::new(),
             running: 0,
-            asked: BTreeSet::new(),
+            asked: SortedSet::new(),
             view: None,
             quiet_until: Instant::ORIGIN,
         }

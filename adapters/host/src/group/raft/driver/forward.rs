@@ -5,6 +5,7 @@
 
 use super::{Core, Driver, Io, refused};
 use crate::service::Service;
+use crate::sorted::SortedMap;
 use crate::wire::protocol::{Ask, ReplyBody};
 use quorate::Refused;
 use quorate::id::{Incarnation, Slot};
@@ -12,7 +13,6 @@ use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use quorate::time::{Instant, Now, Span};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// Begins every message. Older programs ignore bytes that begin like this.
 pub(super) const MARK: &[u8] = b"request to join";
@@ -52,7 +52,7 @@ struct Waiting {
 pub(super) struct Forwarded {
     count: u32,
     /// By their tickets. A ticket contains the boot number, so a reply to an earlier run reaches no client.
-    waiting: BTreeMap<u64, Waiting>,
+    waiting: SortedMap<u64, Waiting>,
 }
 
 impl Forwarded {

@@ -42,6 +42,7 @@ use crate::group::earlier;
 use crate::observer::recording::Recorder;
 use crate::observer::{Durations, Observed, Observer};
 use crate::service::{Service, rules};
+use crate::sorted::SortedMap;
 use crate::storage::backup::transfer::Kept;
 use crate::storage::files::record_of;
 use crate::storage::store::{Done, Task};
@@ -65,7 +66,7 @@ use quorate::time::{Instant, Now};
 use read_lease::ReadLease;
 use reads::Reading;
 use requests::refused;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// What a driver says whose host has not taken that setting for itself.
@@ -82,7 +83,7 @@ pub struct Driver<S: Service, M = Replica<S>> {
     group: GroupId,
     book: Book,
     /// The identities and addresses that members gave when they connected, until the roster contains them.
-    introduced: BTreeMap<Slot, (MemberId, Address)>,
+    introduced: SortedMap<Slot, (MemberId, Address)>,
     /// The log index of the newest entry that records one of these in the roster.
     introducing: Index,
     /// The last log index that was handed to the disk.

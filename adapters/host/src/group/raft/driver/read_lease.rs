@@ -15,6 +15,7 @@
 use super::{Core, Driver, Io};
 use crate::service::Service;
 use crate::service::queries::reply_to;
+use crate::sorted::SortedMap;
 use crate::storage::records::Record;
 use crate::wire::protocol::ReplyBody;
 use crate::wire::read_lease::{AMONG_LIARS, IS_OFF};
@@ -23,7 +24,6 @@ use quorate::id::Slot;
 use quorate::raft::Message;
 use quorate::time::{Instant, Span};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// Begins every message. Older programs ignore bytes that begin like this.
 pub(super) const MARK: &[u8] = b"read lease";
@@ -61,7 +61,7 @@ pub(super) struct ReadLease {
     /// This node's promise. `None` if reads by lease are off.
     promise: Option<Promise>,
     /// At most one for each slot.
-    questions: BTreeMap<Slot, Question>,
+    questions: SortedMap<Slot, Question>,
     /// Until when no lease is used (3).
     doubts_until: Instant,
     /// The timeout in the data folder, and until when the node takes part in no election (4).
@@ -75,7 +75,7 @@ pub(super) struct ReadLease {
 impl ReadLease {
     pub(super) const OFF: Self = Self {
         promise: None,
-        questions: BTreeMap::new(),
+        questions: SortedMap::new(),
         doubts_until: Instant::ORIGIN,
         stored: Span::ZERO,
         abstains_until: Instant::ORIGIN,

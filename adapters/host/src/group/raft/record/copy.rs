@@ -12,11 +12,11 @@
 use super::{Founding, GroupRecord, WARNING};
 use crate::disk::origin::IF_NEWEST;
 use crate::group::trial::{PASSED, Trial};
+use crate::sorted::SortedMap;
 use crate::storage::records::Record;
 use crate::wire::address_book::Book;
 use quorate::id::{EntryId, Index, Members, NodeId};
 use quorate::time::{Instant, Span};
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// How long a node waits whose copy knows no other member.
@@ -33,7 +33,7 @@ pub(super) struct Copied {
     trial: Option<Trial>,
     accepted: Vec<NodeId>,
     /// The earliest end of its log that each member has told. Later entries were written without this node, or will be replaced.
-    ends: BTreeMap<NodeId, EntryId>,
+    ends: SortedMap<NodeId, EntryId>,
 }
 
 impl Copied {
@@ -68,7 +68,7 @@ impl GroupRecord {
             checked: Instant::ORIGIN,
             trial: Some(Trial::default()),
             accepted: Vec::new(),
-            ends: BTreeMap::new(),
+            ends: SortedMap::new(),
         });
     }
 

@@ -2,11 +2,11 @@
 //! [gone on without it](super::overtaken), and all members while its data folder is a [copy](super::copy).
 
 use super::{Ends, GroupRecord, NoLink, RUNS_WITH_OLDER, is_older, names};
+use crate::sorted::SortedMap;
 use crate::wire::address_book::Book;
 use crate::wire::introduction::{Answer, Description, Refusal, Standing};
 use crate::wire::protocol::Welcome;
 use quorate::id::{EntryId, Index, NodeId};
-use std::collections::BTreeMap;
 
 impl GroupRecord {
     /// Records the end of the node's log, and whether the node knows a leader.
@@ -16,7 +16,7 @@ impl GroupRecord {
     }
 
     /// The nodes to ask, with their addresses.
-    pub(crate) fn inquiries(&self, book: &Book) -> BTreeMap<NodeId, String> {
+    pub(crate) fn inquiries(&self, book: &Book) -> SortedMap<NodeId, String> {
         let members = book.others().filter(|_| self.copied.is_some());
         let members = members.map(|(_, it)| (it.node, it.address.clone()));
         members.chain(self.suspects(book)).chain(self.overtaking(book)).collect()

@@ -46,6 +46,7 @@ pub(crate) use lines::written;
 pub use link::{Ends, Gone, NoLink, linked};
 
 use crate::logging::Line;
+use crate::sorted::SortedMap;
 use crate::storage::group_file::{Kept, decode, encode};
 use crate::storage::records::Record;
 use crate::wire::address_book::{Book, Entry};
@@ -58,7 +59,6 @@ use quorate::codec::digest;
 use quorate::id::{EntryId, Index, NodeId, Slot};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
-use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::net::SocketAddr;
 
@@ -87,11 +87,11 @@ pub(crate) struct GroupRecord {
     /// Whether the [inquiries](Self::inquiries) may have changed, until the event loop takes that.
     asks_others: bool,
     /// What peers say about the end of this node, and whether they have proved to be of its group.
-    ends: BTreeMap<NodeId, (Gone, bool)>,
+    ends: SortedMap<NodeId, (Gone, bool)>,
     /// The last lines that were logged about each peer.
-    logged: BTreeMap<NodeId, Vec<String>>,
+    logged: SortedMap<NodeId, Vec<String>>,
     /// The address that each member gave when it last connected.
-    addresses: BTreeMap<NodeId, Address>,
+    addresses: SortedMap<NodeId, Address>,
     /// Set once the node has ended, so that another process may use the data folder.
     is_closed: bool,
     /// The members that have answered this run's introductions, whatever they said.
@@ -102,19 +102,19 @@ pub(crate) struct GroupRecord {
     records: u32,
     is_stale: bool,
     /// The identity that each founder gave, until this node's group exists.
-    identities: BTreeMap<NodeId, u64>,
+    identities: SortedMap<NodeId, u64>,
     /// What each founder last said about itself, until this node applies an entry.
-    founders_said: BTreeMap<NodeId, Description>,
+    founders_said: SortedMap<NodeId, Description>,
     /// Members that joined with entries that this node's log lacks, until the event loop takes them.
-    newer: BTreeMap<Slot, Entry>,
+    newer: SortedMap<Slot, Entry>,
     /// Whether this node's identity has changed since it introduced itself.
     has_changed: bool,
     /// The address at which this node told other members to reach it, until the event loop takes it.
     own_address: Option<Address>,
     /// The members to which there is no connection. The event loop may connect anew to a member that is away.
-    away: BTreeMap<NodeId, Away>,
+    away: SortedMap<NodeId, Away>,
     /// The members that this node last reached at another address than the address book has.
-    moved: BTreeMap<NodeId, SocketAddr>,
+    moved: SortedMap<NodeId, SocketAddr>,
 }
 
 impl GroupRecord {
@@ -133,7 +133,7 @@ impl GroupRecord {
             is_used: false,
             to_write: Vec::new(),
             to_log: Vec::new(),
-            moved: BTreeMap::new(),
+            moved: SortedMap::new(),
             me,
             kept: Kept::default(),
             asks: None,
@@ -144,18 +144,18 @@ impl GroupRecord {
             has_leader: false,
             beginning: overtaken::Beginning::default(),
             asks_others: false,
-            ends: BTreeMap::new(),
-            logged: BTreeMap::new(),
-            addresses: BTreeMap::new(),
+            ends: SortedMap::new(),
+            logged: SortedMap::new(),
+            addresses: SortedMap::new(),
             own_address: None,
-            away: BTreeMap::new(),
+            away: SortedMap::new(),
             answered: Vec::new(),
             number: None,
             records: 0,
             is_stale: false,
-            identities: BTreeMap::new(),
-            founders_said: BTreeMap::new(),
-            newer: BTreeMap::new(),
+            identities: SortedMap::new(),
+            founders_said: SortedMap::new(),
+            newer: SortedMap::new(),
             has_changed: false,
             is_closed: false,
         }
@@ -232,7 +232,7 @@ impl GroupRecord {
 
     /// The members that connected although this node's log lacks the entries with which they joined.
     #[inline]
-    pub(crate) fn take_newer(&mut self) -> Option<BTreeMap<Slot, Entry>> {
+    pub(crate) fn take_newer(&mut self) -> Option<SortedMap<Slot, Entry>> {
         (!self.newer.is_empty()).then(|| std::mem::take(&mut self.newer))
     }
 

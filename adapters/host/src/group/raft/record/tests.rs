@@ -7,6 +7,7 @@ use crate::wire::state_limits;
 use quorate::id::Incarnation;
 use quorate::id::{GroupId, Members, Term};
 use quorate::time::{Instant, Span};
+use std::collections::BTreeMap;
 
 /// A node with its record and its address book, without sockets.
 struct Node {

@@ -9,10 +9,10 @@ use crate::group::cluster::view::View;
 use crate::group::cluster::wire::NODES;
 use crate::server::Io;
 use crate::server::dialer::{LinkId, Miss, Target};
+use crate::sorted::SortedSet;
 use crate::tls::{any_node, one_node};
 use quorate::id::NodeId;
 use quorate::time::Span;
-use std::collections::BTreeSet;
 
 /// The pause after another node has refused this one.
 const REFUSED: Span = Span::millis(250);
@@ -97,7 +97,7 @@ impl Nodes {
     }
 
     /// Two clusters with the same states would grant the same leases. So this one waits until no other runs at these addresses.
-    pub(in crate::server) fn seek_rivals(&mut self, io: &mut Io, addresses: BTreeSet<String>) {
+    pub(in crate::server) fn seek_rivals(&mut self, io: &mut Io, addresses: SortedSet<String>) {
         self.rivals = Vec::from_iter(addresses);
         self.search(io, self.rivals.clone());
         self.rivals =

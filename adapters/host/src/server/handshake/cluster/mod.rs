@@ -26,6 +26,7 @@ use crate::server::Io;
 use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Failure, Greeting, LinkId, Verdict};
 use crate::server::io::ConnectionId;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::shared_log::Task;
 use crate::wire::frame::{self, Kind};
 use crate::wire::introduction::FirstFrame;
@@ -33,7 +34,6 @@ use crate::wire::protocol::Welcome;
 use frames::{Card, FOLLOWS, Said};
 use links::Link;
 use quorate::id::{GroupId, NodeId};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// What a node that wants to join says of one without a membership.
 const TAKES_NONE: &str = "it takes no new node until it is part of a cluster with rules 6, which `quorate status --group 0` shows";
@@ -51,29 +51,29 @@ pub(in crate::server) struct Nodes {
     life: Life,
     founders: Vec<NodeId>,
     pub(in crate::server) known: Known,
-    links: BTreeMap<LinkId, Link>,
+    links: SortedMap<LinkId, Link>,
     /// Whether the node was told to join.
     joins: bool,
     /// While its data folder is empty: the identity that each other founder has, and how many of them its membership lists.
-    identities: BTreeMap<NodeId, (u64, usize)>,
+    identities: SortedMap<NodeId, (u64, usize)>,
     /// The nodes that say that this data folder is no longer part of the cluster.
-    dismissed_by: BTreeSet<NodeId>,
+    dismissed_by: SortedSet<NodeId>,
     /// How many records of `known` were made, how many are durable, and how many must be for all meetings.
     written: u64,
     durable: u64,
     needed: u64,
     /// The newest meeting with each node in each direction.
-    meetings: BTreeMap<(NodeId, bool), (u64, Meeting)>,
+    meetings: SortedMap<(NodeId, bool), (u64, Meeting)>,
     /// The nodes that know of fewer replacements than this one. The answer to their next hello lists them.
-    behind: BTreeSet<NodeId>,
+    behind: SortedSet<NodeId>,
     /// Set until a copy has passed it, and the nodes whose last hello from this one only asked.
     trial: Option<Trial>,
-    asked: BTreeSet<NodeId>,
+    asked: SortedSet<NodeId>,
     /// Whether the operator vouches for the data folder.
     accept_copy: bool,
     refusals: Refusals,
     /// The nodes that have accepted this one, until it takes part.
-    pub(in crate::server) accepted_by: BTreeSet<NodeId>,
+    pub(in crate::server) accepted_by: SortedSet<NodeId>,
     /// The addresses at which a cluster that has begun anew looks for another one. Empty once it has found none at any of them.
     rivals: Vec<String>,
     /// Why the node must end.
@@ -93,20 +93,20 @@ impl Nodes {
             life,
             founders: view.stored.founders.clone(),
             joins: !config.join.is_empty(),
-            identities: BTreeMap::new(),
-            dismissed_by: BTreeSet::new(),
+            identities: SortedMap::new(),
+            dismissed_by: SortedSet::new(),
             trial: known.copy.is_some().then(Trial::default),
-            asked: BTreeSet::new(),
+            asked: SortedSet::new(),
             accept_copy: config.accept_copy,
             refusals: Refusals::default(),
             known,
-            links: BTreeMap::new(),
+            links: SortedMap::new(),
             written: 0,
             durable: 0,
             needed: 0,
-            meetings: BTreeMap::new(),
-            behind: BTreeSet::new(),
-            accepted_by: BTreeSet::new(),
+            meetings: SortedMap::new(),
+            behind: SortedSet::new(),
+            accepted_by: SortedSet::new(),
             rivals: Vec::new(),
             end: None,
         };

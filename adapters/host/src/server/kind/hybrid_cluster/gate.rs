@@ -8,9 +8,10 @@
 //! 3. Only a few groups in each turn ask for votes. A turn takes longer on a busy node.
 
 use crate::group::hybrid::CouncilClock;
+use crate::sorted::{SortedMap, SortedSet};
 use quorate::id::{GroupId, Slot};
 use quorate::time::{Instant, Span};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// How many groups are admitted at a time.
 const AT_ONCE: usize = 16;
@@ -23,7 +24,7 @@ const FEW: usize = 8;
 #[derive(Default)]
 pub(super) struct Line {
     order: VecDeque<GroupId>,
-    all: BTreeSet<GroupId>,
+    all: SortedSet<GroupId>,
 }
 
 impl Line {
@@ -49,11 +50,11 @@ pub(super) struct Gate {
     pub(super) for_votes: Line,
     /// Until when each admitted group counts, by the clock of the councils. One without a quorum must not stop the others. If
     /// groups usually took longer than that, more and more of them would have work.
-    admitted: BTreeMap<GroupId, Instant>,
+    admitted: SortedMap<GroupId, Instant>,
     patience: Span,
     /// The groups that have work because of a request from another node, each with that node.
-    begun: BTreeMap<GroupId, Slot>,
-    busy: BTreeSet<GroupId>,
+    begun: SortedMap<GroupId, Slot>,
+    busy: SortedSet<GroupId>,
     clock: CouncilClock,
     now: Instant,
 }

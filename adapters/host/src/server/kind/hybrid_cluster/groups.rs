@@ -10,11 +10,11 @@ use crate::group::hybrid::StartError;
 use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use crate::group::hybrid_cluster::site::Site;
 use crate::server::Io;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::asides::Records;
 use crate::storage::hybrid_replica::{self, Store};
 use quorate::id::{GroupId, Members, Slot};
 use quorate::time::{Instant, Now, Span};
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// How often each group takes a turn although it is idle. It then saves what it has applied, and looks at the clocks.
@@ -40,12 +40,12 @@ pub(super) struct Groups {
     recipe: Arc<dyn Recipe>,
     /// The newest state that the node's replica of the directory has had. That replica goes back to older ones after a restart.
     pub(super) directory: Directory,
-    all: BTreeMap<GroupId, Entry>,
-    stirred: BTreeSet<GroupId>,
+    all: SortedMap<GroupId, Entry>,
+    stirred: SortedSet<GroupId>,
     /// By the node's clock, and by that of the councils.
-    timers: [BTreeSet<(Instant, GroupId)>; 2],
+    timers: [SortedSet<(Instant, GroupId)>; 2],
     /// By the number of the record that each group waits for.
-    awaited: BTreeSet<(u64, GroupId)>,
+    awaited: SortedSet<(u64, GroupId)>,
     gate: Gate,
     /// The group of the last request of a client, and until when the groups share each turn.
     asked: (GroupId, Instant),
@@ -107,7 +107,7 @@ impl Groups {
     }
 
     /// The slot of this node in each group that has it.
-    fn seats(&self, out: &Outlet) -> BTreeMap<GroupId, Slot> {
+    fn seats(&self, out: &Outlet) -> SortedMap<GroupId, Slot> {
         let key = out.own.keys.public();
         let me = self
             .directory
@@ -340,7 +340,7 @@ impl Groups {
 
 /// Moves a group from its present place in a queue to the next one.
 fn requeue<T: Ord + Copy>(
-    queue: &mut BTreeSet<(T, GroupId)>,
+    queue: &mut SortedSet<(T, GroupId)>,
     group: GroupId,
     present: &mut Option<T>,
     next: Option<T>,

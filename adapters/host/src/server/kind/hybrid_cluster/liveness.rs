@@ -1,13 +1,13 @@
 //! Which nodes are silent. Only a node's own frames show that it runs, and the answer only wakes groups.
 
+use crate::sorted::SortedMap;
 use quorate::id::{Members, Slot};
 use quorate::time::{Instant, Span};
-use std::collections::BTreeMap;
 
 pub(super) struct Liveness {
     /// The election timeout. A node gets a frame at least that often, and is silent after twice that time without one.
     timeout: Span,
-    heard: BTreeMap<Slot, Instant>,
+    heard: SortedMap<Slot, Instant>,
     pub(super) silent: Members,
     /// The nodes that have got a frame since the last look.
     reached: Members,
@@ -20,7 +20,7 @@ impl Liveness {
     pub(super) const fn new(timeout: Span) -> Self {
         Self {
             timeout,
-            heard: BTreeMap::new(),
+            heard: SortedMap::new(),
             silent: Members::NONE,
             reached: Members::NONE,
             look_at: Instant::ORIGIN,

@@ -20,6 +20,7 @@ use crate::service::Service;
 use crate::service::size::command_in;
 use crate::signing::Reply;
 use crate::signing::evidence::Evidence;
+use crate::sorted::SortedMap;
 use crate::start::hybrid_cluster::{Own, Seat, Served, recover};
 use crate::storage::hybrid_replica::Stored;
 use crate::storage::records::Record;
@@ -36,7 +37,6 @@ use quorate::raft::Raft;
 use quorate::time::{Instant, Now};
 use quorate::{Machine as _, quorum};
 use std::any::Any;
-use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::Arc;
 
@@ -138,7 +138,7 @@ impl<S: Service<Command: Codec>> Recipe for Of<S> {
             lifecycle,
             inbox: Inbox::new(),
             effects,
-            held: BTreeMap::new(),
+            held: SortedMap::new(),
             is_asked: false,
             is_swept: false,
             lagging: Members::NONE,
@@ -216,7 +216,7 @@ struct Running<S: Service<Command: Codec>> {
     inbox: Inbox<S>,
     effects: Vec<Effect<S::Command>>,
     /// The newest critical command of each client that waits to be admitted.
-    held: BTreeMap<ClientId, (Slot, Heard<Rules<S>>)>,
+    held: SortedMap<ClientId, (Slot, Heard<Rules<S>>)>,
     /// Whether a client or the council has had a request since the last turn.
     is_asked: bool,
     is_swept: bool,

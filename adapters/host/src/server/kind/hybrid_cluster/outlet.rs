@@ -8,12 +8,12 @@ use crate::server::dialer::LinkId;
 use crate::server::io::{Bytes, Lane};
 use crate::server::{Io, Output};
 use crate::signing::Reply;
+use crate::sorted::SortedMap;
 use crate::start::hybrid_cluster::Own;
 use crate::storage::hybrid_replica::Journal;
 use crate::wire::frame::{self, Kind};
 use quorate::id::{GroupId, Members, Slot};
 use quorate::time::{Instant, Span};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A frame takes no further item once it has so many bytes.
@@ -36,7 +36,7 @@ pub(super) struct Outlet {
     pub(super) replies: Vec<(GroupId, Arc<Reply>)>,
     pub(super) liar: Option<Liar>,
     /// The frames of this turn for each node, with bulk data apart. The last one is open.
-    frames: BTreeMap<(Slot, bool), Vec<Vec<u8>>>,
+    frames: SortedMap<(Slot, bool), Vec<Vec<u8>>>,
     /// The nodes that are proved to lie.
     pub(super) accused: Members,
     /// When the count of lines begins anew, and how many there were.

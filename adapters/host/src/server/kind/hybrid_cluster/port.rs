@@ -12,12 +12,12 @@ use crate::server::handshake::signed_links::SignedLinks;
 use crate::server::io::{Bytes, ConnectionId, Lane, Told};
 use crate::server::verification::{Checker, Verification};
 use crate::signing::{Hello, Keys, PublicKey, Rejected, Reply, Speaker, Verdict, Verifier};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::tls::any_node;
 use quorate::group::OPERATOR;
 use quorate::id::{ClientId, GroupId, Members, Slot};
 use quorate::time::Instant;
 use std::any::Any;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A packet up to this length has few signatures, and most of them were checked before. It shares a batch with others, whatever it is: a
@@ -88,10 +88,10 @@ pub(super) struct Port {
     keys: Keys,
     nonces: Nonces,
     /// The other members of the directory, and the clients of the file.
-    peers: BTreeMap<Speaker, PublicKey>,
+    peers: SortedMap<Speaker, PublicKey>,
     /// For each of them: from when on the log may say again that it was refused.
-    report_at: BTreeMap<Speaker, Instant>,
-    clients: BTreeSet<(ClientId, ConnectionId)>,
+    report_at: SortedMap<Speaker, Instant>,
+    clients: SortedSet<(ClientId, ConnectionId)>,
     pub(super) links: SignedLinks,
     pub(super) verification: Verification<AllCouncils>,
     /// For the log. They call nodes by their slots.
@@ -115,8 +115,8 @@ impl Port {
                     Some((Speaker::Client(ClientId::new(it.id)), it.key.parse().ok()?))
                 })
                 .collect(),
-            report_at: BTreeMap::new(),
-            clients: BTreeSet::new(),
+            report_at: SortedMap::new(),
+            clients: SortedSet::new(),
             links: SignedLinks::new(DIRECTORY, Box::new(|_, _| None)),
             verification: Verification::new(AllCouncils, DIRECTORY, 1),
             lines: Vec::new(),
@@ -128,7 +128,7 @@ impl Port {
         let key =
             |it: &council::Member| Some((Slot::new(it.slot), it.key.parse::<PublicKey>().ok()?));
         let (me, keys) = (council.me, self.keys.clone());
-        let others: BTreeMap<_, _> =
+        let others: SortedMap<_, _> =
             council.members.iter().filter_map(key).filter(|it| it.0 != me).collect();
         self.peers.retain(|who, _| matches!(who, Speaker::Client(_)));
         self.peers.extend(others.iter().map(|(slot, key)| (Speaker::Member(*slot), *key)));
@@ -200,7 +200,7 @@ impl Port {
     /// Forgets the connections that have ended.
     pub(super) fn forget(&mut self, io: &mut Io) {
         if !io.connections.departed.is_empty() {
-            let departed = BTreeSet::from_iter(io.connections.departed.drain(..));
+            let departed = SortedSet::from_iter(io.connections.departed.drain(..));
             self.clients.retain(|it| !departed.contains(&it.1));
         }
     }

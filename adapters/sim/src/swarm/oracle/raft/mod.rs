@@ -13,7 +13,8 @@ use quorate::id::{EntryId, Index, Members, Slot, Term};
 use quorate::raft::{Configuration, Read, Snapshot};
 use quorate::replica::Output;
 use quorate::time::{Now, Span};
-use std::collections::{BTreeMap, VecDeque};
+use quorate_host::sorted::SortedMap;
+use std::collections::VecDeque;
 
 /// The state of a member at one moment, to compare the member before and after a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,16 +93,16 @@ pub struct RaftOracle<E> {
     /// The committed entries, from the first on.
     entries: Vec<(EntryId, E)>,
     /// Entries that may still be committed, by index and hash.
-    made: BTreeMap<(u64, u64), (EntryId, E)>,
-    leaders: BTreeMap<Term, LeaderRecord>,
+    made: SortedMap<(u64, u64), (EntryId, E)>,
+    leaders: SortedMap<Term, LeaderRecord>,
     /// The voters of each candidate, by term.
-    votes: BTreeMap<(Term, Slot), Members>,
+    votes: SortedMap<(Term, Slot), Members>,
     /// The commit index that the leader of each term reached.
-    committed_in: BTreeMap<Term, u64>,
+    committed_in: SortedMap<Term, u64>,
     /// The highest index that any member has reported as applied.
     acknowledged: u64,
     /// The first snapshot at each index.
-    snapshots: BTreeMap<u64, Snapshot>,
+    snapshots: SortedMap<u64, Snapshot>,
     max_offset: Span,
     /// How far the timestamps of the member that takes a step may be behind its wall clock.
     pub(crate) held_back: Span,
@@ -117,12 +118,12 @@ impl<E: Clone + std::hash::Hash + std::fmt::Debug> RaftOracle<E> {
             canon: Canon::new(),
             configurations: Configurations::new(founders, informed),
             entries: Vec::new(),
-            made: BTreeMap::new(),
-            leaders: BTreeMap::new(),
-            votes: BTreeMap::new(),
-            committed_in: BTreeMap::new(),
+            made: SortedMap::new(),
+            leaders: SortedMap::new(),
+            votes: SortedMap::new(),
+            committed_in: SortedMap::new(),
             acknowledged: 0,
-            snapshots: BTreeMap::new(),
+            snapshots: SortedMap::new(),
             max_offset,
             held_back: Span::ZERO,
         }

@@ -14,7 +14,8 @@ use quorate::raft::{Raft, Receipt, Snapshot, Write};
 use quorate::replica::{Entry, Header, Output};
 use quorate::time::{Instant, Now, Span, Wall};
 use quorate::{Machine, Refused};
-use std::collections::{BTreeMap, VecDeque};
+use quorate_host::sorted::SortedMap;
+use std::collections::VecDeque;
 
 /// The content of an entry: a number, and its timestamp.
 pub(super) type Item = (u64, Stamp);
@@ -31,13 +32,13 @@ pub(super) struct TestMember {
     /// Whether it has stopped applying entries.
     pub(super) is_stuck: bool,
     /// Entries that differ from those of the other members, or are missing.
-    pub(super) lies: BTreeMap<u64, Option<Item>>,
+    pub(super) lies: SortedMap<u64, Option<Item>>,
 }
 
 impl TestMember {
     fn new(raft: Raft) -> Self {
         let (applied, clock) = (EntryId::ZERO, Stamp::at_millis(CIVIL));
-        Self { raft, applied, clock, is_stuck: false, lies: BTreeMap::new() }
+        Self { raft, applied, clock, is_stuck: false, lies: SortedMap::new() }
     }
 
     fn item(&self, index: u64) -> Option<Item> {

@@ -13,11 +13,12 @@ pub(super) use chunks::{Chunk, Read};
 use super::wire::{Message, WINDOW};
 use super::{LogOf, Orders};
 use crate::service::database::Database;
+use crate::sorted::SortedMap;
 use crate::storage::database::spool::{Files, Spool, segment_of};
 use files::{ABANDONED, File, Stage};
 use quorate::id::{Index, Slot};
 use quorate::time::{Instant, Span};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// How long files are kept for a member that has stopped asking, and for a client.
 const PATIENCE: [Span; 2] = [Span::secs(300), Span::secs(10)];
@@ -50,8 +51,8 @@ struct Download {
 
 pub(super) struct Sender {
     spool: Spool,
-    askers: BTreeMap<Asker, Download>,
-    files: BTreeMap<u64, File>,
+    askers: SortedMap<Asker, Download>,
+    files: SortedMap<u64, File>,
     /// The number of the last file. No run of the node uses those of another.
     number: u64,
     /// The files that the folder must lose, and when to try that next.
@@ -86,8 +87,8 @@ impl Sender {
             chunk: 2 * config.limits.chunk as u64,
             segment: segment_of(&config.limits),
             spool,
-            askers: BTreeMap::new(),
-            files: BTreeMap::new(),
+            askers: SortedMap::new(),
+            files: SortedMap::new(),
             number: config.boot << 32,
             removed: Vec::new(),
             remove_at: Instant::ORIGIN,
@@ -225,12 +226,13 @@ impl Sender {
 
 impl Download {
     /// The file and the chunk that it waits for, if that is written, and the bytes that the file has.
-    fn ready(&self, files: &BTreeMap<u64, File>, chunk: u64) -> Option<(u64, u64, u64)> {
-        let ((number, file), nth) = (files.get_key_value(&self.file?)?, *self.pulls.front()?);
+    fn ready(&self, files: &SortedMap<u64, File>, chunk: u64) -> Option<(u64, u64, u64)> {
+        let number = self.file?;
+        let (file, nth) = (files.get(&number)?, *self.pulls.front()?);
         let bytes = file.progress.bytes();
         let is_written =
             file.stage == Stage::Whole || nth.saturating_add(1).saturating_mul(chunk) < bytes;
-        is_written.then_some((*number, nth, bytes))
+        is_written.then_some((number, nth, bytes))
     }
 
     fn is_coming(&self, now: Instant, nth: u64) -> bool {

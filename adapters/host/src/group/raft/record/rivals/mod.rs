@@ -14,13 +14,13 @@
 use super::{Ends, Founding, Gone, GroupRecord, NoLink, written};
 use crate::config::Config;
 use crate::service::Service;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::backup::is_from_clock;
 use crate::wire::address_book::Book;
 use crate::wire::introduction::{Answer, Description, Refusal, Standing};
 use quorate::id::{Index, Members, NodeId, Slot};
 use quorate::replica::Replica;
 use quorate::time::{Instant, Span};
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 /// How long a node waits for the answers when it starts.
@@ -35,9 +35,9 @@ pub(crate) struct Rivals {
     /// These nodes, with their addresses.
     named: Vec<(NodeId, String)>,
     /// Members among them at whose address a node of another group has answered.
-    strangers: BTreeSet<NodeId>,
+    strangers: SortedSet<NodeId>,
     /// The identity of each named node that takes part in another group, and how many answers of others have followed its last one.
-    running: BTreeMap<NodeId, (Option<u64>, u32)>,
+    running: SortedMap<NodeId, (Option<u64>, u32)>,
     /// Whether this node has never taken part.
     is_new: bool,
     /// The time of the last entry of the lost group, in microseconds. The positions of that group are lower, and those of a group
@@ -81,8 +81,8 @@ impl Rivals {
         (!named.is_empty() && is_from_clock(reached)).then(|| Self {
             folder: config.node.data.clone(),
             named,
-            strangers: BTreeSet::new(),
-            running: BTreeMap::new(),
+            strangers: SortedSet::new(),
+            running: SortedMap::new(),
             is_new: is_alone && raft.vote().is_none(),
             lost_at: Index::new(replica.applied().stamp.millis().saturating_mul(1_000)),
             waits: is_alone,

@@ -42,8 +42,8 @@ fn ends(members: usize, answers: &[Heard]) -> bool {
     let mut rivals = Rivals {
         folder: PathBuf::new(),
         named: (2..=5).map(|it| (NodeId::new(it), String::new())).collect(),
-        strangers: BTreeSet::new(),
-        running: BTreeMap::new(),
+        strangers: SortedSet::new(),
+        running: SortedMap::new(),
         is_new: members == 0,
         lost_at: Index::new(LOST),
         waits: false,
