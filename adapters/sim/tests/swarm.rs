@@ -73,6 +73,7 @@ mod nodes {
             let of_servers = of_servers.iter().filter(|it| marks.count_of(**it) == 0);
             missing = wanted.map(|it| format!("{it:?}")).collect();
             missing.extend(of_servers.map(|it| format!("{it:?}")));
+            println!("after seed {seed}, no run has met {missing:?}");
             if missing.is_empty() {
                 break;
             }
@@ -91,7 +92,12 @@ mod nodes {
         let of_network = [Reset, TimedOut, Blocked, SlowReaderDropped, StrangerDropped];
         let of_restores = [Restored, GaveWay, Forked];
         let of_servers = [&of_processes[..], &of_disks, &of_network, &of_restores].concat();
-        meets(Kind::Raft, &[0, 2, 1, 27], &[of_data, of_addresses, usual].concat(), &of_servers);
+        meets(
+            Kind::Raft,
+            &[0, 2, 1, 27, 3, 9, 187],
+            &[of_data, of_addresses, usual].concat(),
+            &of_servers,
+        );
     }
 
     #[test]
@@ -112,7 +118,12 @@ mod nodes {
     fn cluster_nodes_lose_their_data_and_violate_no_guarantee() {
         use {Mark::*, ServerMark::*};
         let of_servers = [DirectoryChanged, TookPlace, CopyKeptOut, NoticedCopy, DiskFailed];
-        meets(Kind::Cluster, &[4, 7, 13], &[LostPower, Granted, Emptied, RolledBack], &of_servers);
+        meets(
+            Kind::Cluster,
+            &[4, 7, 1, 15],
+            &[LostPower, Granted, Emptied, RolledBack],
+            &of_servers,
+        );
     }
 
     /// In these runs a follower acknowledges an entry just after its data folder was copied, and then the copy starts.
@@ -160,8 +171,8 @@ mod council {
 
     #[test]
     fn a_seed_always_gives_the_same_run() {
-        let run = |seed| run(seed, None, false);
-        assert_eq!((run(3).events, run(3).hash), (run(3).events, run(3).hash));
+        let [first, second] = [3, 3].map(|seed| run(seed, None, false));
+        assert_eq!((first.events, first.hash), (second.events, second.hash));
     }
 
     /// The negative control: with too many liars, the oracles must find a violation.
@@ -227,7 +238,7 @@ mod sensing {
     #[test]
     fn a_seed_always_gives_the_same_run() {
         let hash = |seed| run(seed, Network::Lan).map(|report| (report.events, report.hash));
-        assert_eq!(hash(7).unwrap(), hash(7).unwrap());
-        assert_ne!(hash(7).unwrap(), hash(8).unwrap());
+        let [first, second, other] = [7, 7, 8].map(|seed| hash(seed).unwrap());
+        assert!(first == second && first != other);
     }
 }

@@ -4,6 +4,8 @@ use crate::caller::{Caller, Found, History, Promise, check, open};
 use crate::faulty::{Fault, Faulty};
 use crate::workloads;
 use quorate_sim::disk_states::{Enumerator, Failure, Folder, Limits, RecordingDisk};
+use std::collections::BTreeSet;
+use std::sync::Mutex;
 
 /// What is wrong after a workload on a disk that has this fault from the n-th operation on.
 fn failure(fault: Fault, from: usize, name: &str) -> Option<Box<Failure>> {
@@ -23,9 +25,12 @@ fn failure(fault: Fault, from: usize, name: &str) -> Option<Box<Failure>> {
 
 /// Checks that the fault is detected in all of these workloads, with one of these messages, both if it exists
 /// from the beginning and if it begins after the first opening. Without the fault the workloads must pass.
-fn caught(fault: Fault, workloads: &[&str], words: &[&str]) {
+fn caught(fault: Fault, workloads: &[&'static str], words: &[&str]) {
     for name in workloads {
-        if let Some(failure) = failure(Fault::Nothing, 0, name) {
+        // Several tests have the same workloads.
+        static CONTROLLED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+        let is_first = CONTROLLED.lock().unwrap().insert(name);
+        if is_first && let Some(failure) = failure(Fault::Nothing, 0, name) {
             panic!("{name} fails anyway: {failure}");
         }
         for from in [0, AFTER_OPENING] {
