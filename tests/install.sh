@@ -6,7 +6,8 @@
 #
 #   program   The README's `cargo install`. It is the release build of this checkout, so it also leaves target/release/quorate.
 #   demo      The README's `quorate demo`, with what `program` has installed.
-#   more      The commands under "More to try", also with that program.
+#   more      The demos under "More to try", also with that program.
+#   examples  The commands of cargo there.
 #   git       The README's `cargo install --git` with a local URL, and the same without the name of the package.
 #   crates    `cargo install` of what `cargo package` packs.
 #   library   The README's dependencies and its example in a new crate, with the file that the program of `program` writes.
@@ -85,13 +86,21 @@ part_demo() {
     run "$line"
 }
 
-part_more() {
+more_to_try() { # more_to_try GREP_ARGUMENT...: runs these of the commands
     local line lines
-    lines=$(block "More to try" console)
+    lines=$(block "More to try" console | grep "$@")
+    while read -r line; do run "$line"; done <<<"$lines"
+}
+
+part_more() {
     install_into "$target/installed"
     installed
+    more_to_try -v '^cargo '
+}
+
+part_examples() {
     export BROWSER=true # `cargo doc --open` starts this program.
-    while read -r line; do run "$line"; done <<<"$lines"
+    more_to_try '^cargo '
 }
 
 part_git() {
@@ -158,7 +167,7 @@ part_library() {
     done
 }
 
-[ $# -gt 0 ] || set -- program demo more git crates library
+[ $# -gt 0 ] || set -- program demo more examples git crates library
 for part; do
     declare -F "part_$part" >/dev/null || fail "there is no part \`$part\`; the first lines of this script list them"
 done
