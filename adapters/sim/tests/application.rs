@@ -168,7 +168,8 @@ fn named<A: Application>(
 
 #[test]
 fn the_order_of_a_hash_map_in_the_state_is_named() {
-    named(&simulation::<Flawed<HASH_FIELD>>(), Mistake::HashOrder, (3, "Sell"));
+    let failure = named(&simulation::<Flawed<HASH_FIELD>>(), Mistake::HashOrder, (3, "Sell"));
+    assert!(failure.to_string().contains("`BTreeMap`"), "{failure}");
 }
 
 #[test]

@@ -91,9 +91,11 @@ impl<K, V> SortedMap<K, V> {
     fn retain_by(&mut self, keeps: &mut dyn FnMut(&K, &mut V) -> bool) {
         let mut run = 0;
         while let Some(pairs) = self.runs.get_mut(run) {
-            let before = pairs.len();
-            pairs.retain_mut(|(key, value)| keeps(key, value));
-            self.len -= before - pairs.len();
+            pairs.retain_mut(|(key, value)| {
+                let stays = keeps(key, value);
+                self.len -= usize::from(!stays);
+                stays
+            });
             run += usize::from(self.tidy(run));
         }
     }
@@ -102,11 +104,11 @@ impl<K, V> SortedMap<K, V> {
         if self.runs.is_empty() {
             self.runs = vec![Vec::new()];
         }
-        let longest = RUN + self.runs.len() / 4;
+        let (longest, is_last) = (RUN + self.runs.len() / 4, run + 1 == self.runs.len());
         let (mut place, pairs) = ((run, at), &mut self.runs[run]);
         if pairs.len() >= longest {
             // Keys often rise. Then each run is left full.
-            let cut = if at == pairs.len() { at - 1 } else { pairs.len() / 2 };
+            let cut = if is_last && at == pairs.len() { at - 1 } else { pairs.len() / 2 };
             let upper = pairs.split_off(cut);
             self.runs.insert(run + 1, upper);
             place = if at > cut { (run + 1, at - cut) } else { place };
@@ -355,5 +357,23 @@ impl<'a, K, V> IntoIterator for &'a mut SortedMap<K, V> {
 
     fn into_iter(self) -> IterMut<'a, K, V> {
         self.iter_mut()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A cut at the end of a run in the middle would leave a run for each pair.
+    #[test]
+    fn falling_pairs_of_rising_keys_make_few_runs() {
+        let mut map = SortedMap::from_iter((1..RUN).map(|key| (key, ())));
+        for nth in 2..20_000 {
+            map.extend([(1_000_000 - 2 * nth, ()), (1_000_001 - 2 * nth, ())]);
+            if nth % 4 == 0 {
+                map.insert(RUN + nth, ());
+            }
+        }
+        assert!(map.runs.len() < 4 * map.len().isqrt(), "{} runs", map.runs.len());
     }
 }

@@ -15,13 +15,13 @@ use crate::group::hybrid_cluster::directory::{
 use crate::group::hybrid_cluster::site::addresses;
 use crate::group::hybrid_cluster::wire::{Standing, ToNode};
 use crate::service::Service;
-use crate::sorted::SortedMap;
 use quorate::client::broadcast::Kind;
 use quorate::codec::Codec;
 use quorate::group::{Answer, Decree, Seat, Seats};
 use quorate::id::{GroupId, Members, NodeId, Slot};
 use quorate::quorum;
 use quorate::time::{Instant, Span};
+use std::collections::BTreeMap;
 
 /// The pause between two looks at the groups, at least and for each group, and how long a node has for its answer.
 const PAUSE: Span = Span::millis(100);
@@ -35,7 +35,7 @@ const NODES: usize = 16;
 
 /// What the nodes have said about each group.
 #[doc(hidden)]
-pub type Standings = SortedMap<GroupId, SortedMap<Slot, Standing>>;
+pub type Standings = BTreeMap<GroupId, BTreeMap<Slot, Standing>>;
 
 /// The operator of a cluster.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ fn refused<T>(why: impl Into<String>) -> Result<T, Failure> {
 
 /// Whether a quorum of these members is ready in this generation.
 fn is_ready(
-    said: &SortedMap<Slot, Standing>,
+    said: &BTreeMap<Slot, Standing>,
     placement: &Placement,
     (generation, members): (u32, Members),
 ) -> bool {
@@ -237,7 +237,7 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
         &mut self,
         (directory, mut nodes, within): (&Directory, Members, Span),
         mut groups: Vec<GroupId>,
-        is_done: impl Fn(&SortedMap<Slot, Standing>, &Placement) -> bool,
+        is_done: impl Fn(&BTreeMap<Slot, Standing>, &Placement) -> bool,
     ) -> Vec<GroupId> {
         let (mut until, all_from) = (self.after(within), self.after(ATTEMPT.times(2)));
         loop {

@@ -11,11 +11,11 @@ use crate::group::cluster::directory::RANGES;
 use crate::service::Service;
 use crate::service::codec::{Serde, encode};
 use crate::signing::PublicKey;
-use crate::sorted::{SortedMap, SortedSet};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
 use quorate::id::{ClientId, GroupId, Members, NodeId, Slot};
 use quorate::{Position, StateMachine};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The most groups beside the directory.
 pub(crate) const MOST: usize = 4_096;
@@ -162,15 +162,15 @@ pub struct Directory {
     /// How many commands it has taken. Of two copies, the one with the higher number is the newer.
     pub version: u64,
     /// The nodes that are or were in the cluster.
-    pub nodes: SortedMap<Slot, Node>,
+    pub nodes: BTreeMap<Slot, Node>,
     /// The groups.
-    pub groups: SortedMap<GroupId, Placement>,
+    pub groups: BTreeMap<GroupId, Placement>,
     /// The numbers of the groups that were removed. None is used again, because its old signatures would count.
-    pub removed: SortedSet<GroupId>,
+    pub removed: BTreeSet<GroupId>,
     /// In a restored cluster: the first state of a new group, for each number of founders. The former cluster may have created a group
     /// with the same number after its backup, so the fencing tokens must not begin at zero. Clients do not get these.
     #[serde(skip)]
-    pub(crate) blanks: SortedMap<u8, Vec<u8>>,
+    pub(crate) blanks: BTreeMap<u8, Vec<u8>>,
 }
 
 fn done(changed: usize) -> Response {
@@ -188,7 +188,7 @@ impl Directory {
     pub(crate) fn from_copy(bytes: &[u8]) -> Option<Self> {
         let (it, rest) = postcard::take_from_bytes::<Self>(bytes).ok()?;
         let blanks =
-            if rest.is_empty() { SortedMap::new() } else { postcard::from_bytes(rest).ok()? };
+            if rest.is_empty() { BTreeMap::new() } else { postcard::from_bytes(rest).ok()? };
         Some(Self { blanks, ..it })
     }
 
@@ -208,7 +208,7 @@ impl Directory {
     }
 
     pub(crate) fn create(&mut self, groups: &[(GroupId, Members)]) -> Response {
-        let new: SortedMap<_, _> =
+        let new: BTreeMap<_, _> =
             groups.iter().copied().filter(|it| !self.groups.contains_key(&it.0)).collect();
         let is_valid = |(group, founders): (&GroupId, &Members)| {
             (1..=HIGHEST).contains(&group.number())
@@ -295,7 +295,7 @@ impl StateMachine for Directory {
     fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
         let Serde(it) = Serde::decode(&mut bytes)?;
         let blanks =
-            if bytes.is_empty() { SortedMap::new() } else { decode_all::<Serde<_>>(bytes)?.0 };
+            if bytes.is_empty() { BTreeMap::new() } else { decode_all::<Serde<_>>(bytes)?.0 };
         *self = Self { blanks, ..it };
         Ok(())
     }

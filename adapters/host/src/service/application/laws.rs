@@ -47,7 +47,7 @@ impl fmt::Display for Broken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self.law {
             Law::Encoding => {
-                "the state changes when it is encoded and decoded; use `SortedMap` and `SortedSet` in the place of `HashMap` and `HashSet`"
+                "the state changes when it is encoded and decoded; use `BTreeMap` and `BTreeSet` in the place of `HashMap` and `HashSet`"
             }
             Law::Idempotent => "`merge` is not idempotent: a second merge of the same state changes something",
             Law::Commutative => "`merge` is not commutative: the result depends on which state takes over the other",

@@ -40,7 +40,7 @@ impl Mistake {
     pub const fn advice(self) -> &'static str {
         match self {
             Self::HashOrder => {
-                "Use `SortedMap` and `SortedSet` in the state, in responses and answers, and inside `apply`. Let the client draw a \
+                "Use `BTreeMap` and `BTreeSet` in the state, in responses and answers, and inside `apply`. Let the client draw a \
                  random number, and put it into the command."
             }
             Self::WallClock => {
