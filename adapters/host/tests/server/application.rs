@@ -36,12 +36,14 @@ struct Label {
     text: String,
 }
 
+/// The sum; and the visits and the length of the note.
+pub(crate) type Seen = (u32, (i64, usize));
+
 impl Application for Board {
     type Command = u32;
     type Response = u32;
     type Query = ();
-    /// The visits, and the length of the note.
-    type Answer = (i64, usize);
+    type Answer = Seen;
 
     fn apply(&mut self, at: Position, command: &u32) -> u32 {
         match *command {
@@ -56,8 +58,8 @@ impl Application for Board {
         self.sum
     }
 
-    fn answer(&self, (): &()) -> (i64, usize) {
-        (self.visits.get(), self.note.get().len())
+    fn answer(&self, (): &()) -> Seen {
+        (self.sum, (self.visits.get(), self.note.get().len()))
     }
 
     fn class(command: &u32) -> Class {
@@ -71,7 +73,7 @@ impl Application for Board {
     }
 }
 
-type Said = ReplyBody<Response<Board>, (i64, usize)>;
+type Said = ReplyBody<Response<Board>, Seen>;
 
 /// Sends requests that accept an answer without a quorum, and returns the reply to the last one.
 fn ask<const N: usize>(world: &mut World, id: u8, all: [Ask<Command<Board>, ()>; N]) -> Said {
@@ -99,7 +101,7 @@ pub(crate) fn takes(world: &mut World, id: u8, command: u32) -> bool {
 #[track_caller]
 pub(crate) fn board_of(world: &mut World, id: u8) -> (i64, usize) {
     match ask(world, id, [Ask::Query(())]) {
-        ReplyBody::Answer(answer) => answer,
+        ReplyBody::Answer((_, merged)) => merged,
         other => panic!("{other:?}"),
     }
 }
@@ -138,9 +140,9 @@ fn a_change_that_is_refused_as_too_large_is_not_seen_and_hinders_no_other() {
     let mut state = first();
     let long = Command::Own(3 * MERGEABLE_BYTES as u32);
     assert_eq!(state.apply(without_quorum(1, 1), &long), Response::TooLarge);
-    assert_eq!(state.answer(&()), (0, 0));
+    assert_eq!(state.answer(&()).1, (0, 0));
     assert_eq!(state.apply(without_quorum(1, 2), &Command::Own(VISIT)), Response::Own(0));
-    assert_eq!(state.answer(&()), (1, 0));
+    assert_eq!(state.answer(&()).1, (1, 0));
 }
 
 #[test]
@@ -148,14 +150,14 @@ fn a_change_that_no_other_node_could_decode_is_refused() {
     let mut state = first();
     let response = state.apply(without_quorum(1, 1), &Command::Own(LABEL));
     assert!(response.own().unwrap_err().contains("serde"));
-    assert_eq!(state.answer(&()), (0, 0));
+    assert_eq!(state.answer(&()).1, (0, 0));
 }
 
 #[test]
 fn a_state_that_cannot_be_restored_has_no_snapshot_for_which_the_log_would_be_dropped() {
     let mut state = first();
     state.apply(in_log(1), &Command::Own(VISIT));
-    assert_eq!(restored(&state).answer(&()), (1, 0));
+    assert_eq!(restored(&state).answer(&()).1, (1, 0));
     state.apply(in_log(2), &Command::Own(LABEL));
     assert!(state.snapshot(&mut Vec::new()).is_err());
 }

@@ -157,7 +157,7 @@ fn signed_read(world: &mut World) -> (u32, u64) {
             Call::Done(Outcome::Done(done)) => {
                 let read = Certified::<u32>::of(done.at, &done.answer).unwrap();
                 return (
-                    read.answer,
+                    read.answer.0,
                     world.now().wall.unwrap().as_millis() - read.at.stamp.millis(),
                 );
             }
