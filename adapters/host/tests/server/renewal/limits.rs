@@ -4,6 +4,7 @@ use super::{
     Client, State, add, adding, ask, change, config, founded, generation, ids, join, prepare,
     present, remove, request, start,
 };
+use crate::application::Seen;
 use crate::harness::computer::keys;
 use crate::harness::files::{Both, both, hybrid_file, parse_hybrid};
 use crate::harness::{Computer, Elsewhere, Of, World};
@@ -145,7 +146,7 @@ fn nodes_that_their_owner_restarts_take_a_member_that_their_files_lack() {
 fn signed_read(world: &mut World) -> (u32, u64) {
     let council = present(world).config().council.clone();
     let mut it = Client::new(world, &council, ClientId::new(11), 11);
-    let asked = Certified::<u32>::request(&(), 0).unwrap();
+    let asked = Certified::<Seen>::request(&(), 0).unwrap();
     assert!(it.caller.ask(world.now(), Kind::StaleRead, &asked, &mut it.calls));
     loop {
         match it.calls.pop().expect("the members answer at once") {
@@ -155,7 +156,7 @@ fn signed_read(world: &mut World) -> (u32, u64) {
                     .for_each(|end| end.send(frame::Kind::Request, council.group, &*request));
             }
             Call::Done(Outcome::Done(done)) => {
-                let read = Certified::<u32>::of(done.at, &done.answer).unwrap();
+                let read = Certified::<Seen>::of(done.at, &done.answer).unwrap();
                 return (
                     read.answer.0,
                     world.now().wall.unwrap().as_millis() - read.at.stamp.millis(),
