@@ -7,6 +7,8 @@
 pub mod app;
 pub mod disk;
 pub mod service;
+#[path = "../../../host/src/sorted/mod.rs"]
+pub mod sorted;
 pub mod storage;
 #[path = "../../../host/src/text.rs"]
 pub mod text;
