@@ -72,7 +72,7 @@ fn executed_with_a_slow_primary(turn: Option<u64>) -> u64 {
 #[test]
 fn a_slow_primary_slows_its_turn_only() {
     let [always, in_turn] = [None, Some(5 * SECOND)].map(executed_with_a_slow_primary);
-    assert!(always <= 24, "each request takes at least half a second: {always}");
+    assert!(always < 24, "each request takes at least half a second: {always}");
     assert!(in_turn > 20 * always, "{in_turn} and {always}");
 }
 
