@@ -1,77 +1,31 @@
 //! The data folders that the release's program has written open whole.
 //!
-//! `tools/folders.py` says what happened in each of them, and `content.json` what the program answered at the end.
+//! `make.py` says what happened in each of them, and `content.json` what the program answered at the end.
 //! No node is started and no socket opened, and the time is that at which the folder was made.
 
-use crate::forms::{Hybrid, Plain};
+use super::forms::{Hybrid, Plain};
+use crate::shared::stored::{Stored, data_by, event_of};
 use quorate::StateMachine;
 use quorate::data::{Place, Text};
 use quorate::group::Mergeable;
 use quorate::id::{GroupId, Index, Slot};
-use quorate::lease::{Change, Table};
+use quorate::lease::Table;
 use quorate::replica::Replica;
-use quorate::time::{Instant, Now, Wall};
 use quorate_host::backup::{self, Backup, Survivor};
 use quorate_host::book::Page;
 use quorate_host::config::Config;
 use quorate_host::council::{self, Effect, Member, check};
-use quorate_host::data::{self, Beside};
+use quorate_host::data::Beside;
 use quorate_host::degraded::Aside;
-use quorate_host::extended::Extended;
 use quorate_host::folder::{Folder, Identity};
 use quorate_host::groups::{self, state::State};
 use quorate_host::protocol::Service;
 use quorate_host::{hybrid, lease, store};
 use serde_json::{Value, json};
 use std::collections::VecDeque;
-use std::fs::{self, File};
-use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
-
-/// A copy of what was stored for one kind of node.
-struct Stored {
-    home: tempfile::TempDir,
-    content: Value,
-}
+use std::fs;
 
 impl Stored {
-    fn unpack(kind: &str) -> Self {
-        let from = Path::new(env!("CARGO_MANIFEST_DIR")).join("a5e9f02/folders").join(kind);
-        let home = tempfile::tempdir().unwrap();
-        for line in fs::read_to_string(from.join("files.txt")).unwrap().lines() {
-            let (length, name) = line.split_once(' ').unwrap();
-            let to = home.path().join(name);
-            if length == "folder" {
-                fs::create_dir(to).unwrap();
-                continue;
-            }
-            // Only its owner may read a key. Files are stored without their last zeros, and not at all if nothing is left.
-            let mut file =
-                File::options().write(true).create_new(true).mode(0o600).open(to).unwrap();
-            if from.join(name).exists() {
-                file.write_all(&fs::read(from.join(name)).unwrap()).unwrap();
-            }
-            file.set_len(length.parse().unwrap()).unwrap();
-        }
-        let content = serde_json::from_slice(&fs::read(from.join("content.json")).unwrap());
-        Self { home, content: content.unwrap() }
-    }
-
-    fn path(&self, name: &str) -> PathBuf {
-        self.home.path().join(name)
-    }
-
-    fn file(&self, node: u8) -> PathBuf {
-        self.path(&format!("{node}.toml"))
-    }
-
-    /// So many microseconds after the folder was stored.
-    fn after(&self, micros: u64) -> Now {
-        let wall = self.content["wall_ms"].as_u64().unwrap() * 1_000 + micros;
-        Now::both(Instant::from_micros(micros), Wall::from_micros(wall))
-    }
-
     fn replay(&self, node: u8) -> Replica<Plain> {
         let config = Config::load(&self.file(node)).unwrap();
         let (mut replica, _) = store::open(&config, empty(), self.after(0)).unwrap();
@@ -103,16 +57,7 @@ fn assert_leases(table: &Table, content: &Value) {
 /// The changes of leases show what each command did. A state from a snapshot has only those after it.
 fn assert_events(table: &Table, content: &Value) {
     let floor = table.watch(Index::ZERO).err().map_or(Index::ZERO, |it| it.floor);
-    let events = table.watch(floor).unwrap().map(|it| {
-        let event = match it.change {
-            Change::Granted => "granted",
-            Change::Renewed => "renewed",
-            Change::Released => "released",
-            Change::Expired => "expired",
-        };
-        let (index, scope, holder, token) = (it.index, it.scope, it.holder, it.token);
-        json!({ "index": index, "event": event, "scope": scope, "holder": holder, "token": token })
-    });
+    let events = table.watch(floor).unwrap().map(|it| event_of(&it));
     let is_later = |it: &&Value| it["index"].as_u64().unwrap() > floor.number();
     let expected: Value =
         content["events"].as_array().unwrap().iter().filter(is_later).cloned().collect();
@@ -125,18 +70,7 @@ fn last_of(list: &Value) -> &Value {
 }
 
 fn data_of<L: Service + Clone>(state: &Beside<L>) -> Value {
-    let ask = |query| match state.answer(&Extended::Second(query)) {
-        Extended::Second(answer) => answer,
-        Extended::First(_) => panic!("an answer about leases"),
-    };
-    let data::Answer::Names(names) = ask(data::Query::List { prefix: String::new() }) else {
-        panic!("no list of names");
-    };
-    let entry = |name| match ask(data::Query::One { name }) {
-        data::Answer::Entry(entry) => json!(entry),
-        other => panic!("{other:?}"),
-    };
-    names.into_iter().map(|name| (name.as_str().to_owned(), entry(name))).collect()
+    data_by(|query| state.answer(&query))
 }
 
 fn assert_whole(state: &Plain, content: &Value) {
@@ -151,7 +85,7 @@ fn has_snapshot<S: StateMachine>(replica: &Replica<S>) -> bool {
 
 #[test]
 fn nodes_of_a_raft_group_replay_to_the_same_state() {
-    let stored = Stored::unpack("raft");
+    let stored = Stored::unpack("a5e9f02", "raft");
     for node in [1, 3] {
         let replica = stored.replay(node);
         assert!(has_snapshot(&replica));
@@ -163,7 +97,7 @@ fn nodes_of_a_raft_group_replay_to_the_same_state() {
 
 #[test]
 fn nodes_remember_their_group_and_the_other_members() {
-    let stored = Stored::unpack("raft");
+    let stored = Stored::unpack("a5e9f02", "raft");
     for node in [1, 3] {
         let config = Config::load(&stored.file(node)).unwrap();
         let identity = Survivor::open(&config, empty(), stored.after(0)).unwrap().identity();
@@ -178,7 +112,7 @@ fn nodes_remember_their_group_and_the_other_members() {
 
 #[test]
 fn a_backup_begins_a_group_with_the_same_leases_and_data() {
-    let stored = Stored::unpack("raft");
+    let stored = Stored::unpack("a5e9f02", "raft");
     let bytes = fs::read(stored.path("backup")).unwrap();
     let backup = Backup::from_bytes(&bytes).unwrap();
     assert!(backup.to_bytes() == bytes, "the backup is written differently");
@@ -193,7 +127,7 @@ fn a_backup_begins_a_group_with_the_same_leases_and_data() {
 
 #[test]
 fn changes_that_a_node_took_without_a_quorum_are_still_there() {
-    let stored = Stored::unpack("unmerged");
+    let stored = Stored::unpack("a5e9f02", "unmerged");
     let mut state = stored.replay(1).state().clone();
     assert_whole(&state, &stored.content);
     let (_, changes) = Aside::open::<Place, Text>(&stored.path("data1"), || ()).unwrap();
@@ -204,7 +138,7 @@ fn changes_that_a_node_took_without_a_quorum_are_still_there() {
 
 #[test]
 fn a_node_with_many_groups_has_each_of_them() {
-    let stored = Stored::unpack("many");
+    let stored = Stored::unpack("a5e9f02", "many");
     let config = groups::config::Config::load(&stored.file(1)).unwrap().unwrap();
     let opened = groups::opening::open(&config, stored.after(0), empty).unwrap();
     let node = opened.driver.node();
@@ -278,7 +212,7 @@ fn execute<S: Service>(stored: &Stored, members: &mut [(Member<S>, council::Stor
 
 #[test]
 fn members_of_a_council_execute_to_the_same_state() {
-    let stored = Stored::unpack("council");
+    let stored = Stored::unpack("a5e9f02", "council");
     let open = |slot| {
         let config = council::config::Config::load(&stored.file(slot)).unwrap();
         council::open(&config, lease::table()).unwrap()
@@ -295,7 +229,7 @@ fn members_of_a_council_execute_to_the_same_state() {
 
 #[test]
 fn nodes_of_a_hybrid_group_have_their_logs_and_their_charter() {
-    let stored = Stored::unpack("hybrid");
+    let stored = Stored::unpack("a5e9f02", "hybrid");
     let open = |node| {
         let config = hybrid::Config::load(&stored.file(node)).unwrap().unwrap();
         let state: Hybrid = Beside::new(lease::custody(config.holders.clone()).unwrap());

@@ -25,7 +25,8 @@ export RUSTDOCFLAGS='-Z unstable-options --output-format json --document-private
 rm -rf "$out" "$CARGO_TARGET_DIR/doc" && mkdir -p "$out"
 cargo doc --quiet --locked --no-deps --lib --package quorate --no-default-features --features heapless,serde
 mv "$CARGO_TARGET_DIR/doc/quorate.json" "$out/quorate_heapless.json"
-cargo doc --quiet --locked --no-deps --lib "${packages[@]}" --features quorate/serde,quorate/arbitrary,quorate/defmt,quorate-sim/swarm
+cargo doc --quiet --locked --no-deps --lib "${packages[@]}" \
+    --features quorate/serde,quorate/arbitrary,quorate/defmt,quorate-sim/swarm,quorate-std/authority,quorate-tokio/authority
 mv "$CARGO_TARGET_DIR"/doc/*.json "$out"
 # All trees share the builds of other people's crates. Cargo could take the rest for that of the working tree.
 [ $# -eq 0 ] || cargo clean --quiet "${packages[@]}"

@@ -1,6 +1,8 @@
 """Writes Rust modules that compile only while the library crates offer all that a release has offered.
 
-    names.py API OUT        API is the folder that `api.sh COMMIT` prints; OUT gets a module for each crate
+    names.py API OUT [EARLIER...]
+
+API is the folder that `api.sh COMMIT` prints. OUT gets a module for each crate, without what the modules of EARLIER releases hold.
 
 No function in them is ever called or instantiated, so the compiler checks them and generates no code. Each line holds
 one thing:
@@ -12,7 +14,9 @@ one thing:
 - the traits that a type implements.
 """
 
+import functools
 import json
+import re
 import sys
 from pathlib import Path
 
@@ -20,9 +24,11 @@ CRATES = ["quorate"] + [f"quorate_{name}" for name in ("host", "std", "tokio", "
 FORMAT = 57  # Of rustdoc's JSON: Rust 1.95 writes it.
 # Rustdoc names the module that defines an item of another crate, which may be private.
 FOREIGN = {"core": "std", "alloc": "std", "serde_core": "serde"}
-NESTED = {"serde": ["de", "ser"], "std::sync": ["mpsc", "atomic"], "tokio::sync": ["mpsc", "watch", "oneshot"]}
+NESTED = {"serde": ["de", "ser"], "std::os": ["fd"], "std::sync": ["mpsc", "atomic"], "tokio::sync": ["mpsc", "watch", "oneshot"]}
 # Traits that only the compiler implements, and those of features that `tests/released` does not enable.
 UNNAMED = {"StructuralPartialEq", "TrivialClone", "Freeze", "UnsafeUnpin", "Drop", "Arbitrary", "Format"}
+# Paths of such features. `semver.sh` holds the features.
+DISABLED = {"quorate_std::Authority", "quorate_tokio::Authority"}
 # Of the automatic traits, programs rely on these.
 AUTOMATIC = {"Send", "Sync"}
 
@@ -57,7 +63,8 @@ class Crate:
         self.name, self.index, self.paths = name, data["index"], data["paths"]
         self.modules, self.items, self.own = {}, {}, None
         self.left_out = []
-        self.walk(self.item(data["root"]), name)
+        self.root = self.item(data["root"])
+        self.walk(self.root, name)
         for id, paths in self.items.items():
             is_former = lambda path: any(path.startswith(f"{it}::") for it in self.former)
             paths.sort(key=lambda path: (is_former(path), not path.endswith("::" + self.item(id)["name"]), path.count(":"), path))
@@ -72,11 +79,11 @@ class Crate:
         entry = self.paths[str(id)]
         return (entry["kind"], *entry["path"])
 
-    def names_in(self, module):
-        for item in filter(is_public, map(self.item, module["inner"]["module"]["items"])):
+    def names_in(self, module, is_visible=is_public):
+        for item in filter(is_visible, map(self.item, module["inner"]["module"]["items"])):
             kind, inner = split(item["inner"])
             if kind == "use" and inner["is_glob"]:
-                yield from self.names_in(self.item(inner["id"]))
+                yield from self.names_in(self.item(inner["id"]), is_visible)
             elif kind == "use":
                 yield inner["name"], self.item(inner["id"])
             elif kind != "impl":
@@ -92,6 +99,23 @@ class Crate:
                 self.walk(item, f"{path}::{name}")
             elif item and item["crate_id"] == 0:
                 self.items.setdefault(item["id"], []).append(f"{path}::{name}")
+
+    def present(self, path):
+        """The path that this script now writes for one that it wrote for an earlier release, which may be hidden by now."""
+        item, rest = self.root, path.split("::")[1:]
+        while item and rest and "module" in item["inner"]:
+            item = dict(self.names_in(item, lambda it: it["visibility"] == "public")).get(rest.pop(0))
+        return "::".join([self.items[item["id"]][0], *rest]) if item and item["id"] in self.items else path
+
+    def adopt(self, other):
+        """Adds the items of hidden modules that another crate exports, such as `quorate_std::Guarantee`."""
+        ids = {self.defined(id): int(id) for id, it in self.paths.items() if it["crate_id"] == 0 and it["kind"] != "module"}
+        for item in filter(is_public, map(other.item, other.root["inner"]["module"]["items"])):
+            use = item["inner"].get("use")
+            defined = use and str(use["id"]) in other.paths and other.defined(use["id"])
+            if defined in ids and defined not in Crate.public:
+                Crate.public[defined] = f"{other.name}::{use['name']}"
+                self.items[ids[defined]] = [Crate.public[defined]]
 
     # Types, as Rust's text.
 
@@ -234,7 +258,11 @@ class Crate:
                 inputs.append(f"_{at}: {self.type(type)}")
                 names.append(f"_{at}")
             except Unnameable:
-                names.append("std::iter::empty().next().unwrap()")
+                if "impl_trait" in type:
+                    closure = type["impl_trait"][0]["trait_bound"]["trait"]["args"]["parenthesized"]
+                    names.append(f"|{', '.join('_' for _ in closure['inputs'])}| loop {{}}")
+                else:
+                    names.append("std::iter::empty().next().unwrap()")
         passed = self.passed(function["generics"], lifetimes=False)
         call = f"{path}{'::' * bool(passed)}{passed}({', '.join(names)})"
         output = function["sig"]["output"]
@@ -393,33 +421,55 @@ class Crate:
         elif kind == "type_alias" and not inner["generics"]["params"]:
             yield "", lambda: self.alias(path, inner)
 
-    def text(self):
-        lines = [f"//! Every public name of `{self.name}`. Generated by `tools/names.py`.", "", "use std::marker::PhantomData;", ""]
+    def text(self, held):
+        which = f"The new public names of `{self.name}`" if held else f"Every public name of `{self.name}`"
+        lines = [f"//! {which}. Generated by `tools/names.py`.", "", "use std::marker::PhantomData;", ""]
+        uses = count = 0
         for path, names in sorted(self.modules.items()):
-            lines.append(f"const _: () = {{ use {path}::{{{', '.join(names)}}}; }};")
-        count = 0
+            if names := [name for name in names if f"{path}::{name}" not in held and f"{path}::{name}" not in DISABLED]:
+                uses += len(names)
+                lines.append(f"const _: () = {{ use {path}::{{{', '.join(names)}}}; }};")
         for id, paths in sorted(self.items.items(), key=lambda it: it[1][0]):
-            lines += ["", f"// {paths[0]}"]
+            heading = ["", f"// {paths[0]}"]
             for name, line in self.lines_of(paths[0], self.item(id)):
                 try:
                     qualifier, rest = line()
                 except Unnameable as what:
                     self.left_out.append(f"{paths[0]} {name}: {what} has no public name")
                     continue
-                count += 1
-                lines.append(f"{qualifier}fn _{count}{rest}")
-        print(f"{self.name}: {sum(map(len, self.modules.values()))} paths, {count} other checks")
+                if qualifier + rest not in held:
+                    count += 1
+                    lines += [*heading, f"{qualifier}fn _{count}{rest}"]
+                    heading = []
+        print(f"{self.name}: {uses} paths, {count} other checks")
         print("".join(f"    left out: {line}\n" for line in self.left_out), end="")
-        return "\n".join(lines) + "\n"
+        return "\n".join(lines) + "\n" if uses or count else None
 
 
-def main(api, out):
+def held_by(folders, crates):
+    """The paths in the modules of earlier releases, and their other checks as this script would write them now."""
+    held = set()
+    present = functools.cache(lambda path: crates[path.split("::")[0]].present(path))
+    for text in (file.read_text() for folder in folders for file in Path(folder).glob("*.rs")):
+        for path, names in re.findall(r"use ([\w:]+)::\{(.*?)\}", text):
+            held.update(f"{path}::{name}" for name in names.split(", "))
+        for qualifier, rest in re.findall(r"^(const |)fn _\d+(.*(?:\n[ }].*)*)", text, re.MULTILINE):
+            held.add(qualifier + re.sub(r"\bquorate\w*(::\w+)+", lambda it: present(it[0]), rest))
+    return held
+
+
+def main(api, out, *earlier):
     Path(out).mkdir(parents=True, exist_ok=True)
-    for crate in [Crate(name, Path(api) / f"{name}.json") for name in CRATES]:
-        (Path(out) / f"{crate.name}.rs").write_text(crate.text())
+    crates = {name: Crate(name, Path(api) / f"{name}.json") for name in CRATES}
+    for runtime in ("quorate_std", "quorate_tokio"):
+        crates["quorate_host"].adopt(crates[runtime])
+    held = held_by(earlier, crates)
+    for name, crate in crates.items():
+        if text := crate.text(held):
+            (Path(out) / f"{name}.rs").write_text(text)
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3:
+    if len(sys.argv) < 3:
         sys.exit(__doc__)
     main(*sys.argv[1:])

@@ -2,6 +2,8 @@
 
 import json
 import random
+import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -46,27 +48,47 @@ def rows_of(done):
 class Group:
     """The files and the processes of a group in the folder `home`.
 
-    `kind` is raft, council, hybrid or many. `route(address, is_council)` gives the address by which others reach
-    one on which a node listens.
+    `kind` is raft, council, hybrid, many or hybrid-many. `route(address, is_council)` gives the address by which others
+    reach one on which a node listens.
     """
 
+    # The names of the clients' keys, in the order of their numbers.
+    CLIENTS = ["ann", "bob", "eve"]
+
     def __init__(self, kind, home, program, route=lambda address, is_council: address):
-        self.kind, self.home, self.program = kind, home, program
-        self.nodes = {"council": [0, 1, 2, 3], "hybrid": [1, 2, 3, 4]}.get(kind, [1, 2, 3])
+        self.kind, self.home, self.program, self.route = kind, home, program, route
+        self.is_hybrid, self.is_cluster = kind.startswith("hybrid"), kind.endswith("many")
+        self.has_keys = self.is_hybrid or kind == "council"
         self.processes = {}
-        self.listen = {node: free_address() for node in self.nodes}
-        self.reach = {node: route(it, kind == "council") for node, it in self.listen.items()}
-        if kind == "hybrid":
-            self.council = {node: free_address() for node in self.nodes}
-            self.reach_council = {node: route(it, True) for node, it in self.council.items()}
         home.mkdir(parents=True, exist_ok=True)
-        if kind in ("council", "hybrid"):
-            file = "data{}/key" if kind == "council" else "data{}/council/key"
-            self.keys = {node: self.key(file.format(node), 1 + node) for node in self.nodes}
-            self.clients = {name: self.key(f"{name}.key", 11 + at) for at, name in enumerate(["ann", "bob", "eve"])}
-        for node in self.nodes:
-            (home / f"{node}.toml").write_text(self.file_of(node, node))
-        (home / "client.toml").write_text(self.file_of(self.nodes[0], None))
+        if self.has_keys:
+            self.clients = {name: self.key(f"{name}.key", 11 + self.CLIENTS.index(name)) for name in self.CLIENTS}
+            self.operator = self.key("operator.key", 20)
+        self.found([0, 1, 2, 3] if kind == "council" else [1, 2, 3, 4] if self.is_hybrid else [1, 2, 3])
+
+    def found(self, nodes, first_key=1):
+        """Writes the files of a new group."""
+        self.nodes, self.first_key = [], first_key
+        self.listen, self.reach, self.council, self.reach_council, self.keys = {}, {}, {}, {}, {}
+        for node in nodes:
+            self.add(node)
+        self.write_files(nodes)
+
+    def add(self, node):
+        """Gives a node its addresses and its key."""
+        self.nodes.append(node)
+        self.listen[node] = free_address()
+        self.reach[node] = self.route(self.listen[node], self.kind == "council")
+        if self.is_hybrid:
+            self.council[node] = free_address()
+            self.reach_council[node] = self.route(self.council[node], True)
+        if self.has_keys:
+            self.keys[node] = self.key(f"data{node}/{'council/' * self.is_hybrid}key", self.first_key + node)
+
+    def write_files(self, nodes):
+        for node in nodes:
+            (self.home / f"{node}.toml").write_text(self.file_of(node, node))
+        (self.home / "client.toml").write_text(self.file_of(self.nodes[0], None))
 
     def key(self, name, byte):
         """Makes a key file, and returns its public key. It is one byte 32 times, so nobody takes it for a secret."""
@@ -79,27 +101,30 @@ class Group:
         return done.stdout.strip()
 
     def file_of(self, node, direct):
-        """The configuration of a node. It has the addresses by which others reach each node, except for `direct`."""
+        """The configuration of a node. It has the addresses by which others reach each node, except for the council of `direct`."""
         number = "slot" if self.kind == "council" else "id"
         text = f'[node]\n{number} = {node}\nlisten = "{self.listen[node]}"\ndata = "data{node}"\n'
+        if self.kind != "council" and self.reach[node] != self.listen[node]:
+            text += f'advertise = "{self.reach[node]}"\n'
+        hybrid = '[consensus_group]\ntolerates = "byzantine"\nheartbeat_timeout_ms = 300\n'
         text += {
             "raft": "[consensus_group]\nheartbeat_timeout_ms = 300\n",
             # A short window makes members compare their states every four positions.
             "council": "[group]\nwindow = 16\n",
-            "hybrid": '[consensus_group]\ntolerates = "byzantine"\nheartbeat_timeout_ms = 300\n',
+            "hybrid": hybrid,
             "many": "[groups]\nelection_timeout_ms = 300\n",
+            "hybrid-many": hybrid.replace("300", "1000") + "request_timeout_ms = 3000\n[groups]\n",
         }[self.kind]
-        for member in self.nodes:
-            is_direct = member == direct
-            text += f'[[member]]\n{number} = {member}\naddress = "{(self.listen if is_direct else self.reach)[member]}"\n'
-            if self.kind == "hybrid":
-                text += f'council = "{(self.council if is_direct else self.reach_council)[member]}"\n'
-            if self.kind in ("council", "hybrid"):
+        text += f'operator = "{self.operator}"\n' if self.is_hybrid else ""
+        for member, address in self.reach.items():
+            text += f'[[member]]\n{number} = {member}\naddress = "{address}"\n'
+            if self.is_hybrid:
+                text += f'council = "{(self.council if member == direct else self.reach_council)[member]}"\n'
+            if self.has_keys:
                 text += f'key = "{self.keys[member]}"\n'
-        if self.kind in ("council", "hybrid"):
-            for at, (name, key) in enumerate(self.clients.items()):
-                text += f'[[client]]\nid = {at + 1}\nkey = "{key}"\n'
-                text += f'holder = "{name}"\n' if self.kind == "hybrid" else ""
+        for at, name in enumerate(self.CLIENTS if self.has_keys else ()):
+            text += f'[[client]]\nid = {at + 1}\nkey = "{self.clients[name]}"\n'
+            text += f'holder = "{name}"\n' if self.is_hybrid else ""
         return text
 
     def serve(self, node):
@@ -136,7 +161,7 @@ class Group:
         while not (result := holds()):
             self.require_running()
             require(time.monotonic() < end, f"waited {PATIENCE} s in vain until {what}")
-            time.sleep(0.1)
+            time.sleep(0.25)
         return result
 
     def run(self, program, *arguments):
@@ -145,8 +170,8 @@ class Group:
 
     def to(self, group=1, key=None, node=None):
         """The options that say whom a command asks. With the name of a key, the council of a hybrid group."""
-        if self.kind == "council" or key and self.kind == "hybrid":
-            return ["--council", "client.toml", "--key", f"{key or 'eve'}.key"]
+        if self.kind == "council" or key and self.is_hybrid:
+            return ["--council", "client.toml", "--key", f"{key or 'eve'}.key"] + ["--group", str(group)] * self.is_cluster
         nodes = ",".join(self.reach.values()) if node is None else self.reach[node]
         return ["--nodes", nodes] + ([] if group is None else ["--group", str(group)])
 
@@ -158,14 +183,55 @@ class Group:
         require(done.returncode == 0, f"`{' '.join(map(str, arguments))}` has failed: {done.stderr.strip()}")
         return rows_of(done) if json else []
 
+    def operate(self, program, *arguments):
+        """Runs a command about the groups or the members."""
+        whom = ["--config", "client.toml", "--key", "operator.key"] if self.is_hybrid else self.to(None)
+        done = self.run(program, *arguments, *whom, "--timeout", f"{PATIENCE}s")
+        require(done.returncode == 0, f"`{' '.join(map(str, arguments))}` has failed: {done.stderr.strip()}")
+
+    def join(self, program, restart):
+        """Lets a new node join, and returns it. `restart(node)` makes a member of a hybrid group read its file again."""
+        others, addresses, node = list(self.nodes), ",".join(self.reach.values()), max(self.reach) + 1
+        self.add(node)
+        self.write_files(self.nodes if self.kind == "hybrid" else [node])
+        if not self.is_hybrid:
+            (self.home / f"{node}.toml").write_text(self.file_of(node, node).split("[[member]]")[0])
+        for other in others if self.kind == "hybrid" else ():
+            restart(other)
+        self.start(node, program, ["--join", addresses, "--timeout", f"{PATIENCE}s"])
+        if self.kind == "hybrid":
+            self.operate(program, "council", "members", ",".join(map(str, self.nodes)))
+        elif self.kind == "hybrid-many":
+            self.operate(program, "cluster", "add", node)
+        self.until(f"node {node} has joined", lambda: self.status(program, 0 if self.is_cluster else 1).get(node, {}).get("applied"))
+        return node
+
+    def back_up(self, program):
+        """Saves all groups as `backup`, and the keys of their members in `former.toml`."""
+        self.ask(program, "backup", "backup" + "/" * self.is_cluster, group=0 if self.is_cluster else 1, key="eve", json=False)
+        shutil.copy(self.home / "client.toml", self.home / "former.toml")
+
+    def restore(self, *programs):
+        """Kills all nodes, and makes the folders of a new group from the backup. Its founders use these programs in turn."""
+        self.close()
+        for node in self.reach:
+            shutil.rmtree(self.home / f"data{node}")
+        self.found([1, 2, 3, 4] if self.is_hybrid else [1], self.first_key + 20)
+        flags = ["--trust", "former.toml"] * self.is_hybrid
+        for at, node in enumerate(self.nodes):
+            done = self.run(programs[at % len(programs)], "restore", "backup", "--config", f"{node}.toml", *flags)
+            require(done.returncode == 0, f"the restore of node {node} has failed: {done.stderr.strip()}")
+            if self.is_hybrid:
+                flags[2:] = re.search(r"--at \d+", done.stdout)[0].split()
+
     def status(self, program, group=1):
-        """The rows of the nodes that answer, by their numbers."""
+        """The rows of the nodes that answer and have the group, by their numbers."""
         if self.kind == "council":
             command, number = ["council", "status", "--config", "client.toml", "--key", "eve.key"], "member"
         else:
             command, number = ["status", *self.to(group)], "node"
         rows = rows_of(self.run(program, *command, "--json", "--timeout", "1s"))
-        return {row[number]: row for row in rows if "error" not in row}
+        return {row[number]: row for row in rows if "error" not in row and row.get("role") != "none"}
 
     def is_listening(self, node):
         with socket.socket() as probe:

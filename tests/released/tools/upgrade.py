@@ -1,6 +1,6 @@
 """The steps of `tests/upgrade.sh`."""
 
-import itertools
+import contextlib
 import shutil
 import signal
 import subprocess
@@ -13,9 +13,7 @@ from pathlib import Path
 from nodes import PATIENCE, Failed, Group, require
 
 # The kinds, each with a command that a program has if it has the kind.
-KINDS = {"raft": "lease", "unmerged": "data", "council": "council", "hybrid": "lease migrate", "many": "group"}
-# The rules number of the old program, and that of the new one.
-OLD_RULES, NEW_RULES = 1, 6
+KINDS = {"raft": "lease", "unmerged": "data", "council": "council", "hybrid": "lease migrate", "many": "group", "hybrid-many": "cluster"}
 KEEP_RULES = ["--keep-rules"]
 # For so many seconds a number that is held back must stay as it is.
 HELD = 3
@@ -25,13 +23,18 @@ def has(program, command):
     return subprocess.run([program, *command.split(), "--help"], capture_output=True).returncode == 0
 
 
+def has_rules(program):
+    return KEEP_RULES[0] in subprocess.run([program, "serve", "--help"], capture_output=True, text=True).stdout
+
+
 class Load:
     """Clients of both programs that work all the time, and what they were answered."""
 
     def __init__(self, group, numbers, old, new):
-        self.group, self.numbers, self.old, self.new = group, numbers, old, new
+        self.group, self.numbers, self.old, self.new = group, list(numbers), old, new
         self.has_data = group.kind != "council" and has(old, "data")
         self.lock, self.is_over = threading.Lock(), threading.Event()
+        self.signing = threading.Lock()  # Its holder makes Bob wait.
         self.failure = None
         self.leases = {}  # (group, scope): (holder, token)
         self.refused = set()
@@ -60,7 +63,8 @@ class Load:
         """Two clients ask for each of these leases, one of each program, and exactly one must get it."""
         number, scope = self.numbers[turn % len(self.numbers)], f"seat-{turn}"
         command = ["lease", "acquire", scope, "--holder", holder, "--for", "1h"]
-        rows = self.group.ask(program, *command, may_refuse=True, group=number, key=key)
+        with self.signing if key == "bob" else contextlib.nullcontext():
+            rows = self.group.ask(program, *command, may_refuse=True, group=number, key=key)
         with self.lock:
             if rows is None:
                 self.refused.add((number, scope))
@@ -120,32 +124,49 @@ class Load:
 class Upgrade:
     def __init__(self, kind, group, old, new):
         self.kind, self.group, self.old, self.new = kind, group, old, new
-        self.numbers = [1, 2, 3] if kind == "many" else [1]
+        self.numbers = [1, 2, 3] if group.is_cluster else [1]
         self.runs = {}  # node: (program, flags)
         self.is_old_silent = kind == "council" and not has(old, "council status")
+        # Whether nodes join and a backup is restored. Programs without the hybrid cluster cannot do both for every kind.
+        self.is_elastic = kind not in ("council", "unmerged") and has(old, "cluster")
+        self.old_rules = self.new_rules = None
         self.elements = []
+        self.created = {}  # group: the token of its only lease
         self.load = None
 
     def run(self):
         group, old, new = self.group, self.old, self.new
         for node in group.nodes:
             self.start(node, old)
-        if self.kind == "many":
-            group.ask(old, "group", "create", "1-3", group=None, json=False)
+        if group.is_cluster:
+            group.operate(old, "group", "create", "1-3")
+        self.old_rules = self.await_highest() if has_rules(old) else 1
         self.load = Load(group, self.numbers, old, new)
         self.load.go_on()
 
         self.say("to the new program, which keeps the rules")
         self.roll(group.nodes, signal.SIGTERM, new, KEEP_RULES)
-        self.require_held(group.nodes, knows=OLD_RULES)
+        self.create_group(new)
+        self.require_held(group.nodes, knows=self.old_rules)
 
         self.say("back to the old one")
         self.roll(group.nodes, signal.SIGKILL, old)
+        if self.is_elastic:
+            saved = dict(self.load.leases)
+            group.back_up(old)
 
         self.say("to the new one for good")
         self.roll(group.nodes[:-1], signal.SIGKILL, new)
-        self.require_held(group.nodes[:-1], knows=NEW_RULES)
-        self.roll(group.nodes[-1:], signal.SIGTERM, new)
+        self.new_rules = max(knows for _, knows in group.until("the nodes answer", lambda: self.rules(group.nodes[:-1])))
+        require(self.new_rules >= self.old_rules, "the new program knows fewer rules than the old one")
+        for program in (new, old):
+            self.create_group(program)
+            self.join(program)
+        self.require_held(self.nodes_with(new), knows=self.new_rules)
+        self.roll(self.nodes_with(old), signal.SIGTERM, new)
+        self.await_raised()
+        self.say(f"the rules were {self.old_rules}, and are {self.new_rules}")
+        self.create_group(old)
         self.await_raised()
         self.load.go_on()
 
@@ -158,20 +179,68 @@ class Upgrade:
         self.await_raised()
         self.load.go_on()
 
-        self.say("the old program refuses the folders, and the new one goes on with them")
-        for node in group.nodes:
-            group.stop(node)
-        for node in group.nodes:
-            self.require_refusal(node)
-        for node in group.nodes:
-            self.start(node, new)
-        self.await_raised()
-        self.load.go_on()
+        if self.new_rules > self.old_rules:
+            self.say("the old program refuses the folders, and the new one goes on with them")
+            for node in group.nodes:
+                group.stop(node)
+            for node in group.nodes:
+                self.require_refusal(node)
+            for node in group.nodes:
+                self.start(node, new)
+            self.await_raised()
+            self.load.go_on()
 
         self.load.finish()
+        self.check_created(new)
         if self.kind == "unmerged":
             self.await_merged()
         self.say(f"{len(self.load.leases)} leases and {sum(self.load.counts.values())} additions are all there")
+        if self.is_elastic:
+            self.restore(saved)
+
+    def nodes_with(self, program):
+        return [node for node in self.group.nodes if self.runs[node][0] is program]
+
+    def create_group(self, program):
+        if self.group.is_cluster:
+            number = len(self.numbers) + 1
+            self.group.operate(program, "group", "create", number)
+            rows = self.group.ask(program, "lease", "acquire", "first", "--holder", "eve", "--for", "1h", group=number, key="eve")
+            self.created[number] = rows[0]["token"]
+            self.numbers.append(number)
+
+    def check_created(self, program):
+        for number, token in self.created.items():
+            tokens = [row["token"] for row in self.group.ask(program, "lease", "list", group=number, key="eve")]
+            require(tokens == [token], f"group {number} has granted the token {token}, and has {tokens}")
+
+    def join(self, program):
+        def restart(node):
+            self.group.stop(node)
+            self.start(node, *self.runs[node])
+            self.await_caught_up(node)
+
+        if self.is_elastic:
+            self.say(f"a node with the {'old' if program is self.old else 'new'} program joins")
+            # A client of critical commands that runs while the members change may not learn its outcome.
+            with self.load.signing if self.group.is_hybrid else contextlib.nullcontext():
+                self.runs[self.group.join(program, restart)] = (program, ())
+            self.load.go_on()
+
+    def restore(self, leases):
+        """A restore keeps the rules number, so the old program can still take over."""
+        self.say("the new program restores a backup of the old one")
+        self.numbers, self.load.leases = self.load.numbers, leases
+        self.group.restore(self.new, self.old)
+        for program, flags in ((self.new, KEEP_RULES), (self.old, ()), (self.new, ())):
+            self.group.close()
+            for node in self.group.nodes:
+                self.start(node, program, flags)
+            # The council of a restored hybrid group begins with rules 1.
+            if flags and self.kind != "hybrid":
+                self.require_held(self.group.nodes, knows=self.old_rules)
+            self.load.check(program)
+        self.await_raised()
 
     def say(self, line):
         print(f"{self.kind}: {line}", flush=True)
@@ -199,7 +268,12 @@ class Upgrade:
         for number in self.numbers:
             status = lambda: self.group.status(self.new, number)
             goal = max(1, *(row["commit"] for row in self.group.until("a node answers", status).values()))
-            self.group.until(f"node {node} has caught up", lambda: status().get(node, {}).get("applied", 0) >= goal)
+            has_reached = lambda rows: rows[node]["applied"] >= goal if node in rows else self.is_complete(rows)
+            self.group.until(f"node {node} has caught up", lambda: has_reached(status()))
+
+    def is_complete(self, rows):
+        """Whether these are all replicas of a group in a cluster, where the other nodes have none."""
+        return self.group.is_cluster and len(rows) >= (4 if self.group.is_hybrid else 3)
 
     def restart_alone(self, node, how, program, flags):
         """Changes the program of a node that has changes which the group lacks, and lets the others return."""
@@ -237,17 +311,27 @@ class Upgrade:
     def rules(self, nodes):
         """What these nodes say in all groups, as a set of (rules, knows_rules). None if one does not answer."""
         statuses = [self.group.status(self.new, number) for number in self.numbers]
-        rows = [status.get(node) for status, node in itertools.product(statuses, nodes)]
-        return {(row.get("rules"), row.get("knows_rules")) for row in rows} if all(rows) else None
+        if not all(self.is_complete(rows) or rows.keys() >= set(nodes) for rows in statuses):
+            return None
+        return {(row.get("rules") or 0, row.get("knows_rules") or 0) for rows in statuses for node, row in rows.items() if node in nodes}
+
+    def await_highest(self):
+        """Waits until all nodes have the highest rules number that they know, and returns it."""
+        def highest():
+            numbers = {number for pair in self.rules(self.group.nodes) or () for number in pair}
+            return len(numbers) == 1 and numbers.pop()
+
+        return self.group.until("the old program has raised its rules", highest)
 
     def require_held(self, nodes, knows):
+        self.group.until("all groups have the old rules", lambda: min(self.rules(nodes) or [(0, 0)])[0] >= self.old_rules)
         time.sleep(HELD)
         found = self.group.until("the nodes answer", lambda: self.rules(nodes))
-        require(found == {(OLD_RULES, knows)}, f"(rules, knows_rules) is {found}, and should be {(OLD_RULES, knows)}")
+        require(found == {(self.old_rules, knows)}, f"(rules, knows_rules) is {found}, and should be {(self.old_rules, knows)}")
 
     def await_raised(self):
-        is_raised = lambda: {rules for rules, _ in self.rules(self.group.nodes) or ()} == {NEW_RULES}
-        self.group.until(f"all nodes have the rules {NEW_RULES}", is_raised)
+        is_raised = lambda: {rules for rules, _ in self.rules(self.group.nodes) or ()} == {self.new_rules}
+        self.group.until(f"all nodes have the rules {self.new_rules}", is_raised)
 
     def require_refusal(self, node):
         self.group.start(node, self.old)
