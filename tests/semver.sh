@@ -5,11 +5,12 @@
 #   tests/semver.sh [CRATE...]      all library crates, or only these
 set -euo pipefail
 cd "$(dirname "$0")/.."
-release=a5e9f02
+release=a20b3d8f
 version=0.51.0 # It reads only some formats of rustdoc's JSON, so a later compiler may need a later version.
 tools=${XDG_CACHE_HOME:-$HOME/.cache}/quorate/cargo-semver-checks-$version
 
-if [ ! -x "$tools/bin/cargo-semver-checks" ]; then
+PATH=$tools/bin:$PATH
+if [ "$(cargo-semver-checks --version 2>/dev/null)" != "cargo-semver-checks $version" ]; then
     # Its own manifest optimises all dependencies even with `--debug`, which takes longer than many runs.
     nice -n 5 cargo install cargo-semver-checks --version "$version" --locked --debug --root "$tools" \
         --config 'profile.dev.package."*".opt-level=0' --config 'profile.dev.package."*".debug-assertions=false' \
@@ -30,7 +31,7 @@ for crate in "${crates[@]}"; do
     [ -e "$old/$file" ] || { echo "semver: $crate is no library crate of the release" >&2; exit 2; }
     echo "== $crate"
     # Whatever the version says: additions are allowed, and nothing else.
-    "$tools/bin/cargo-semver-checks" semver-checks --release-type minor \
+    cargo-semver-checks semver-checks --release-type minor \
         --baseline-rustdoc "$old/$file" --current-rustdoc "$new/$file" || failed+=("$crate")
 done
 [ ${#failed[@]} -eq 0 ] || { echo "semver: failed: ${failed[*]}"; exit 1; }
