@@ -35,7 +35,7 @@
 //! # let folder = tempfile::tempdir()?;
 //! let config = GroupSetup::new().member(1, "127.0.0.1:7001").node(1, folder.path()).build()?;
 //! let clock = Clock::default();
-//! let (mut server, listeners) = Builder::<Hosted<Sum>>::application(config).open(clock.now())?;
+//! let (mut server, listeners) = Builder::<Hosted<Sum>>::raft_application(config).open(clock.now())?;
 //! assert_eq!(listeners[0].address(), "127.0.0.1:7001");
 //!
 //! // A runtime without sockets, which only stops the node.

@@ -29,7 +29,7 @@
 //! # let address = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
 //! // A group of one. With three members, the same program survives the loss of one.
 //! let config = GroupSetup::new().member(1, address).node(1, folder.path()).build()?;
-//! let node = Node::run(Builder::<Hosted<Sum>>::application(config))?;
+//! let node = Node::run(Builder::<Hosted<Sum>>::raft_application(config))?;
 //! let group = node.group::<Sum>()?; // Clone it into every thread that needs it.
 //!
 //! group.propose(3)?;

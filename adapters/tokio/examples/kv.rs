@@ -98,7 +98,7 @@ fn main() -> Result<(), Error> {
 /// Starts a node on a runtime of its own, so that the example can kill it.
 fn start(config: ServerConfig) -> Result<(Runtime, Node<Hosted<Store>>), Error> {
     let runtime = Runtime::new()?;
-    let node = runtime.block_on(Node::run(Builder::application(config)))?;
+    let node = runtime.block_on(Node::run(Builder::raft_application(config)))?;
     Ok((runtime, node))
 }
 

@@ -33,7 +33,7 @@
 //! # let address = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
 //! // A group of one. With three members, the same program survives the loss of one.
 //! let config = GroupSetup::new().member(1, address).node(1, folder.path()).build()?;
-//! let node = Node::run(Builder::application(config)).await?;
+//! let node = Node::run(Builder::raft_application(config)).await?;
 //! let group: quorate_tokio::Group<Sum> = node.group(); // Clone it into every task that needs it.
 //!
 //! assert_eq!(group.propose(5).await?, 5);

@@ -1,5 +1,6 @@
 //! Recovers a node of any kind from its data folder, and makes its server.
 
+mod application;
 mod cluster;
 mod database;
 mod hybrid_cluster;
@@ -19,7 +20,7 @@ use super::{ConnectionId, Io, Listener, Phase, Server};
 use crate::client::group::Contact;
 use crate::clock::Pulse;
 use crate::config::settings::Settings;
-use crate::config::{self, Config, ServerConfig};
+use crate::config::{self, Config};
 use crate::disk::{self, log::Options};
 use crate::group::council::{self, Beginning};
 use crate::group::degraded::{Alone, Degradable, Merges, MergesOf, Merging};
@@ -32,7 +33,6 @@ use crate::group::raft::record::GroupRecord;
 use crate::logging::Logger;
 use crate::observer::recording::Recorder;
 use crate::service::Service;
-use crate::service::application::{Application, Hosted};
 use crate::service::size::CommandLimit;
 use crate::signing::words::Names;
 use crate::start::{self, StartError};
@@ -62,8 +62,9 @@ type Open<S, P> = Box<dyn FnOnce(Choices<S, P>, &P, Now) -> Opened + Send>;
 
 /// Says what a node runs. Pass it to `Node::run` of `quorate-tokio` or `quorate-std`, or [open](Self::open) it for a runtime of your own.
 ///
-/// [`application`](Self::application) is for an [`Application`], on every kind of node. For the lease table and any other [`Service`]
-/// there is one function for each kind, so a program contains only the kinds that it runs.
+/// [`application`](Self::application) is for an [`Application`](crate::service::application::Application), on every kind of node.
+/// [`raft_application`](Self::raft_application) is for one on a single Raft group, and compiles much faster. For the lease table and any
+/// other [`Service`] there is one function for each kind, so a program contains only the kinds that it runs.
 ///
 /// ```
 /// # use quorate_host::service::application::{Application, Hosted};
@@ -106,46 +107,6 @@ impl<S: Service> Builder<S> {
     /// [`StartError`].
     pub fn open(self, now: Now) -> Result<(Server, Vec<Listener>), StartError> {
         self.open_on(&Os, now)
-    }
-}
-
-impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
-    /// A node of any kind that runs an application. Every kind but a council takes its mergeable commands without a quorum.
-    /// When the members change, the node goes on by itself.
-    #[must_use]
-    pub fn application(config: ServerConfig) -> Self {
-        match config {
-            ServerConfig::Raft(it, settings) => {
-                Self::raft(it, settings, Hosted::new(false)).mergeable()
-            }
-            ServerConfig::Hybrid(it, mut settings) => {
-                Self::renewing(move |mut choices, platform, now| {
-                    // The listeners keep their certificate, so all runs must have the same.
-                    settings = it.complete(settings.clone()).map_err(StartError::Hybrid)?;
-                    let files = ((*it).clone(), settings.clone());
-                    if let Some(member) = choices.member.take()
-                        && start::hybrid::newest_generation(platform, &it)
-                            .map_err(StartError::Hybrid)?
-                            .is_none()
-                    {
-                        return newcomer(choices, platform, now, files, member);
-                    }
-                    settings.accept_copy = false;
-                    hybrid(choices, platform, now, files, Hosted::new(true))
-                })
-                .mergeable()
-            }
-            ServerConfig::HybridCluster(it, settings) => {
-                Self::hybrid_cluster(*it, settings, || Hosted::new(true)).mergeable()
-            }
-            ServerConfig::Council(it, settings) => Self::council(it, settings, Hosted::new(false)),
-            ServerConfig::Cluster(mut it) => Self::renewing(move |choices, platform, now| {
-                let opened = cluster::open(choices, platform, now, &it, || Hosted::new(false));
-                it.accept_copy = false;
-                opened
-            })
-            .mergeable(),
-        }
     }
 }
 

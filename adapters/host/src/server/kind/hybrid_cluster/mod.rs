@@ -37,6 +37,7 @@ use crate::storage::asides::Records;
 use crate::wire::frame;
 use groups::Groups;
 use liveness::Liveness;
+use member::Recipe;
 use outlet::Outlet;
 use port::Port;
 use quorate::codec::Codec;
@@ -73,13 +74,25 @@ pub(in crate::server) struct HybridClusterNode {
 }
 
 impl HybridClusterNode {
-    /// A node that founds its cluster, or that joins through the node at this address. `secret` must be random.
+    /// A node that founds its cluster, or that joins through the node at this address. The secret must be random.
     pub(in crate::server) fn open<S: Service<Command: Codec>>(
+        io: &mut Io,
+        file: (Config, Option<String>),
+        own_and_secret: (Own, [u64; 4]),
+        stored: (Directory, Records),
+        (recipe, liar): (Of<S>, Option<Liar>),
+    ) -> Result<Self, StartError> {
+        Self::open_with(io, file, own_and_secret, stored, (Arc::new(recipe), liar))
+    }
+
+    /// This function is neither generic nor inlined. Otherwise each user's crate would compile a whole member for the directory.
+    #[inline(never)]
+    fn open_with(
         io: &mut Io,
         (config, join): (Config, Option<String>),
         (own, secret): (Own, [u64; 4]),
         stored: (Directory, Records),
-        (recipe, liar): (Of<S>, Option<Liar>),
+        (recipe, liar): (Arc<dyn Recipe>, Option<Liar>),
     ) -> Result<Self, StartError> {
         let (port, mut out) =
             (Port::new(&config, own.keys.clone(), secret), Outlet::new(own, liar));
@@ -87,7 +100,7 @@ impl HybridClusterNode {
         let groups = Groups::open(
             (io, &mut out),
             (config.clone(), join.is_some()),
-            [of_directory, Arc::new(recipe)],
+            [of_directory, recipe],
             stored,
         )?;
         let (now, file) = (io.now.mono, &config.directory);
