@@ -2,16 +2,22 @@
 
 mod client;
 mod data;
+#[cfg(feature = "demos")]
+mod demo;
 mod environment;
 mod lease;
 mod node;
+#[cfg(feature = "demos")]
 mod torture;
 mod values;
 
 pub(crate) use client::{ClientRole, Group, LeaseGroup};
 pub(crate) use data::{Data, DataOptions};
+#[cfg(feature = "demos")]
+pub(crate) use demo::Demo;
 pub(crate) use lease::{Job, Lease};
 pub(crate) use node::{CopyOption, Recovery, RulesOption, Runtime, RuntimeOption, Signatures};
+#[cfg(feature = "demos")]
 pub(crate) use torture::{Kind, Torture};
 pub(crate) use values::{address, duration, identity, name, number};
 
@@ -249,34 +255,10 @@ pub(crate) enum Command {
         command: Vec<String>,
     },
     /// Start a group on this machine, kill its leader again and again, and check that no lease was lost.
-    Demo {
-        /// How many times to kill the leader; with --bft, a member that does not lie.
-        #[arg(long, value_name = "N", default_value = "20", value_parser = count)]
-        kills: u32,
-        /// Run a Byzantine group instead: four members, one of which sends contradictory messages.
-        #[arg(long, conflicts_with = "runtime")]
-        bft: bool,
-        /// With --bft: measure how many requests a second so many clients get answered, instead of killing members.
-        #[arg(long, value_name = "N", value_parser = count, requires = "bft", conflicts_with = "kills")]
-        clients: Option<u32>,
-        /// Run a group in which Raft orders normal commands and PBFT the migrations of leases; one of the four
-        /// nodes lies.
-        #[arg(long, conflicts_with_all = ["runtime", "bft"])]
-        hybrid: bool,
-        /// Split the network between the nodes instead of killing them, and change data on all sides: they must merge.
-        #[arg(long, conflicts_with_all = ["kills", "bft", "hybrid"])]
-        partition: bool,
-        /// Run so many groups in three processes instead, and measure them. With --hybrid: in five processes, one of which lies.
-        #[arg(long, value_name = "N", value_parser = count)]
-        #[arg(conflicts_with_all = ["kills", "bft", "partition", "runtime"])]
-        groups: Option<u32>,
-        /// Run 300 groups on nodes that join, leave, die and are cut off instead, and show how the replicas follow.
-        #[arg(long, conflicts_with_all = ["kills", "bft", "hybrid", "partition", "runtime", "groups"])]
-        cluster: bool,
-        #[command(flatten)]
-        runtime: RuntimeOption,
-    },
+    #[cfg(feature = "demos")]
+    Demo(Demo),
     /// Kill the processes of a group on this machine at random moments, and check what its clients have seen.
+    #[cfg(feature = "demos")]
     Torture(Torture),
     /// Run a member of a Byzantine group (PBFT), which works although some members lie.
     #[command(subcommand, arg_required_else_help = false)]
@@ -286,6 +268,7 @@ pub(crate) enum Command {
     Evidence(crate::council::evidence::Evidence),
     /// Test groups in a simulator that injects faults, and replay recorded nodes.
     #[command(subcommand, arg_required_else_help = false)]
+    #[cfg(feature = "sim")]
     Sim(crate::sim::Sim),
 }
 
@@ -306,9 +289,24 @@ pub(crate) fn read(
         Err(error) if error.use_stderr() && dash.is_some() => {
             Err(Failure::Usage(dash.unwrap_or_default()))
         }
-        Err(error) if error.use_stderr() => Err(Failure::Usage(one_line(&error.to_string()))),
+        Err(error) if error.use_stderr() => Err(Failure::Usage(
+            left_out(&arguments).unwrap_or_else(|| one_line(&error.to_string())),
+        )),
         Err(help) => crate::output::show(help.to_string().trim_end()).map(|()| None),
     }
+}
+
+/// The error message, if the arguments name a command that this build of the program lacks.
+fn left_out(arguments: &[OsString]) -> Option<String> {
+    let command = arguments.iter().skip(1).find(|it| *it != "help")?.to_str()?;
+    let feature = match command {
+        "sim" if !cfg!(feature = "sim") => "sim",
+        "demo" | "torture" if !cfg!(feature = "demos") => "demos",
+        _ => return None,
+    };
+    Some(format!(
+        "this program was built without `quorate {command}`; install it again with --features {feature}"
+    ))
 }
 
 /// The parser's error message on one line, with the usage at the end.

@@ -2,26 +2,26 @@
 //! nodes to five, its leader is killed again and again, and it shrinks to three. Meanwhile clients hold
 //! leases, and the demo checks that none was lost or held twice.
 
-pub(crate) mod byzantine;
+mod byzantine;
 mod caller;
 mod clients;
-pub(crate) mod cluster;
-pub(crate) mod hybrid;
+mod cluster;
+mod hybrid;
 mod ledger;
 mod load;
-pub(crate) mod many;
-pub(crate) mod mission;
+mod many;
+mod mission;
 mod namespaces;
 mod network;
 mod nodes;
-pub(crate) mod partition;
+mod partition;
 mod relay;
-pub(crate) mod requests;
+mod requests;
 pub(crate) mod torture;
 mod usage;
 mod writers;
 
-use crate::arguments::Runtime;
+use crate::arguments::{Demo, Runtime};
 use crate::output::report;
 use caller::Caller;
 use clients::{Clients, kept_leases};
@@ -44,8 +44,22 @@ const ANSWERS_BETWEEN: u64 = 25;
 /// still runs.
 const CUT_EVERY: u32 = 5;
 
+/// Runs the demonstration that the options choose.
+pub(crate) fn run(options: Demo) -> ExitCode {
+    match options {
+        Demo { cluster: true, .. } => cluster::run(),
+        Demo { groups: Some(groups), hybrid: true, .. } => mission::run(groups),
+        Demo { groups: Some(groups), .. } => many::run(groups),
+        Demo { clients: Some(clients), .. } => requests::run(clients),
+        Demo { kills, hybrid: true, .. } => hybrid::run(kills),
+        Demo { kills, bft: true, .. } => byzantine::run(kills),
+        Demo { partition: true, runtime, .. } => partition::run(runtime.runtime),
+        Demo { kills, runtime, .. } => kill_leaders(kills, runtime.runtime),
+    }
+}
+
 /// Runs the demo; the last line of standard output is the verdict.
-pub(crate) fn run(kills: u32, runtime: Runtime) -> ExitCode {
+fn kill_leaders(kills: u32, runtime: Runtime) -> ExitCode {
     conclude(play(kills, runtime))
 }
 

@@ -7,6 +7,7 @@ mod arguments;
 mod cluster;
 mod council;
 mod data;
+#[cfg(feature = "demos")]
 mod demo;
 mod describe;
 mod groups;
@@ -24,6 +25,7 @@ mod recover;
 mod running;
 mod serve;
 mod signals;
+#[cfg(feature = "sim")]
 mod sim;
 mod status;
 mod supervised;
@@ -103,15 +105,11 @@ fn main() -> ExitCode {
         Command::Top { group, every } => conclude(status::top(&group, every)),
         Command::Council(command) => council::run(command),
         Command::Evidence(command) => conclude(council::evidence::run(command)),
-        Command::Demo { cluster: true, .. } => demo::cluster::run(),
-        Command::Demo { groups: Some(groups), hybrid: true, .. } => demo::mission::run(groups),
-        Command::Demo { groups: Some(groups), .. } => demo::many::run(groups),
-        Command::Demo { clients: Some(clients), .. } => demo::requests::run(clients),
-        Command::Demo { kills, hybrid: true, .. } => demo::hybrid::run(kills),
-        Command::Demo { kills, bft: true, .. } => demo::byzantine::run(kills),
-        Command::Demo { partition: true, runtime, .. } => demo::partition::run(runtime.runtime),
-        Command::Demo { kills, runtime, .. } => demo::run(kills, runtime.runtime),
+        #[cfg(feature = "demos")]
+        Command::Demo(options) => demo::run(options),
+        #[cfg(feature = "demos")]
         Command::Torture(options) => demo::torture::run(&options),
+        #[cfg(feature = "sim")]
         Command::Sim(command) => sim::run(command),
     }
 }
