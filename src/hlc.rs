@@ -40,6 +40,7 @@ mod bytes {
     use serde::ser::{Serialize, Serializer};
 
     impl Serialize for Stamp {
+        #[inline]
         fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
             if to.is_human_readable() {
                 to.serialize_u64(self.0)

@@ -13,6 +13,9 @@
 //! | 5 | In a cluster of `quorate-host`, a new group is founded by the present nodes, also by those that have replaced others. No state of this crate changes. |
 //! | 6 | The directory of such a cluster lists its nodes, and which of them have each group. Its councils accept requests that share a signature. In a group with Raft and PBFT, the limit of uncommitted entries counts proposals, and a [report](crate::group::Report) may have gaps. |
 //!
+//! Rules 1 to 6 are released, and never change. All changes until the next release share the number 7. The first of them raises
+//! [`RulesNumber::NEWEST`], because a group that has a higher number cannot return to the released program.
+//!
 //! [`Custody`](crate::lease::Custody), [`Data`](crate::data::Data) and [`Charter`](crate::group::Charter) have a number.
 //!
 //! **What a host must do.** The hosts in `quorate-host` do all of this.

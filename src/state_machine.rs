@@ -110,6 +110,7 @@ pub trait StateMachine {
     /// Like [`apply`](Self::apply), with the client that sent the command. Override it if the effect of a command
     /// depends on the client. The client is authenticated in a Byzantine group and where
     /// [`Position::is_certified`] is true; elsewhere it is whatever the sender wrote.
+    #[inline]
     fn apply_for(
         &mut self,
         client: ClientId,

@@ -46,6 +46,7 @@ impl<K: Ord + Clone, V: Clone, const N: usize> Pages<K, V, N> {
         place.and_then(|at| self.higher.get(at)).map_or(&self.lowest, |it| &it.1)
     }
 
+    #[inline]
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
         self.part(self.place(key)).get(key)
     }

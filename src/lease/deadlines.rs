@@ -22,10 +22,12 @@ impl Deadlines {
         self.ascending.first().map(|(deadline, ())| *deadline)
     }
 
+    #[inline]
     pub(super) fn add(&mut self, expires_at: Stamp, scope: Name) {
         let _ = self.ascending.insert((expires_at, scope), ());
     }
 
+    #[inline]
     pub(super) fn remove(&mut self, expires_at: Stamp, scope: Name) {
         self.ascending.remove(&(expires_at, scope));
     }

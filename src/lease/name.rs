@@ -40,6 +40,7 @@ impl Name {
     ///
     /// # Errors
     /// [`BadName`] if the text is empty or too long.
+    #[inline]
     pub fn new(text: &str) -> Result<Self, BadName> {
         match text {
             "" => Err(BadName::Empty),
@@ -58,6 +59,7 @@ impl Name {
 
     /// The name as text.
     #[must_use]
+    #[inline]
     pub fn as_str(&self) -> &str {
         let bytes = self.bytes.get(..usize::from(self.length)).unwrap_or_default();
         core::str::from_utf8(bytes).unwrap_or_default()
@@ -118,6 +120,7 @@ impl Codec for Name {
 
 #[cfg(feature = "serde")]
 impl serde::Serialize for Name {
+    #[inline]
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(self.as_str())
     }
@@ -125,6 +128,7 @@ impl serde::Serialize for Name {
 
 #[cfg(feature = "serde")]
 impl<'de> serde::Deserialize<'de> for Name {
+    #[inline]
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct Text;
         impl serde::de::Visitor<'_> for Text {

@@ -58,6 +58,7 @@ impl<R> Session<R> {
     }
 
     /// Stores the response to the session's newest command.
+    #[inline]
     pub(super) fn answer(&mut self, sequence: u64, response: R, at: Index) {
         *self = Self { sequence, response: Some(response), used: at };
     }
@@ -195,6 +196,7 @@ impl<R: Codec> Sessions<R> {
         session.filter(|session| sequence > session.sequence)
     }
 
+    #[inline]
     pub(super) fn outcome(&self, client: ClientId, sequence: u64) -> Outcome<'_, R> {
         match self.sessions.get(&client) {
             Some(_) if sequence == 0 => Outcome::Opened,

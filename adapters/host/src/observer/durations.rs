@@ -20,6 +20,7 @@ pub struct Durations {
 
 impl Durations {
     /// Adds a duration.
+    #[inline]
     pub fn add(&self, duration: Span) {
         let micros = duration.as_micros();
         let bucket = BOUNDS.partition_point(|bound| *bound < micros);

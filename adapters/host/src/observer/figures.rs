@@ -16,6 +16,7 @@ impl Observer {
     }
 
     /// Takes how long a client's command has waited until it was applied.
+    #[inline]
     pub(crate) fn committed(&self, waited: Span) {
         self.commits.add(waited);
     }

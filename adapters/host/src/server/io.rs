@@ -50,6 +50,7 @@ impl ConnectionId {
     }
 
     /// The place of the listener that has accepted the connection. `None` if the server has opened it.
+    #[inline]
     pub(super) fn port(self) -> Option<usize> {
         Some((self.0 % Self::SOURCES) as usize).filter(|it| *it != Self::DIALED)
     }

@@ -112,6 +112,7 @@ impl<L: StateMachine> StateMachine for Beside<L> {
         }
     }
 
+    #[inline]
     fn apply_for(
         &mut self,
         client: ClientId,
@@ -124,6 +125,7 @@ impl<L: StateMachine> StateMachine for Beside<L> {
         }
     }
 
+    #[inline]
     fn weight(command: &Self::Command) -> u64 {
         match command {
             Extended::First(command) => L::weight(command),
@@ -162,6 +164,7 @@ impl<L: StateMachine> StateMachine for Beside<L> {
         Data::raise_rules(to).map(Extended::Second)
     }
 
+    #[inline]
     fn rules_raised_by(command: &Self::Command) -> Option<RulesNumber> {
         match command {
             Extended::First(command) => L::rules_raised_by(command),
@@ -169,6 +172,7 @@ impl<L: StateMachine> StateMachine for Beside<L> {
         }
     }
 
+    #[inline]
     fn rules_needed_by(command: &Self::Command) -> RulesNumber {
         match command {
             Extended::First(command) => L::rules_needed_by(command),

@@ -52,6 +52,7 @@ impl<A: Codec, B: Codec> Codec for Extended<A, B> {
 }
 
 impl<A: Serialize, B: Serialize> Serialize for Extended<A, B> {
+    #[inline]
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         match self {
             Self::First(first) => first.serialize(to),
@@ -95,6 +96,7 @@ struct Begun<C> {
 impl<'de, C: VariantAccess<'de>> Deserializer<'de> for Begun<C> {
     type Error = C::Error;
 
+    #[inline]
     fn deserialize_enum<T: Visitor<'de>>(
         self,
         _: &'static str,
@@ -118,6 +120,7 @@ impl<'de, C: VariantAccess<'de>> EnumAccess<'de> for Begun<C> {
     type Error = C::Error;
     type Variant = C;
 
+    #[inline]
     fn variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<(T::Value, C), C::Error> {
         let number = U32Deserializer::new(self.number);
         Ok((seed.deserialize(number)?, self.content))

@@ -39,6 +39,7 @@ pub(crate) const NOT_FOR_CLIENTS: &str =
 pub(crate) const TOO_NEW: &str = "the command needs newer rules than the group has; `quorate status` shows which member holds them back";
 
 /// Whether a member's program may be unable to read a command.
+#[inline]
 pub(crate) fn is_too_new<S: StateMachine>(state: &S, command: &S::Command) -> bool {
     S::rules_needed_by(command) > state.rules_number().unwrap_or_default()
 }

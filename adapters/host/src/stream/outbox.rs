@@ -34,6 +34,7 @@ pub(super) struct Outbox {
 
 impl Outbox {
     /// Adds a frame, or drops it if its lane has no room. Replies are never dropped.
+    #[inline]
     pub(super) fn push(&mut self, frame: Bytes, lane: Lane) {
         let (length, (frames, bytes)) = (frame.as_ref().len(), &mut self.taken[lane as usize]);
         if lane == Lane::Reply || *frames == 0 || *frames < FRAMES && *bytes + length <= lane.most()

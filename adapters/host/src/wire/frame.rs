@@ -337,6 +337,7 @@ pub fn value_of<T: DeserializeOwned>(
 }
 
 /// Decodes the body of a frame.
+#[inline]
 pub(crate) fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
     match postcard::take_from_bytes(body) {
         Ok((value, [])) => Ok(value),

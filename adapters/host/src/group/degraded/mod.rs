@@ -95,6 +95,7 @@ impl<S: Service, M> Degradable<S, M> {
 }
 
 impl<S: Service, M: Core<S>> Core<S> for Degradable<S, M> {
+    #[inline]
     fn replica(&self) -> &Replica<S> {
         self.inner.replica()
     }

@@ -70,6 +70,7 @@ impl Io for Outputs {
         self.network.push(Output::Send(to, Arc::clone(frame)));
     }
 
+    #[inline]
     fn reply(&mut self, connection: u64, frame: Vec<u8>) {
         self.network.push(Output::Reply(connection, frame));
     }
