@@ -2,6 +2,7 @@
 
 use crate::folder::Folder;
 use crate::ports::free_addresses;
+use crate::program::await_some;
 
 /// Runs `init` for so many nodes, and then every command that it has printed. Each node has an address on loopback that no other
 /// test uses, so the ports above its own are free too.
@@ -48,9 +49,8 @@ fn a_new_group_that_tolerates_liars_migrates_a_lease() {
     let mut folder = Folder::new();
     let said = follow(&mut folder, 4, " --tolerates byzantine");
     assert!(said[1].contains("bob"), "{said:?}");
-    let line =
-        folder.run("lease list --council node1.toml --key keys/admin.key --timeout 1s").failed(3);
-    assert!(line.contains("demands TLS"), "{line}");
+    let list = "lease list --council node1.toml --key keys/admin.key --timeout 1s";
+    await_some("the cause", || folder.run(list).failed(3).contains("demands TLS").then_some(()));
     folder.await_line("node1.log", "keys/node-1.pem is valid until ");
 }
 

@@ -119,17 +119,16 @@ fn a_refused_join_or_leave_says_why_in_one_line(runtime: &'static str) {
     let serve = |file: &str, more: &str| {
         quorate(format!("serve --runtime {runtime} --config {file} {more}").trim_end())
     };
-    let join = format!("--join {}", group.address(1));
+    let join = format!("--timeout 40s --join {}", group.address(1));
     refused(serve(&joiner(2, "a", ""), ""), 1, "has not joined yet");
     refused(serve(&joiner(1, "b", ""), &join), 1, "choose another id, or replace it");
     let other = joiner(2, "c", "[consensus_group]\nid = 9\n");
     refused(serve(&other, &join), 1, "serves group 1");
     let dead = "--timeout 1s --join 127.0.0.1:1";
     refused(serve(&joiner(2, "g", ""), dead), 3, "127.0.0.1:1 cannot be reached");
-    let replace =
-        |file: &str, more: &str| quorate(&format!("replace --timeout 1s --config {file} {more}"));
+    let replace = |file: &str, more: &str| quorate(&format!("replace --config {file} {more}"));
     refused(replace(&joiner(7, "d", ""), &join), 1, "node 7 is no member");
-    refused(replace(&joiner(1, "e", ""), "--join 127.0.0.1:1"), 3, "cannot be reached");
+    refused(replace(&joiner(1, "e", ""), dead), 3, "cannot be reached");
     let everywhere = joiner(2, "f", "").replace("node.toml", "every.toml");
     fs::write(&everywhere, "[node]\nid = 2\nlisten = \"0.0.0.0:1\"\ndata = \"data\"\n")
         .expect("room");

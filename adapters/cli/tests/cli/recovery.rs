@@ -41,7 +41,7 @@ fn the_survivor_of_a_group_begins_a_new_one_that_refuses_the_former_members() {
     group.kill(2);
     // Without a quorum, node 1 takes a change that its log lacks.
     let first = group.address(1);
-    let add = format!("data add visits 3 --without-quorum --timeout 3s --nodes {first}");
+    let add = format!("data add visits 3 --without-quorum --timeout 40s --nodes {first}");
     await_some("a change without a quorum", || (quorate(&add).code == Some(0)).then_some(()));
     let line = quorate(&format!("recover --config {config}")).failed(1);
     assert!(line.contains("in use"), "{line}");

@@ -60,7 +60,7 @@ fn a_node_drops_a_connection_with_invalid_frames_and_serves_others(runtime: &'st
 
 fn a_request_to_another_group_is_refused_at_once(runtime: &'static str) {
     let group = Group::start(1, runtime);
-    let nodes = format!("--group 2 --timeout 500ms --nodes {}", group.address(1));
+    let nodes = format!("--group 2 --timeout 1h --nodes {}", group.address(1));
     for ask in ["lease list", "status"] {
         let ran = quorate(&format!("{ask} {nodes}"));
         assert_eq!(ran.code, Some(1), "{ran:?}");

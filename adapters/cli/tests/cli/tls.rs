@@ -13,15 +13,17 @@ fn a_secured_group_serves_those_whose_certificate_allows_it(runtime: &'static st
     let nodes = group.addresses_without(0);
     let keys = group.identity("ann").parent().expect("a folder").display().to_string();
     let list =
-        |identity: &str| quorate(&format!("lease list --timeout 3s --nodes {nodes}{identity}"));
+        |identity: &str| quorate(&format!("lease list --timeout 40s --nodes {nodes}{identity}"));
+    let is_unanswered = |identity: &str, cause: &str| {
+        let list = format!("lease list --timeout 1s --nodes {nodes}{identity}");
+        await_some(cause, || quorate(&list).failed(3).contains(cause).then_some(()));
+    };
 
     // Without TLS there is no answer, and the message says what may be missing.
-    let line = list("").failed(3);
-    assert!(line.contains("--identity"), "{line}");
+    is_unanswered("", "--identity");
     // A certificate of another authority.
     quorate(&format!("keys {keys}/other --client eve")).done();
-    let line = list(&format!(" --identity {keys}/other/eve.pem")).failed(3);
-    assert!(line.contains("another authority"), "{line}");
+    is_unanswered(&format!(" --identity {keys}/other/eve.pem"), "another authority");
     let refused = |rows: Vec<serde_json::Value>| {
         rows.iter()
             .filter_map(|row| row["figures"]["refused_connections_certificate"].as_u64())
@@ -35,7 +37,7 @@ fn a_secured_group_serves_those_whose_certificate_allows_it(runtime: &'static st
     // One that may only read.
     quorate(&format!("keys {keys} --client sue --role read")).done();
     assert!(list(&format!(" --identity {keys}/sue.pem")).done().contains("ann"));
-    let release = format!("lease release db --token 1 --timeout 3s --nodes {nodes}");
+    let release = format!("lease release db --token 1 --timeout 40s --nodes {nodes}");
     let line = quorate(&format!("{release} --identity {keys}/sue.pem")).failed(1);
     assert!(line.contains("role `lease`"), "{line}");
     let line = group.ask(&format!("backup {keys}/state")).failed(1);

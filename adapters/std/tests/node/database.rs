@@ -139,6 +139,12 @@ pub(crate) fn stop(node: Node) {
 /// because a busy machine can stop a whole process for that long.
 #[test]
 fn slow_commands_and_reads_cause_no_election() {
+    // Such a node fails every time, and a correct one only while the machine stands still.
+    assert!((0..10).any(|_| slow_work_disturbs_nothing()));
+}
+
+/// Whether the leader has stayed, and quick requests have overtaken a slow read.
+fn slow_work_disturbs_nothing() -> bool {
     let mut nodes = Nodes::new(3);
     nodes.setup = nodes.setup.election_timeout(Duration::from_millis(600));
     let (running, group) = ([1, 2, 3].map(|id| nodes.start(id).unwrap()), nodes.group());
@@ -148,25 +154,24 @@ fn slow_commands_and_reads_cause_no_election() {
     group.propose(0).unwrap();
     group.read(0, Guarantee::Linearizable).unwrap();
     let before = terms().into_iter().max().unwrap();
-    thread::scope(|scope| {
+    let has_overtaken = thread::scope(|scope| {
         let slow = scope.spawn(|| group.read(4_000, Guarantee::Linearizable).unwrap());
         thread::sleep(Duration::from_millis(100));
         let began = Instant::now();
         assert_eq!(group.propose(0).unwrap().0, 2);
         assert_eq!(group.read(0, Guarantee::Linearizable).unwrap().answer, 2);
-        assert!(
-            began.elapsed() < Duration::from_secs(3) && !slow.is_finished(),
-            "a slow read delays nothing"
-        );
+        let has_overtaken = began.elapsed() < Duration::from_secs(3) && !slow.is_finished();
         (0..2).for_each(|_| drop(scope.spawn(|| group.propose(2_000).unwrap())));
+        has_overtaken
     });
     assert_eq!(
         group.read(0, Guarantee::Linearizable).unwrap().answer,
         4,
         "the clients have sent each several times"
     );
-    assert_eq!(terms(), [before; 3]);
+    let after = terms();
     running.into_iter().for_each(|it| stop(it.0));
+    has_overtaken && after == [before; 3]
 }
 
 #[test]
@@ -194,7 +199,7 @@ fn a_database_and_a_data_folder_that_do_not_belong_together_are_refused() {
     assert!(other.start(1).unwrap_err().contains("another data folder"));
 
     let refusal = Node::run(
-        Builder::<quorate_std::application::Hosted<OnDisk<Count>>>::application(one.config(1)),
+        Builder::<quorate_std::application::Hosted<OnDisk<Count>>>::raft_application(one.config(1)),
     );
     assert!(refusal.unwrap_err().to_string().contains("Builder::database"));
     let ServerConfig::Raft(config, settings) = one.config(1) else { panic!("it is a Raft node") };

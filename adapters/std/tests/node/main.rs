@@ -1,13 +1,15 @@
 //! Tests of real nodes on threads, with real sockets and disks. One program, because most of its code is compiled for each. Tests
-//! that count the threads or the open files of their process are programs of their own.
+//! that count the threads or the open files of their process need a process of their own.
 
 #![allow(deprecated, reason = "the types of earlier releases are tested here too")]
 
 mod alone;
 mod catching_up;
 mod client;
+mod council;
 mod database;
 mod databases;
+mod groups;
 mod handle;
 mod hybrid;
 mod identity;

@@ -109,13 +109,13 @@ fn a_change_without_a_quorum_survives_a_restart_and_is_merged() {
     }
     nodes.drain(1..).for_each(stop);
 
-    let mut alone = client(&addresses, BRIEFLY);
+    let mut alone = client(&addresses, PATIENCE);
     let (sum, age) = until_answered(|| add(&mut alone, 10));
     assert_eq!(sum, 11);
     assert!(age.is_some(), "the answer says that there was no quorum");
     // A client that does not accept such answers gets none, and a lease always needs a quorum.
     let add_more = data::Command::Add { name: name("visits"), amount: 100 };
-    let refused = alone.command(Extended::Second(add_more));
+    let refused = client(&addresses, BRIEFLY).command(Extended::Second(add_more));
     assert!(matches!(refused, Err(Failure::NoAnswer { .. })), "{refused:?}");
     let (scope, holder, duration) = (name("db"), name("ann"), Span::secs(60));
     let acquire = lease::Command::Acquire { scope, holder, duration };

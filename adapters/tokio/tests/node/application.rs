@@ -1,76 +1,22 @@
 //! One application in every kind of single group.
 
 use crate::group::LONG;
+use crate::shop::{Command, Shop, start};
 use crate::{council, hybrid, without_quorum};
 use quorate_host::config::settings::Settings;
 use quorate_host::signing::Keys;
-use quorate_tokio::application::{self, Counter, Hosted, MERGEABLE_BYTES, Set};
+use quorate_tokio::application::{self, Hosted, MERGEABLE_BYTES};
 use quorate_tokio::{
-    Application, Builder, Change, Class, Failure, Group, GroupSetup, Guarantee, Mode, Node,
-    Position, ServerConfig,
+    Builder, Change, Failure, Group, GroupSetup, Guarantee, Mode, Node, ServerConfig,
 };
-use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
-
-#[derive(Clone, Default, Serialize, Deserialize)]
-struct Shop {
-    stock: u32,
-    visits: Counter,
-    wishes: Set<String>,
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-enum Command {
-    Deliver(u32),
-    Sell,
-    Visit(i64),
-    Wish(String),
-}
-
-impl Application for Shop {
-    type Command = Command;
-    type Response = u32;
-    type Query = ();
-    type Answer = (u32, i64, usize);
-
-    fn apply(&mut self, at: Position, command: &Command) -> u32 {
-        match command {
-            Command::Deliver(count) => self.stock += count,
-            Command::Sell => self.stock = self.stock.saturating_sub(1),
-            Command::Visit(count) => self.visits.add(at, *count),
-            Command::Wish(item) => self.wishes.insert(at, item.clone()),
-        }
-        self.stock
-    }
-
-    fn answer(&self, (): &()) -> Self::Answer {
-        (self.stock, self.visits.get(), self.wishes.iter().len())
-    }
-
-    fn class(command: &Command) -> Class {
-        match command {
-            Command::Deliver(_) => Class::Critical,
-            Command::Sell => Class::Normal,
-            Command::Visit(_) | Command::Wish(_) => Class::Mergeable,
-        }
-    }
-
-    fn merge(&mut self, other: &Self) {
-        self.visits.merge(&other.visits);
-        self.wishes.merge(&other.wishes);
-    }
-}
-
-async fn start(config: ServerConfig) -> Node<Hosted<Shop>> {
-    Node::run(Builder::application(config)).await.unwrap()
-}
 
 /// Waits until the group has a quorum and this state.
 async fn becomes(group: &Group<Shop>, state: (u32, i64, usize)) {
     let began = Instant::now();
     loop {
-        let read = group.read((), Guarantee::Linearizable).await;
+        let read = group.read(None, Guarantee::Linearizable).await;
         if read.as_ref().is_ok_and(|it| (it.answer, it.age) == (state, None)) {
             return;
         }
@@ -88,7 +34,7 @@ async fn changes_that_a_node_takes_alone_survive_its_restart_and_are_merged_once
     let group = nodes[0].group().within(LONG);
     assert_eq!(group.propose(Command::Deliver(5)).await, Ok(5), "Raft orders all commands here");
     assert_eq!(group.propose(Command::Visit(1)).await, Ok(5));
-    assert!(matches!(group.read((), Guarantee::Signed).await, Err(Failure::Refused(_))));
+    assert!(matches!(group.read(None, Guarantee::Signed).await, Err(Failure::Refused(_))));
     let [first, second, third] = nodes;
     second.shutdown().await.unwrap();
     third.shutdown().await.unwrap();
@@ -102,7 +48,7 @@ async fn changes_that_a_node_takes_alone_survive_its_restart_and_are_merged_once
     let first = start(0).await;
     let group = first.group().within(LONG);
     group.propose(Command::Visit(100)).await.unwrap();
-    let read = group.read((), Guarantee::PossiblyStale).await.unwrap();
+    let read = group.read(None, Guarantee::PossiblyStale).await.unwrap();
     assert!(read.answer == (5, 111, 0) && read.age.is_some(), "{read:?}");
 
     // The fields that merge reach their limit.
@@ -123,6 +69,24 @@ async fn changes_that_a_node_takes_alone_survive_its_restart_and_are_merged_once
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_builder_for_raft_alone_keeps_the_data_folder_and_refuses_other_kinds() {
+    let folder = tempfile::tempdir().unwrap();
+    let setup = GroupSetup::new().member(1, crate::ports::free_addresses(1)[0].to_string());
+    let builders = [Builder::<Hosted<Shop>>::application, Builder::raft_application];
+    for (stock, build) in (1..).zip(builders) {
+        let config = setup.node(1, folder.path().join("raft")).build().unwrap();
+        let node = Node::run(build(config)).await.unwrap();
+        assert_eq!(node.group().within(LONG).propose(Command::Deliver(1)).await, Ok(stock));
+        node.shutdown().await.unwrap();
+    }
+    let data = folder.path().join("cluster");
+    let config = setup.many_groups().node(1, &data).build().unwrap();
+    let refusal = Node::run(Builder::<Hosted<Shop>>::raft_application(config)).await.unwrap_err();
+    assert!(refusal.to_string().ends_with("use `Builder::application`"), "{refusal}");
+    assert!(!data.exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_read_by_lease_is_answered_only_with_the_setting() {
     let folder = tempfile::tempdir().unwrap();
     let files = without_quorum::files(folder.path()).0;
@@ -137,12 +101,12 @@ async fn a_read_by_lease_is_answered_only_with_the_setting() {
         for node in &nodes {
             let group = node.group().within(LONG);
             let stock = group.propose(Command::Deliver(1)).await.unwrap();
-            match (group.read((), Guarantee::Lease).await, drift) {
+            match (group.read(None, Guarantee::Lease).await, drift) {
                 (Ok(read), Some(_)) => assert_eq!((read.answer.0, read.age), (stock, None)),
                 (Err(Failure::Refused(why)), None) => assert!(why.contains("read_lease_drift_ppm")),
                 other => panic!("{other:?}"),
             }
-            group.read((), Guarantee::Linearizable).await.unwrap();
+            group.read(None, Guarantee::Linearizable).await.unwrap();
         }
         for node in nodes {
             node.shutdown().await.unwrap();
@@ -166,13 +130,13 @@ async fn a_hybrid_group_applies_a_critical_command_only_if_pbft_has_ordered_it()
     let group =
         unsigned.signed_by(Keys::load_or_create(&folder.path().join("client")).unwrap()).unwrap();
     assert_eq!(group.propose(Command::Deliver(5)).await, Ok(5));
-    assert_eq!(group.read((), Guarantee::Signed).await.unwrap().answer, (5, 0, 0));
+    assert_eq!(group.read(None, Guarantee::Signed).await.unwrap().answer, (5, 0, 0));
     assert_eq!(group.propose(Command::Sell).await, Ok(4));
 
     for node in nodes.split_off(2) {
         node.shutdown().await.unwrap();
     }
-    while unsigned.read((), Guarantee::PossiblyStale).await.unwrap().age.is_none() {}
+    while unsigned.read(None, Guarantee::PossiblyStale).await.unwrap().age.is_none() {}
     group.propose(Command::Visit(3)).await.unwrap();
     for config in hybrid_again(folder.path()) {
         nodes.push(start(config).await);

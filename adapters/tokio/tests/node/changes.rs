@@ -2,17 +2,16 @@
 
 use crate::group::LONG;
 use crate::ports::free_addresses;
+use crate::shop::{Command, Shop, start};
 use crate::{council, without_quorum};
 use quorate_host::config::settings::Settings;
 use quorate_host::signing::Keys;
 use quorate_host::tls::{Identity, name_in};
-use quorate_tokio::application::Hosted;
 use quorate_tokio::{
-    Application, Builder, Change, Changes, Class, Failure, Group, GroupId, Guarantee, Mode,
-    NewMember, Node, NodeId, Position, ServerConfig,
+    Change, Changes, Failure, Group, GroupId, Guarantee, Mode, NewMember, Node, NodeId,
+    ServerConfig,
 };
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
-use serde::{Deserialize, Serialize};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -20,33 +19,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
-/// Counts commands. Those that are `true` are critical.
-#[derive(Clone, Default, Serialize, Deserialize)]
-struct Count(u32);
-
-impl Application for Count {
-    type Command = bool;
-    type Response = u32;
-    type Query = ();
-    type Answer = u32;
-
-    fn apply(&mut self, _: Position, _: &bool) -> u32 {
-        self.0 += 1;
-        self.0
-    }
-
-    fn answer(&self, (): &()) -> u32 {
-        self.0
-    }
-
-    fn class(is_critical: &bool) -> Class {
-        if *is_critical { Class::Critical } else { Class::Normal }
-    }
-}
-
-async fn start(config: ServerConfig) -> Node<Hosted<Count>> {
-    Node::run(Builder::application(config)).await.unwrap()
-}
+/// Each of these adds one to the stock.
+const CRITICAL: Command = Command::Deliver(1);
+const NORMAL: Command = Command::Return(String::new());
 
 fn keys(folder: &Path, file: &str) -> Keys {
     Keys::open(&folder.join(file)).unwrap()
@@ -92,7 +67,7 @@ async fn sees(changes: &mut Changes, wanted: Change) {
     timeout(LONG, seeing).await.unwrap_or_else(|_| panic!("{wanted:?} is not among {changes:?}"));
 }
 
-async fn has_members(group: &Group<Count>, changes: &mut Changes, ids: &[u64]) {
+async fn has_members(group: &Group<Shop>, changes: &mut Changes, ids: &[u64]) {
     sees(changes, Change::Members(ids.iter().map(|it| NodeId::new(*it)).collect())).await;
     let members = group.members().await.unwrap();
     assert_eq!(
@@ -102,7 +77,7 @@ async fn has_members(group: &Group<Count>, changes: &mut Changes, ids: &[u64]) {
 }
 
 /// A new member may first have to catch up, and on a busy machine another one may be elected at any time.
-async fn hands_over(group: &Group<Count>, to: u64) {
+async fn hands_over(group: &Group<Shop>, to: u64) {
     let (to, began) = (NodeId::new(to), Instant::now());
     loop {
         let (outcome, mut changes) = (group.transfer_leadership(to).await, group.changes());
@@ -136,7 +111,7 @@ async fn a_fifth_node_joins_a_hybrid_group_with_tls_and_a_founder_leaves_under_l
         let mut count = 0;
         while !is_over.load(Ordering::Relaxed) {
             count += 1;
-            assert_eq!(group.propose(true).await, Ok(count));
+            assert_eq!(group.propose(CRITICAL).await, Ok(count));
         }
         count
     };
@@ -151,15 +126,15 @@ async fn a_fifth_node_joins_a_hybrid_group_with_tls_and_a_founder_leaves_under_l
     let (count, ()) = tokio::join!(load, changing);
 
     // Every quorum needs the fifth node now. Its handle is older than its membership.
-    assert_eq!(early.propose(true).await, Ok(count + 1));
+    assert_eq!(early.propose(CRITICAL).await, Ok(count + 1));
     nodes.remove(1).shutdown().await.unwrap();
     for to in [4, 5] {
         hands_over(&group, to).await;
     }
-    assert_eq!(group.propose(false).await, Ok(count + 2));
-    assert_eq!(early.read((), Guarantee::Linearizable).await.unwrap().answer, count + 2);
-    assert_eq!(group.propose(true).await, Ok(count + 3));
-    assert_eq!(group.read((), Guarantee::Signed).await.unwrap().answer, count + 3);
+    assert_eq!(group.propose(NORMAL).await, Ok(count + 2));
+    assert_eq!(early.read(None, Guarantee::Linearizable).await.unwrap().answer.0, count + 2);
+    assert_eq!(group.propose(CRITICAL).await, Ok(count + 3));
+    assert_eq!(group.read(None, Guarantee::Signed).await.unwrap().answer.0, count + 3);
 
     nodes.remove(1).shutdown().await.unwrap();
     sees(&mut changes, Change::Mode(Mode::WithoutQuorum)).await;
@@ -176,7 +151,7 @@ async fn the_same_calls_change_a_raft_group() {
     }
     let group = nodes[0].group().within(LONG);
     let mut changes = group.changes();
-    assert_eq!(group.propose(true).await, Ok(1));
+    assert_eq!(group.propose(CRITICAL).await, Ok(1));
     let file = folder.path().join("4.toml");
     fs::write(&file, format!("[node]\nid = 4\nlisten = '{}'\ndata = '4'", free_addresses(1)[0]))
         .unwrap();
@@ -190,7 +165,7 @@ async fn the_same_calls_change_a_raft_group() {
     for to in [3, 4] {
         hands_over(&group, to).await;
     }
-    assert_eq!(nodes[2].group().within(LONG).propose(false).await, Ok(2));
+    assert_eq!(nodes[2].group().within(LONG).propose(NORMAL).await, Ok(2));
 
     for node in nodes.split_off(1) {
         node.shutdown().await.unwrap();

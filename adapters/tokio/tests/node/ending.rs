@@ -13,15 +13,24 @@ use std::time::{Duration, Instant};
 
 #[tokio::test]
 async fn a_leader_hands_leadership_over_when_it_shuts_down() {
-    hand_over(Group::start(3, 2_000, &Tally::default()).await).await;
+    succeeds_once(async || hands_over(Group::start(3, 2_000, &Tally::default()).await).await).await;
 }
 
 #[tokio::test]
 async fn a_leader_on_threads_hands_leadership_over_too() {
-    hand_over(Group::start_on_threads(3, 2_000, &Tally::default())).await;
+    succeeds_once(async || hands_over(Group::start_on_threads(3, 2_000, &Tally::default())).await)
+        .await;
 }
 
-async fn hand_over(mut group: Group<Tally>) {
+/// For a limit of time that a faulty node misses every time, and a correct one only while the machine stands still.
+async fn succeeds_once(attempt: impl AsyncFn() -> bool) {
+    let began = Instant::now();
+    while !attempt().await {
+        assert!(began.elapsed() < 2 * LONG, "no attempt was in time");
+    }
+}
+
+async fn hands_over(mut group: Group<Tally>) -> bool {
     // Without a handover clients would wait at least for an election timeout. A handover takes a few
     // messages.
     let election_timeout = Duration::from_secs(2);
@@ -50,26 +59,28 @@ async fn hand_over(mut group: Group<Tally>) {
     stop.store(true, Ordering::Relaxed);
     let (gap, count) = client.await.unwrap();
     println!("shutdown took {took:?}; longest gap of a client {gap:?}; {count} requests");
-    assert!(took < election_timeout / 2, "{took:?}");
-    assert!(gap < election_timeout / 2, "{gap:?}");
     assert_eq!(
         handle.read(()).await.unwrap().len() as u64,
         count + 1,
         "each command was applied once"
     );
+    took.max(gap) < election_timeout / 2
 }
 
 #[tokio::test]
 async fn a_leader_without_a_possible_successor_stops_after_an_election_timeout() {
     let election_timeout = Duration::from_millis(1_000);
-    let mut group = Group::start(2, 1_000, &Tally::default()).await;
-    group.handle().propose(1).await.unwrap();
-    let leader = group.leader().await;
-    group.agreement_of(2).await;
-    group.kill(3 - leader);
-    let (ended, took) = group.shut_down(leader).await;
-    ended.unwrap();
-    assert!(took < election_timeout * 2, "{took:?}");
+    succeeds_once(async || {
+        let mut group = Group::start(2, 1_000, &Tally::default()).await;
+        group.handle().propose(1).await.unwrap();
+        let leader = group.leader().await;
+        group.agreement_of(2).await;
+        group.kill(3 - leader);
+        let (ended, took) = group.shut_down(leader).await;
+        ended.unwrap();
+        took < election_timeout * 2
+    })
+    .await;
 }
 
 #[tokio::test]

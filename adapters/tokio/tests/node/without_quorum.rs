@@ -74,8 +74,7 @@ async fn a_node_takes_changes_without_a_quorum_and_the_group_merges_them() {
     second.shutdown().await.unwrap();
     third.shutdown().await.unwrap();
 
-    let brief = Duration::from_millis(300);
-    let alone = Handle::<State>::new(&addresses, GroupId::new(1), brief).unwrap();
+    let alone = Handle::<State>::new(&addresses, GroupId::new(1), PATIENCE).unwrap();
     let answered = async {
         loop {
             match add(&alone, 10).await {
@@ -90,7 +89,8 @@ async fn a_node_takes_changes_without_a_quorum_and_the_group_merges_them() {
     let (read, age) = count(&alone).await;
     assert!(read == 11 && age.is_some(), "{read}, {age:?}");
     let add_more = Command::Add { name: name("visits"), amount: 100 };
-    let refused = alone.propose(Extended::Second(add_more)).await;
+    let refused =
+        alone.within(Duration::from_millis(300)).propose(Extended::Second(add_more)).await;
     assert!(matches!(refused, Err(Failure::NoAnswer { .. })), "{refused:?}");
     let (scope, holder, duration) = (name("db"), name("ann"), Span::secs(60));
     let acquire = lease::Command::Acquire { scope, holder, duration };

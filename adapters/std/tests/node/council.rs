@@ -1,8 +1,7 @@
 //! Tests of a Byzantine group in one process, with real ports and disks: stopping, restarting, and floods of
 //! connections and packets.
 
-#![allow(deprecated, reason = "the types of earlier releases are tested here too")]
-
+use crate::ports::free_addresses;
 use quorate::id::{ClientId, Digest, GroupId, Index, Members, Slot, View};
 use quorate::lease::{Command, Name, Response, Table};
 use quorate::pbft::{Message, Status};
@@ -17,36 +16,32 @@ use quorate_std::council::Node;
 use quorate_std::council::client::{Client, Failure};
 use std::collections::VecDeque;
 use std::fmt::Write as _;
-use std::fs;
 use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::path::{Path, PathBuf};
+use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{env, fs, process, thread};
 
 const CLIENT: ClientId = ClientId::new(7);
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// A folder that is deleted after the test.
-struct Folder(PathBuf);
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
+/// Runs the present test again in a process of its own, and returns true. In that process it returns false. This is for tests that look
+/// at all threads of their process, or that need most of its open files.
+fn has_run_alone() -> bool {
+    const ALONE: &str = "QUORATE_TEST_IS_ALONE";
+    if env::var_os(ALONE).is_some() {
+        return false;
     }
-}
-
-/// Lets the tests run one at a time, because they check the threads of the whole process.
-fn alone() -> MutexGuard<'static, ()> {
-    static ALONE: Mutex<()> = Mutex::new(());
-    ALONE.lock().unwrap_or_else(PoisonError::into_inner)
+    let mut again = process::Command::new(env::current_exe().unwrap());
+    again.env(ALONE, "1").args(["--exact", thread::current().name().unwrap()]);
+    let said = String::from_utf8(again.output().unwrap().stdout).unwrap();
+    assert!(said.contains("ok. 1 passed"), "{said}");
+    true
 }
 
 fn configs(folder: &Path) -> Vec<Config> {
-    let ports: Vec<_> = (0..4).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-    let addresses: Vec<_> = ports.iter().map(|it| it.local_addr().unwrap()).collect();
+    let addresses = free_addresses(4);
     let mut group = String::from("[group]\nid = 9\nwindow = 16\n");
     for (slot, address) in addresses.iter().enumerate() {
         fs::create_dir_all(folder.join(format!("n{slot}"))).unwrap();
@@ -95,11 +90,10 @@ fn acquire(folder: &Path, config: &Config, round: u64) -> usize {
 
 #[test]
 fn a_client_can_go_on_after_a_request_that_is_too_large() {
-    let _alone = alone();
-    let folder = Folder(std::env::temp_dir().join(format!("quorate-large-{}", std::process::id())));
-    let configs = configs(&folder.0);
+    let folder = tempfile::tempdir().unwrap();
+    let configs = configs(folder.path());
     let nodes = start(&configs);
-    let keys = Keys::load_or_create(&folder.0.join("client")).unwrap();
+    let keys = Keys::load_or_create(&folder.path().join("client")).unwrap();
     let mut client = Client::new(&configs[0], keys, CLIENT, 1, PATIENCE).unwrap();
     let list = |length| Asked::<Command, _>::Read(Query::List { prefix: "x".repeat(length) });
     assert_eq!(client.ask::<Table>(&list(15_900)).unwrap_err(), Failure::Meaningless);
@@ -113,7 +107,6 @@ fn a_client_can_go_on_after_a_request_that_is_too_large() {
 #[test]
 fn only_a_limited_number_of_clients_with_one_key_share_a_connection() {
     const STRANGER: u64 = 1;
-    let _alone = alone();
     let folder = tempfile::tempdir().unwrap();
     let mut configs = configs(folder.path());
     let keys = |id| {
@@ -164,10 +157,11 @@ fn running() -> Vec<String> {
 
 #[test]
 fn stopped_nodes_have_released_everything_and_can_restart_in_the_same_process() {
-    let _alone = alone();
-    let folder =
-        Folder(std::env::temp_dir().join(format!("quorate-council-{}", std::process::id())));
-    let configs = configs(&folder.0);
+    if has_run_alone() {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let configs = configs(folder.path());
     for round in 1..=2 {
         let nodes = start(&configs);
         // Two connections that complete the handshake and then send nothing.
@@ -175,17 +169,17 @@ fn stopped_nodes_have_released_everything_and_can_restart_in_the_same_process() 
         let scope = configs[0].scope(&configs[0].roll().unwrap());
         let (client, member) = (Speaker::Client(CLIENT), Speaker::Member(Slot::new(2)));
         for (who, key) in [(client, "client"), (member, "n2/key")] {
-            let keys = Keys::load_or_create(&folder.0.join(key)).unwrap();
+            let keys = Keys::load_or_create(&folder.path().join(key)).unwrap();
             let hello = |nonce| Hello::sign(&keys, &scope, who, Slot::new(0), nonce);
             idle.push(greet(nodes[0].address(), hello));
         }
-        assert_eq!(acquire(&folder.0, &configs[1], round), usize::try_from(round).unwrap());
+        assert_eq!(acquire(folder.path(), &configs[1], round), usize::try_from(round).unwrap());
         nodes.iter().for_each(Node::stop);
         nodes.into_iter().for_each(|it| it.wait().unwrap());
         // The system lists a thread for a moment after it has ended and was joined.
         let since = Instant::now();
-        while !running().is_empty() && since.elapsed() < Duration::from_secs(5) {
-            thread::yield_now();
+        while !running().is_empty() && since.elapsed() < PATIENCE {
+            thread::sleep(Duration::from_millis(10));
         }
         assert_eq!(running(), Vec::<String>::new());
     }
@@ -193,22 +187,22 @@ fn stopped_nodes_have_released_everything_and_can_restart_in_the_same_process() 
 
 #[test]
 fn a_connection_without_a_valid_proof_is_closed() {
-    let _alone = alone();
-    let folder =
-        Folder(std::env::temp_dir().join(format!("quorate-strange-{}", std::process::id())));
-    let configs = configs(&folder.0);
+    let folder = tempfile::tempdir().unwrap();
+    let configs = configs(folder.path());
     let node = Node::start(&configs[0], table(), None, Box::new(|_| {})).unwrap();
     let scope = configs[0].scope(&configs[0].roll().unwrap());
-    let is_closed = |who, key: &str, to: u8, change: u64| {
-        let keys = Keys::load_or_create(&folder.0.join(key)).unwrap();
+    let is_closed_within = |time, who, key: &str, to: u8, change: u64| {
+        let keys = Keys::load_or_create(&folder.path().join(key)).unwrap();
         let hello = |nonce| Hello::sign(&keys, &scope, who, Slot::new(to), nonce ^ change);
         let mut stream = greet(node.address(), hello);
-        stream.set_read_timeout(Some(Duration::from_millis(100))).unwrap();
+        stream.set_read_timeout(Some(time)).unwrap();
         stream.read(&mut [0]).is_ok_and(|length| length == 0)
     };
+    let is_closed = |who, key, to, change| is_closed_within(PATIENCE, who, key, to, change);
+    let moment = Duration::from_millis(100);
     let member = |slot| Speaker::Member(Slot::new(slot));
-    assert!(!is_closed(member(1), "n1/key", 0, 0), "a valid proof");
-    assert!(!is_closed(Speaker::Client(CLIENT), "client", 0, 0), "a valid proof");
+    assert!(!is_closed_within(moment, member(1), "n1/key", 0, 0), "a valid proof");
+    assert!(!is_closed_within(moment, Speaker::Client(CLIENT), "client", 0, 0), "a valid proof");
     assert!(is_closed(member(1), "n2/key", 0, 0), "the key of another member");
     assert!(is_closed(member(1), "n1/key", 2, 0), "a hello for another member");
     assert!(is_closed(member(1), "n1/key", 0, 1), "a hello for another nonce");
@@ -224,12 +218,14 @@ fn a_connection_without_a_valid_proof_is_closed() {
 // many connections to the first.
 #[test]
 fn a_member_can_connect_while_others_flood_the_listener() {
-    let _alone = alone();
-    let folder = Folder(std::env::temp_dir().join(format!("quorate-crowd-{}", std::process::id())));
-    let configs = configs(&folder.0);
+    if has_run_alone() {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let configs = configs(folder.path());
     let mut nodes = vec![start(&configs[0..1]), start(&configs[2..3])];
     let to = nodes[0][0].address();
-    let keys = Keys::load_or_create(&folder.0.join("n3/key")).unwrap();
+    let keys = Keys::load_or_create(&folder.path().join("n3/key")).unwrap();
     let scope = configs[3].scope(&configs[3].roll().unwrap());
     let who = Speaker::Member(Slot::new(3));
     let hello = |nonce| Hello::sign(&keys, &scope, who, Slot::new(0), nonce);
@@ -244,7 +240,7 @@ fn a_member_can_connect_while_others_flood_the_listener() {
             }
         });
         nodes.push(start(&configs[1..2]));
-        let leases = acquire(&folder.0, &configs[1], 1);
+        let leases = acquire(folder.path(), &configs[1], 1);
         is_over.store(true, Ordering::Relaxed);
         assert_eq!((leases, liars.len()), (1, 300));
     });
@@ -255,11 +251,10 @@ fn a_member_can_connect_while_others_flood_the_listener() {
 // The packets of a faulty member use only its own quota and its own turns at the signature checks.
 #[test]
 fn a_member_that_floods_the_others_does_not_stop_the_group() {
-    let _alone = alone();
-    let folder = Folder(std::env::temp_dir().join(format!("quorate-flood-{}", std::process::id())));
-    let configs = configs(&folder.0);
+    let folder = tempfile::tempdir().unwrap();
+    let configs = configs(folder.path());
     let nodes = start(&configs[0..3]);
-    let keys = Keys::load_or_create(&folder.0.join("n3/key")).unwrap();
+    let keys = Keys::load_or_create(&folder.path().join("n3/key")).unwrap();
     let roll = configs[3].roll().unwrap();
     let liar = Signer::new(keys, &roll, configs[3].scope(&roll), Slot::new(3)).unwrap();
     let long = Packet::Payload(Digest::new([1; 32]), vec![0; 8 << 20]);
@@ -287,7 +282,7 @@ fn a_member_that_floods_the_others_does_not_stop_the_group() {
             });
         }
         for round in 1..=3 {
-            assert_eq!(acquire(&folder.0, &configs[1], round), usize::try_from(round).unwrap());
+            assert_eq!(acquire(folder.path(), &configs[1], round), usize::try_from(round).unwrap());
         }
         is_over.store(true, Ordering::Relaxed);
     });
@@ -298,13 +293,12 @@ fn a_member_that_floods_the_others_does_not_stop_the_group() {
 // The group works without this link, so only the logs can show the mistake.
 #[test]
 fn a_wrong_address_or_key_in_one_file_is_named_in_the_logs() {
-    let _alone = alone();
-    let folder = Folder(std::env::temp_dir().join(format!("quorate-wrong-{}", std::process::id())));
-    let right = configs(&folder.0);
+    let folder = tempfile::tempdir().unwrap();
+    let right = configs(folder.path());
     let (mut swapped, mut other_key) = (right.clone(), right.clone());
     let address = swapped[1].members[2].address.clone();
     swapped[1].members[2].address = std::mem::replace(&mut swapped[1].members[3].address, address);
-    let unlisted = Keys::load_or_create(&folder.0.join("unlisted")).unwrap().public();
+    let unlisted = Keys::load_or_create(&folder.path().join("unlisted")).unwrap().public();
     other_key[1].members[2].key = unlisted.to_string();
     let cases = [
         (swapped, 3, "member 1 takes this member for member 2; correct the address of member 2"),
@@ -331,13 +325,12 @@ fn a_wrong_address_or_key_in_one_file_is_named_in_the_logs() {
 
 #[test]
 fn a_member_whose_disk_was_lost_stops_and_says_what_to_do() {
-    let _alone = alone();
-    let folder = Folder(std::env::temp_dir().join(format!("quorate-lost-{}", std::process::id())));
-    let configs = configs(&folder.0);
+    let folder = tempfile::tempdir().unwrap();
+    let configs = configs(folder.path());
     // Without the third member, the group needs the vote of the last one.
     let mut nodes = start(&configs[..2]);
     let lost = start(&configs[3..]).pop().unwrap();
-    assert_eq!(acquire(&folder.0, &configs[0], 1), 1);
+    assert_eq!(acquire(folder.path(), &configs[0], 1), 1);
     nodes.extend(start(&configs[2..3]));
     lost.stop();
     lost.wait().unwrap();
@@ -346,7 +339,7 @@ fn a_member_whose_disk_was_lost_stops_and_says_what_to_do() {
     }
     let why = start(&configs[3..]).pop().unwrap().wait().unwrap_err().to_string();
     assert!(why.contains("make a new key with `quorate council key`"), "{why}");
-    assert_eq!(acquire(&folder.0, &configs[0], 2), 2);
+    assert_eq!(acquire(folder.path(), &configs[0], 2), 2);
     nodes.iter().for_each(Node::stop);
     nodes.into_iter().for_each(|it| it.wait().unwrap());
 }

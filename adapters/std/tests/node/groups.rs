@@ -1,7 +1,6 @@
 //! Tests of nodes with many groups, with real ports and real disks.
 
-#![allow(deprecated, reason = "the types of earlier releases are tested here too")]
-
+use crate::ports::free_addresses;
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::{Command, Name, Response, Table, Token};
 use quorate::time::Span;
@@ -14,7 +13,6 @@ use quorate_std::ask::{members, status};
 use quorate_std::client::{Client, Failure};
 use quorate_std::groups::Node;
 use std::fmt::Write as _;
-use std::net::TcpListener;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -30,9 +28,7 @@ struct Nodes {
 
 impl Nodes {
     fn start() -> Self {
-        let ports = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let addresses = ports.iter().map(|it| it.local_addr().unwrap().to_string()).collect();
-        drop(ports);
+        let addresses = free_addresses(3).iter().map(ToString::to_string).collect();
         let folder = tempfile::tempdir().unwrap();
         let mut nodes = Self { folder, addresses, nodes: vec![None, None, None] };
         (0..3).for_each(|at| nodes.run(at));
