@@ -9,6 +9,7 @@ use quorate::quorum::majority::size as majority;
 use quorate::raft::{Input, Message, Output, Raft, Read};
 use quorate::rng::Rng;
 use quorate::time::Span;
+use quorate_sim::__private::few_or_all;
 use quorate_sim::cluster::{Cluster, Subject};
 use quorate_sim::raft::Setup;
 use std::collections::BTreeMap;
@@ -239,7 +240,7 @@ fn recover(c: &mut Cluster<Raft>, history: &mut History) -> Verdict {
 
 #[test]
 fn no_crash_contradicts_a_message_that_was_sent() {
-    for seed in 0..2_000 {
+    for seed in 0..few_or_all(200, 2_000) {
         if run(seed, false).1.is_err() {
             let (c, verdict) = run(seed, true);
             panic!("seed {seed}: {}\n{}", verdict.expect_err("as before"), c.story());

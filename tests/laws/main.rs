@@ -28,11 +28,12 @@ mod replicas;
 mod sum;
 
 use quickcheck::{Gen, QuickCheck};
+use quorate_sim::__private::few_or_all;
 
 /// Generates random byte sequences, and reduces one that breaks an invariant to a short one.
 fn check(law: fn(Vec<u8>)) {
     // Without the feature `alloc` the code is the same, except for where collections are.
-    let tests = if cfg!(feature = "alloc") { 600 } else { 300 };
+    let tests = few_or_all(100, if cfg!(feature = "alloc") { 600 } else { 300 });
     QuickCheck::new().rng(Gen::from_size_and_seed(6_000, 1)).tests(tests).quickcheck(law);
 }
 
@@ -41,14 +42,18 @@ fn documents_agree_once_they_have_exchanged_their_changes() {
     fn law(choices: Vec<u8>) {
         crdt::replicas_agree(&choices);
     }
-    QuickCheck::new().rng(Gen::from_size_and_seed(6_000, 1)).tests(300).quickcheck(law as fn(_));
+    QuickCheck::new()
+        .rng(Gen::from_size_and_seed(6_000, 1))
+        .tests(few_or_all(30, 300))
+        .quickcheck(law as fn(_));
 }
 
 #[test]
 fn a_document_has_the_values_of_the_changes_that_it_has_seen() {
     use crdt_states::{Act::*, explore};
     // Without the feature `alloc` each document has the size of a full one, which takes ten times as long.
-    let (most, histories) = if cfg!(feature = "alloc") { (3, 146) } else { (2, 14) };
+    let (most, histories) =
+        if cfg!(feature = "alloc") { few_or_all((2, 14), (3, 146)) } else { (2, 14) };
     for (acts, most, histories) in [
         (&[Insert(0), Remove(0, 0)][..], most, histories),
         (&[Write(0), Add(1), Insert(1), Remove(0, 1)], 2, 52),

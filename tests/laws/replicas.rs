@@ -10,6 +10,7 @@ use quorate::raft::Read;
 use quorate::replica::{Entry, Outcome, Output};
 use quorate::rng::Rng;
 use quorate::time::Span;
+use quorate_sim::__private::few_or_all;
 use quorate_sim::cluster::Stimulus;
 use quorate_sim::replica::Ask;
 use std::collections::BTreeMap;
@@ -270,7 +271,7 @@ fn recover(c: &mut Group, history: &mut History) -> Verdict {
 #[test]
 fn replicas_agree_and_every_answer_is_correct() {
     let (mut snapshots, mut answers) = (0, 0);
-    for seed in 0..1_500 {
+    for seed in 0..few_or_all(300, 1_500) {
         let (_, history, verdict) = run(seed, false);
         snapshots += history.snapshots.len();
         answers += history.answers.len();
@@ -279,5 +280,8 @@ fn replicas_agree_and_every_answer_is_correct() {
             panic!("seed {seed}: {}\n{}", verdict.expect_err("as before"), c.story());
         }
     }
-    assert!(snapshots > 1_000 && answers > 5_000, "{snapshots} snapshots, {answers} answers");
+    assert!(
+        snapshots > few_or_all(100, 1_000) && answers > few_or_all(500, 5_000),
+        "{snapshots} snapshots, {answers} answers"
+    );
 }

@@ -106,3 +106,7 @@ mod world;
 pub use detection as sensing;
 #[cfg(all(feature = "swarm", feature = "applications"))]
 pub use nodes::application::Simulation;
+
+#[doc(hidden)]
+#[path = "effort.rs"]
+pub mod __private;

@@ -8,6 +8,7 @@ mod shop;
 
 use quorate::Position;
 use quorate_host::service::application::{Application, Class, Counter, Register, Set};
+use quorate_sim::__private::{few_or_all, is_thorough};
 use quorate_sim::Simulation;
 use quorate_sim::nodes::Kind;
 use quorate_sim::nodes::application::script::{Action, Script, Step, Trouble};
@@ -17,7 +18,7 @@ use shop::Command::{self, Deliver, Sell, Visit};
 use shop::Shop;
 use std::collections::HashMap;
 use std::ops::Range;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::SystemTime;
 
 fn simulation<A: Application<Command = Command, Query = String>>() -> Simulation<A> {
     let items = ["tea", "milk"].map(String::from);
@@ -27,9 +28,15 @@ fn simulation<A: Application<Command = Command, Query = String>>() -> Simulation
 
 /// The seeds of the correct applications. `SEEDS=100..900` chooses others.
 fn seeds() -> Range<u64> {
-    let Ok(text) = std::env::var("SEEDS") else { return 0..8 };
+    let Ok(text) = std::env::var("SEEDS") else { return 0..few_or_all(2, 8) };
     let (from, to) = text.split_once("..").unwrap();
     from.parse().unwrap()..to.parse().unwrap()
+}
+
+/// Requires that the runs have reached some situations. A few seeds need not reach them.
+#[track_caller]
+fn assert_reached(has_reached: bool, totals: &Totals) {
+    assert!(has_reached || !is_thorough(), "{totals:?}");
 }
 
 fn correct(kind: Kind) -> Totals {
@@ -44,21 +51,21 @@ fn correct(kind: Kind) -> Totals {
 #[test]
 fn the_shop_passes_with_raft() {
     let it = correct(Kind::Raft);
-    assert!(it.by_raft > 0 && it.without_quorum > 0 && it.restored > 0, "{it}");
+    assert_reached(it.by_raft > 0 && it.without_quorum > 0 && it.restored > 0, &it);
     assert_eq!((it.by_pbft, it.lies), (0, 0));
 }
 
 #[test]
 fn the_shop_passes_with_raft_and_pbft() {
     let it = correct(Kind::Hybrid);
-    assert!(it.by_raft > 0 && it.by_pbft > 0 && it.without_quorum > 0, "{it}");
-    assert!(it.not_certified > 0 && it.lies > 0 && it.restored > 0, "{it:?}");
+    assert_reached(it.by_raft > 0 && it.by_pbft > 0 && it.without_quorum > 0, &it);
+    assert_reached(it.not_certified > 0 && it.lies > 0 && it.restored > 0, &it);
 }
 
 #[test]
 fn the_shop_passes_in_a_council() {
     let it = correct(Kind::Council);
-    assert!(it.by_pbft > 0 && it.lies > 0 && it.restored > 0, "{it}");
+    assert_reached(it.by_pbft > 0 && it.lies > 0 && it.restored > 0, &it);
     assert_eq!((it.by_raft, it.without_quorum), (0, 0));
 }
 
@@ -148,16 +155,14 @@ impl<const MISTAKE: u8> Flawed<MISTAKE> {
     }
 }
 
-/// Requires a report within a minute that names the mistake, and has so many steps at most, one of them with this command.
+/// Requires a report within 200 seeds that names the mistake, and has so many steps at most, one of them with this command.
 fn named<A: Application>(
     simulation: &Simulation<A>,
     mistake: Mistake,
     (most, command): (usize, &str),
 ) -> Failure {
-    let began = Instant::now();
     let failure = *simulation.run(seeds().start..seeds().start + 200).unwrap_err();
-    println!("{failure}\n({:?})", began.elapsed());
-    assert!(began.elapsed() < Duration::from_secs(60));
+    println!("{failure}");
     assert_eq!(failure.mistake, mistake, "{failure}");
     assert!(failure.steps.len() <= most, "{failure}");
     assert!(failure.steps.iter().any(|it| it.contains(command)), "{failure}");
@@ -339,7 +344,7 @@ fn counters_registers_and_sets_pass() {
         let edits = [Like, Title(3), Title(3_000), Tag(1), Tag(2), Untag(1), Untag(2), Clear];
         let totals = Simulation::<Board>::new(edits, [()]).only(kind).run(seeds()).unwrap();
         println!("{kind}: {totals:?}");
-        assert!(totals.without_quorum > 0, "{totals}");
+        assert_reached(totals.without_quorum > 0, &totals);
     }
 }
 

@@ -1,11 +1,12 @@
 //! Whole nodes whose clients read by the leader's lease, and nodes with a database.
 #![cfg(feature = "swarm")]
 
+use quorate_sim::__private::few_or_all;
 use quorate_sim::nodes::{run_with_database, run_with_read_lease};
 
 #[test]
 fn reads_by_lease_are_linearizable() {
-    let seeds = std::env::var("SEEDS").map_or(8, |it| it.parse().unwrap());
+    let seeds = std::env::var("SEEDS").map_or(few_or_all(2, 8), |it| it.parse().unwrap());
     for seed in 0..seeds {
         let violation = run_with_read_lease(seed, false).violation;
         assert!(violation.is_none(), "seed {seed}: {violation:?}");
@@ -16,7 +17,7 @@ fn reads_by_lease_are_linearizable() {
 #[test]
 fn databases_apply_each_command_once_and_catch_up() {
     let number = |name, usual: u64| std::env::var(name).map_or(usual, |it| it.parse().unwrap());
-    let (first, seeds) = (number("FIRST_SEED", 0), number("SEEDS", 48));
+    let (first, seeds) = (number("FIRST_SEED", 0), number("SEEDS", few_or_all(4, 48)));
     let mut seen =
         ["has received the state", "has received earlier entries", "the database has failed"]
             .map(|it| (it, 0));

@@ -4,6 +4,7 @@
 
 #![cfg(feature = "swarm")]
 
+use quorate_sim::__private::{few_or_all, is_thorough};
 use quorate_sim::swarm::run::{Machine, Plan, run};
 use std::collections::BTreeSet;
 
@@ -17,9 +18,9 @@ const PLAN: Plan = Plan {
 };
 
 #[test]
-fn forty_seeds_of_each_machine_violate_no_guarantee() {
+fn some_seeds_of_each_machine_violate_no_guarantee() {
     for machine in [Machine::Raft, Machine::Replica] {
-        for seed in 0..40 {
+        for seed in 0..few_or_all(5, 40) {
             let report = run(seed, &Plan { machine, ..PLAN });
             assert_eq!(report.violation, None, "seed {seed} of {machine:?}: {}", report.options);
         }
@@ -58,13 +59,14 @@ fn detects_violations_by_members_that_lose_their_disks() {
 }
 
 mod nodes {
+    use super::{few_or_all, is_thorough};
     use quorate_sim::nodes::marks::{Mark, Marks, ServerMark};
     use quorate_sim::nodes::{Kind, run, run_kind};
 
     /// Runs seeds of a kind until they have met all these situations. The `first` ones save time, until a change gives them other runs.
     fn meets(kind: Kind, first: &[u64], wanted: &[Mark], of_servers: &[ServerMark]) {
         let (mut marks, mut missing) = (Marks::default(), Vec::new());
-        for seed in first.iter().copied().chain(0..1_000) {
+        for seed in first.iter().copied().chain(0..1_000).take(few_or_all(1, usize::MAX)) {
             let report = run_kind(seed, kind, false);
             assert_eq!(report.violation, None, "seed {seed} of {kind}");
             marks.add(&report.marks);
@@ -78,7 +80,7 @@ mod nodes {
                 break;
             }
         }
-        assert!(missing.is_empty(), "no run of {kind} meets {missing:?}");
+        assert!(missing.is_empty() || !is_thorough(), "no run of {kind} meets {missing:?}");
     }
 
     #[test]
@@ -152,21 +154,22 @@ mod nodes {
 }
 
 mod council {
+    use super::{few_or_all, is_thorough};
     use quorate_sim::byzantine::hosted::run;
     use quorate_sim::byzantine::marks::{Mark, Marks};
 
     #[test]
     fn some_seeds_violate_no_guarantee() {
         let mut marks = Marks::default();
-        for seed in 0..3 {
+        for seed in 0..few_or_all(1, 3) {
             let report = run(seed, None, false);
             assert_eq!(report.broken, None, "{seed}");
             marks.add(&report.marks);
         }
         for mark in [Mark::Crash, Mark::Lied, Mark::ViewEntered, Mark::Stable, Mark::Fetch] {
-            assert!(marks.count(mark) > 0, "{mark:?}");
+            assert!(marks.count(mark) > 0 || !is_thorough(), "{mark:?}");
         }
-        assert_eq!(marks.count(Mark::Healed), 3);
+        assert_eq!(marks.count(Mark::Healed), few_or_all(1, 3));
     }
 
     #[test]
@@ -218,19 +221,21 @@ mod fuzz {
 }
 
 mod sensing {
+    use super::{few_or_all, is_thorough};
     use quorate_sim::sensing::{Network, run};
 
     #[test]
     fn some_seeds_violate_no_guarantee() {
         let (mut wronged, mut faults) = (0, [0; 5]);
-        for seed in 0..16 {
+        for seed in 0..few_or_all(2, 16) {
             let report =
                 run(seed, Network::Lan).unwrap_or_else(|broken| panic!("{seed}: {broken}"));
             wronged += report.wronged;
             faults.iter_mut().zip(report.faults).for_each(|(all, of)| *all += of);
         }
-        assert!(wronged > 0 && faults.iter().all(|fault| *fault > 0), "{wronged} {faults:?}");
-        for seed in 0..4 {
+        let has_met_all = wronged > 0 && faults.iter().all(|fault| *fault > 0);
+        assert!(has_met_all || !is_thorough(), "{wronged} {faults:?}");
+        for seed in 0..few_or_all(1, 4) {
             run(seed, Network::Wan).unwrap_or_else(|broken| panic!("{seed}: {broken}"));
         }
     }

@@ -5,6 +5,7 @@
 
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::{Position, StateMachine};
+use quorate_sim::__private::few_or_all;
 use quorate_sim::swarm::yours::{Cause, Failure, Mismatch, Workload, check, run};
 use serde::{Deserialize, Serialize};
 use std::cell::Cell;
@@ -127,7 +128,7 @@ fn mismatch(bug: Bug) -> (Mismatch, String) {
 
 #[test]
 fn a_correct_store_passes() {
-    for seed in 0..40 {
+    for seed in 0..few_or_all(4, 40) {
         let report = run::<Store>(seed, 2_000);
         assert_eq!(report.violation, None, "seed {seed}: {}", report.options);
     }
@@ -136,7 +137,7 @@ fn a_correct_store_passes() {
 #[test]
 fn a_state_may_be_larger_than_the_snapshots_of_the_simulators_own_machines() {
     BUG.set(Bug::Large);
-    for seed in 0..20 {
+    for seed in 0..few_or_all(2, 20) {
         let report = run::<Store>(seed, 1_000);
         assert_eq!(report.violation, None, "seed {seed}: {}", report.options);
     }

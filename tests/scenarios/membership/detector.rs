@@ -9,6 +9,7 @@ use quorate::membership::detector::{Config, ConfigError, Input, Message, Output,
 use quorate::rng::Rng;
 use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, Refused};
+use quorate_sim::__private::few_or_all;
 use quorate_sim::raft::Outputs;
 use std::collections::BTreeMap;
 
@@ -399,7 +400,7 @@ fn no_peer_is_suspected_in_an_hour_on_a_lan_with_five_percent_loss() {
 
 #[test]
 fn no_peer_is_declared_down_in_an_hour_on_a_wan_with_jitter_and_loss() {
-    for seed in 0..4 {
+    for seed in 0..few_or_all(1, 4) {
         let mut w = World::new(3, Config::wan, WAN, seed);
         w.run_to(HOUR);
         let down = w

@@ -8,6 +8,7 @@ mod snapshots;
 mod workloads;
 
 use caller::{Caller, History, Promise, check};
+use quorate_sim::__private::few_or_all;
 use quorate_sim::disk_states::{Enumerator, Folder, Limits, Recording, RecordingDisk};
 use workloads::{Workload, afterwards};
 
@@ -121,10 +122,11 @@ const FEW: Limits =
 
 #[test]
 fn every_folder_that_a_crash_may_leave_opens_with_what_was_promised() {
-    let limits = Limits { folders: 256, ..Limits::default() };
-    let extent = Extent { limits, limits_later: FEW, mixtures: 1, crashes: 5000, kills: 20 };
+    let limits = few_or_all(FEW, Limits { folders: 256, ..Limits::default() });
+    let kills = few_or_all(200, 20);
+    let extent = Extent { limits, limits_later: FEW, mixtures: 1, crashes: 5000, kills };
     let states = visit_all(&extent);
-    assert!(states >= 100_000, "a vacuous run: {states}");
+    assert!(states >= few_or_all(2_000, 100_000), "a vacuous run: {states}");
 }
 
 #[test]

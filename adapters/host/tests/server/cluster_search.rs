@@ -15,6 +15,7 @@ use quorate_host::storage::platform::Platform as _;
 use quorate_host::wire::diagnostics::FIGURES;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request};
+use quorate_sim::__private::few_or_all;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
@@ -426,6 +427,6 @@ fn random_faults_lose_no_lease_and_leave_no_node_behind() {
         println!("seed {seed}: {}", if fails { search.steps.join("; ") } else { "clean".into() });
         fails
     };
-    let failed = Vec::from_iter((first..first + number("SEEDS", 12)).filter(fails));
+    let failed = Vec::from_iter((first..first + number("SEEDS", few_or_all(1, 12))).filter(fails));
     assert!(failed.is_empty(), "the seeds {failed:?} fail");
 }

@@ -18,6 +18,7 @@ use quorate_host::storage::platform::Platform;
 use quorate_host::wire::diagnostics::FIGURES;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
+use quorate_sim::__private::few_or_all;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Write};
@@ -526,7 +527,7 @@ fn each_query_gets_one_reply_when_its_group_moves_away() {
 
 #[test]
 fn each_command_takes_effect_once_while_nodes_crash_stall_and_join() {
-    for seed in 0..std::env::var("SEEDS").map_or(4, |it| it.parse().unwrap()) {
+    for seed in 0..std::env::var("SEEDS").map_or(few_or_all(1, 4), |it| it.parse().unwrap()) {
         println!("seed {seed}");
         let (mut rng, mut rig) = (Rng::new(seed), Rig::new(3, Some(32 * CHUNK), short));
         for round in 0..8 {

@@ -14,6 +14,7 @@ use quorate_host::service::database::{Commit, Database, Error, Note, OnDisk};
 use quorate_host::storage::platform::Platform;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
+use quorate_sim::__private::few_or_all;
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::num::NonZeroU64;
@@ -544,7 +545,7 @@ fn a_follower_that_takes_no_entries_is_not_flooded_with_them() {
 
 #[test]
 fn each_command_takes_effect_once_across_crashes_cuts_and_stalls() {
-    for seed in 0..std::env::var("SEEDS").map_or(6, |it| it.parse().unwrap()) {
+    for seed in 0..std::env::var("SEEDS").map_or(few_or_all(1, 6), |it| it.parse().unwrap()) {
         println!("seed {seed}");
         let (mut rng, mut rig) = (Rng::new(seed), Rig::new(3, 8 * SLOW, short));
         for _ in 0..8 {

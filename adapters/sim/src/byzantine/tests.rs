@@ -7,6 +7,7 @@ use super::options::{Lie, Options};
 use super::oracle::{Oracle, Verdict};
 use super::received::Received;
 use super::{SECOND, run};
+use crate::__private::{few_or_all, is_thorough};
 use crate::pbft::{Book, What, payload};
 use quorate::Machine;
 use quorate::hlc::Stamp;
@@ -20,7 +21,7 @@ use quorate::time::Now;
 #[test]
 fn some_seeds_violate_no_guarantee() {
     let mut marks = Marks::default();
-    for seed in 0..12 {
+    for seed in 0..few_or_all(1, 12) {
         let report = run(seed, None, false);
         assert_eq!(report.broken, None, "{seed}");
         marks.add(&report.marks);
@@ -28,9 +29,9 @@ fn some_seeds_violate_no_guarantee() {
     let faults = [Mark::Crash, Mark::LostWrites, Mark::Part, Mark::ViewEntered, Mark::Carried];
     let lied = [Mark::Lied, Mark::Forged, Mark::TwoVotes, Mark::TwoChanges, Mark::Fetch];
     for mark in faults.into_iter().chain(lied) {
-        assert!(marks.count(mark) > 0, "{mark:?}");
+        assert!(marks.count(mark) > 0 || !is_thorough(), "{mark:?}");
     }
-    assert_eq!(marks.count(Mark::Healed), 12);
+    assert_eq!(marks.count(Mark::Healed), few_or_all(1, 12));
 }
 
 #[test]

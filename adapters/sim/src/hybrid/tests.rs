@@ -1,6 +1,7 @@
 use super::group::HybridGroup;
 use super::member::Request;
 use super::*;
+use crate::__private::few_or_all;
 use crate::swarm::oracle::Verdict;
 use quorate::council::Work;
 use quorate::group::{Answer, Decree, OPERATOR};
@@ -78,7 +79,8 @@ fn some_seeds_are_clean_and_reach_what_they_should() {
 #[test]
 fn with_one_liar_too_many_the_guarantees_break() {
     let broken = (0..40).filter(|seed| run(*seed, Some(2), false).violation.is_some());
-    assert_eq!(broken.take(6).count(), 6, "of 40 seeds");
+    let wanted = few_or_all(1, 6);
+    assert_eq!(broken.take(wanted).count(), wanted, "of 40 seeds");
 }
 
 #[test]

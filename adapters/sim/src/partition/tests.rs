@@ -7,6 +7,7 @@ use super::run;
 use super::settings::Settings;
 use super::traced::Made;
 use super::workload::{name, text};
+use crate::__private::{few_or_all, is_thorough};
 use crate::choices::Choices;
 use crate::swarm::oracle::{Verdict, Violation};
 use crate::world::Delay;
@@ -262,10 +263,10 @@ fn a_refusal_without_need_violates_p7() {
 #[test]
 fn some_seeds_are_clean_and_reach_every_situation() {
     let mut marks = Marks::default();
-    for seed in 0..60 {
+    for seed in 0..few_or_all(6, 60) {
         let report = run(seed, false);
         assert!(report.violation.is_none(), "seed {seed}: {:?}", report.violation);
         marks.add(&report.marks);
     }
-    assert!(!marks.lines().contains(" 0  "), "{}", marks.lines());
+    assert!(!marks.lines().contains(" 0  ") || !is_thorough(), "{}", marks.lines());
 }

@@ -1,6 +1,7 @@
 use super::language::{self, LONGEST_LINE, MOST_BYTES, MOST_LINES, Malformed};
 use super::run::ScriptRun;
 use super::{PAGE, run};
+use crate::__private::few_or_all;
 use quorate::id::Index;
 use quorate::raft::Raft;
 use quorate::rng::Rng;
@@ -294,7 +295,7 @@ fn check(group: &ScriptRun) {
 
 #[test]
 fn no_random_script_panics_or_commits_two_entries_at_one_index() {
-    for seed in 0..16 {
+    for seed in 0..few_or_all(2, 16) {
         let script = drawn(&mut Rng::new(seed));
         let mut group = ScriptRun::new();
         for step in &script.steps {

@@ -27,6 +27,7 @@ use quorate_host::service::either::Extended;
 use quorate_host::wire::degraded::accepting;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request};
+use quorate_sim::__private::few_or_all;
 use std::collections::{BTreeMap, BTreeSet};
 
 const GROUPS: u64 = 3;
@@ -463,7 +464,7 @@ fn one_liar_and_random_faults_give_no_lease_twice_and_stop_no_group() {
         failure.is_some()
     };
     let first = number("FIRST_SEED", 0);
-    let failed = Vec::from_iter((first..first + number("SEEDS", 8)).filter(fails));
+    let failed = Vec::from_iter((first..first + number("SEEDS", few_or_all(2, 8))).filter(fails));
     assert!(failed.is_empty(), "the seeds {failed:?} fail");
 }
 

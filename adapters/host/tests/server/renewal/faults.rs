@@ -20,6 +20,7 @@ use quorate_host::server::Builder;
 use quorate_host::service::application::{Command, Hosted, MERGEABLE_BYTES, Response};
 use quorate_host::wire::diagnostics::GENERATION;
 use quorate_host::wire::protocol::ReplyBody;
+use quorate_sim::__private::{few_or_all, is_thorough};
 
 /// Starts a node of a group with mergeable commands. Its critical ones are those of the other groups here.
 fn start_board(world: &mut World, id: u8, computer: Computer) {
@@ -245,8 +246,15 @@ fn a_change_survives_lost_messages_lost_power_and_a_full_disk_at_some_points() {
         println!("case {nth}");
         // One point in each half of the change, and the one after it.
         let points = [1, 1 + TURNS / 2].map(|first| (first + rng.draw() % (TURNS / 2)) as usize);
-        assert!(points.into_iter().all(|turns| survives(is_removal, turns, fault)));
-        assert!(!survives(is_removal, 1_000, fault));
+        assert!(
+            points
+                .into_iter()
+                .take(few_or_all(1, 2))
+                .all(|turns| survives(is_removal, turns, fault))
+        );
+        if is_thorough() {
+            assert!(!survives(is_removal, 1_000, fault));
+        }
     }
 }
 

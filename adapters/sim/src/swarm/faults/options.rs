@@ -24,8 +24,8 @@ macro_rules! options {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 let mut before = "";
                 $(if self.$name > 0 {
+                    let before = std::mem::replace(&mut before, " ");
                     write!(f, "{before}{}={}", stringify!($name), self.$name)?;
-                    before = " ";
                 })*
                 Ok(())
             }

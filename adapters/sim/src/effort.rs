@@ -1,0 +1,13 @@
+//! How long the searches in Quorate's own tests are. This is no public API.
+
+/// Whether `QUORATE_THOROUGH` is set, as it is in `.ci/run`. Only a thorough search must reach every situation.
+#[must_use]
+pub fn is_thorough() -> bool {
+    std::env::var_os("QUORATE_THOROUGH").is_some()
+}
+
+/// The number of seeds or cases of a search: a few by default, and all in a [thorough](is_thorough) run.
+#[must_use]
+pub fn few_or_all<T>(few: T, all: T) -> T {
+    if is_thorough() { all } else { few }
+}
