@@ -8,7 +8,7 @@
 # run takes more than an hour of processor time.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-earlier=${1:-a5e9f02} what=${2:-all}
+earlier=${1:-a20b3d8f} what=${2:-all}
 [[ $what =~ ^(all|tests|program)$ ]] || { echo "build_time: expected tests or program, not $what" >&2; exit 2; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -59,4 +59,7 @@ fi
 if [ "$what" != tests ]; then
     together cargo install --locked --path adapters/cli --root target/installed
     row "cargo install --locked --path adapters/cli"
+    rm -rf "$work/head/target"
+    measure head cargo install --locked --path adapters/cli --root target/installed --no-default-features
+    row "the same, HEAD without sim and demos"
 fi

@@ -4,11 +4,12 @@
 #
 #   tests/install.sh [PART...]        without an argument all parts, in this order
 #
+#   first     The README's first two commands: the tour, and the tests of the core.
 #   program   The README's `cargo install`. It is the release build of this checkout, so it also leaves target/release/quorate.
 #   demo      The README's `quorate demo`, with what `program` has installed.
 #   more      The demos under "More to try", also with that program.
 #   examples  The commands of cargo there.
-#   git       The README's `cargo install --git` with a local URL, and the same without the name of the package.
+#   git       The README's `cargo install --git` with a local URL.
 #   crates    `cargo install` of what `cargo package` packs.
 #   library   The README's dependencies and its example in a new crate, with the file that the program of `program` writes.
 #
@@ -33,7 +34,7 @@ block() { # block HEADING LANGUAGE: prints the README's blocks of code in this l
 }
 
 first_screen() { # first_screen START: prints the README's first command that begins like this
-    block "Install, run, test" console | grep -m 1 "^$1" || fail "the README's first commands lack \`$1\`"
+    block "Run, test, install" console | grep -m 1 "^$1" || fail "the README's first commands lack \`$1\`"
 }
 
 run() { # run LINE: runs a line of the README. A demo must end with its verdict.
@@ -60,12 +61,21 @@ works() { # A simulated group has no timeouts that an unoptimised program on a b
 
 unoptimised() {
     export CARGO_TARGET_DIR=$target/unoptimised CARGO_INCREMENTAL=0
-    export CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_DEBUG=0
+    export CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_DEBUG=0
 }
 
 copy() { # copy FOLDER: the tracked files as they are now, which a clone has after the next commit
     mkdir "$1"
     git ls-files -z | tar -c --null --ignore-failed-read -T - | tar -x -C "$1"
+}
+
+part_first() {
+    local line
+    line=$(first_screen "cargo run -p quorate-tour")
+    run "$line"
+    [ "$(tail -n 1 "$home/printed")" = "tour: ok" ] || fail "the last line is not \`tour: ok\`"
+    line=$(first_screen "cargo test -p quorate ")
+    run "$line"
 }
 
 part_program() {
@@ -117,10 +127,6 @@ part_git() {
     install_into "$home/named"
     run "$line"
     works
-    # Cargo finds the package by itself only while no other package of the repository has a binary.
-    install_into "$home/unnamed"
-    run "${line% quorate-cli}"
-    installed
 }
 
 part_crates() {
@@ -153,7 +159,7 @@ part_library() {
     cargo new --vcs none service
     cd service
     sed -i.new '/^\[dependencies\]$/d' Cargo.toml
-    block "Install, run, test" toml >>Cargo.toml
+    block Example toml >>Cargo.toml
     { block Example rust,no_run && echo "use quorate as _;"; } >src/main.rs
     install_into "$target/installed"
     installed
@@ -167,7 +173,7 @@ part_library() {
     done
 }
 
-[ $# -gt 0 ] || set -- program demo more examples git crates library
+[ $# -gt 0 ] || set -- first program demo more examples git crates library
 for part; do
     declare -F "part_$part" >/dev/null || fail "there is no part \`$part\`; the first lines of this script list them"
 done
