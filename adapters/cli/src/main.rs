@@ -1,6 +1,16 @@
 //! The `quorate` program. Results go to standard output, progress and errors to standard error. The exit
 //! codes are in [`verdict`].
 
+#![cfg_attr(
+    not(all(feature = "sim", feature = "demos")),
+    allow(
+        dead_code,
+        unused_imports,
+        unused_macros,
+        reason = "some helpers serve only these commands"
+    )
+)]
+
 mod addresses;
 mod age;
 mod arguments;
