@@ -101,7 +101,9 @@ fn a_change_without_a_quorum_survives_a_restart_and_is_merged() {
     let folder = tempfile::tempdir().unwrap();
     let (files, addresses) = files(folder.path());
     let mut nodes: Vec<_> = files.iter().map(|it| start(it)).collect();
-    assert_eq!(add(&mut client(&addresses, PATIENCE), 1), Ok((1, None)));
+    // An ordinary command, because the client repeats only such a one after an election.
+    let one = Extended::Second(data::Command::Add { name: name("visits"), amount: 1 });
+    client(&addresses, PATIENCE).command(one).unwrap();
     // The first node must have the change before it is alone.
     let is_applied = |address| ask::status(address, GROUP, PATIENCE).unwrap().applied;
     while is_applied(&addresses[0]) < addresses.iter().map(|it| is_applied(it)).max().unwrap() {

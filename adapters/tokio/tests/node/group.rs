@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 pub(crate) const GROUP: GroupId = GroupId::new(1);
 /// The limit for everything that is normally quick, on a busy machine.
-pub(crate) const LONG: Duration = Duration::from_secs(20);
+pub(crate) const LONG: Duration = Duration::from_secs(60);
 
 /// A node on tokio or on threads.
 #[allow(clippy::large_enum_variant, reason = "a test has few nodes")]

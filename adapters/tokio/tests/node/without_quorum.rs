@@ -70,7 +70,11 @@ async fn a_node_takes_changes_without_a_quorum_and_the_group_merges_them() {
     let first = start(&files[0]).await;
     let (second, third) = (start(&files[1]).await, start(&files[2]).await);
     let group = Handle::<State>::new(&addresses, GroupId::new(1), PATIENCE).unwrap();
-    assert_eq!(add(&group, 1).await, Ok((1, None)));
+    // An ordinary command, because the client repeats only such a one after an election.
+    group
+        .propose(Extended::Second(Command::Add { name: name("visits"), amount: 1 }))
+        .await
+        .unwrap();
     second.shutdown().await.unwrap();
     third.shutdown().await.unwrap();
 
