@@ -9,7 +9,7 @@ use quorate::hlc::Stamp;
 use quorate::id::{Index, Slot};
 use quorate::limits::{ACTORS, PART};
 use quorate::rules::RulesNumber;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 fn actor(slot: usize, since: usize) -> Actor {
     Actor::new(Slot::new(slot as u8), Index::new(since as u64))
@@ -174,6 +174,7 @@ fn a_whole_document_is_merged_while_the_majority_writes_faster_than_it_is_sent()
 fn forged_shares_and_resets_do_not_make_a_counter_slow() {
     let (mut world, place) = (World::new(), encode(&place_of(&add("visits", 1))));
     let (stamp, of) = (|nth: usize| encode(&Stamp::ZERO.plus(nth as u64)), encode(&actor(3, 0)));
+    let start = Instant::now();
     for first in [0, PART] {
         let span = [&of[..], &stamp(first), &stamp(first + PART)].concat();
         let count = encode(&(PART as u32));
@@ -187,10 +188,11 @@ fn forged_shares_and_resets_do_not_make_a_counter_slow() {
         bytes.extend([0; 4]);
         assert_eq!(world.commit(&Command::Merge(decode_all(&bytes).unwrap())), Response::Done);
     }
-    let start = Instant::now();
+    // The merges visit each value a few times, so they measure this machine.
+    let (merging, start) = (start.elapsed(), Instant::now());
     assert_eq!(world.commit(&add("visits", 1)), Response::Count(PART as i64 + 1));
     assert_eq!(world.commit(&delete("visits")), Response::Done);
     world.commit(&Command::SetLimit { bytes: 1 });
     world.commit(&add("more", 1));
-    assert!(start.elapsed() < Duration::from_secs(2), "{:?}", start.elapsed());
+    assert!(start.elapsed() < 20 * merging, "{:?} after {merging:?}", start.elapsed());
 }

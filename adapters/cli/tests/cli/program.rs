@@ -90,7 +90,7 @@ pub(crate) fn end_of(child: &mut Child) -> Option<ExitStatus> {
         if let Some(status) = child.try_wait().expect("a child") {
             return Some(status);
         }
-        thread::sleep(Duration::from_millis(2));
+        pause(began, Duration::from_millis(2));
     }
     child.kill().and_then(|()| child.wait()).expect("a child");
     None
@@ -104,6 +104,11 @@ pub(crate) fn await_some<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> 
             return found;
         }
         assert!(began.elapsed() < PATIENCE, "waited in vain for {what}");
-        thread::sleep(Duration::from_millis(20));
+        pause(began, Duration::from_millis(20));
     }
+}
+
+/// Sleeps between two looks, and longer in a long wait, because a look often starts a process.
+fn pause(began: Instant, least: Duration) {
+    thread::sleep((began.elapsed() / 4).clamp(least, 12 * least));
 }
