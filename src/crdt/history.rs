@@ -41,6 +41,15 @@ impl History {
         }
     }
 
+    /// Each change with a value that it has removed.
+    pub(super) fn all(&self) -> impl Iterator<Item = (Dot, Dot)> {
+        self.records.iter().map(|((by, removed), ())| (Dot::of(*by), *removed))
+    }
+
+    pub(super) fn take_back(&mut self, by: Dot, removed: Dot) {
+        self.records.remove(&(by.key(), removed));
+    }
+
     pub(super) fn record(&mut self, by: Dot, removed: Dot) {
         if self.records.len() >= self.most {
             self.forget_oldest();

@@ -51,6 +51,7 @@ mod document;
 mod dot;
 mod encoding;
 mod error;
+mod former;
 mod history;
 mod join;
 mod missing;

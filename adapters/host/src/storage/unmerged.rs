@@ -82,8 +82,9 @@ where
     let lacks =
         own.seen().iter().any(|(actor, upto)| actor != Actor::LOG && upto > group.seen().of(actor));
     let mut wanted = lacks.then(|| group.wanted().except(Actor::LOG));
+    let own = lacks.then(|| own.handed_in_to(group));
     std::iter::from_fn(move || {
-        let part = own.missing(wanted.as_ref()?, reconcile::Config::new().bytes)?;
+        let part = own.as_ref()?.missing(wanted.as_ref()?, reconcile::Config::new().bytes)?;
         wanted.take_if(|_| part.is_last);
         wanted.iter_mut().for_each(|it| it.advance(&part));
         Some(part.delta)
