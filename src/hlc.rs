@@ -23,6 +23,9 @@
 use crate::time::{Instant, Now, Span, Wall};
 use core::fmt;
 
+/// The highest bit of a counter.
+const MARK: u64 = 1 << 15;
+
 /// A timestamp. The order of the numbers is the order of events.
 ///
 /// Two nodes may make equal timestamps. Combine them with the node's number where they must be unique.
@@ -115,6 +118,21 @@ impl Stamp {
     #[must_use]
     pub const fn plus(self, count: u64) -> Self {
         Self(self.0.saturating_add(count))
+    }
+
+    /// Whether the counter is in its upper half. So a leader says that this time is not that of its wall clock.
+    pub(crate) const fn is_marked(self) -> bool {
+        self.0 & MARK != 0
+    }
+
+    /// The first of `count` consecutive marked timestamps, from this one on.
+    const fn first_marked(self, count: u64) -> Self {
+        let first = if self.is_marked() { self } else { Self::at_millis(self.millis()).plus(MARK) };
+        if first.plus(count.saturating_sub(1)).is_marked() {
+            first
+        } else {
+            Self::at_millis(self.millis().saturating_add(1)).plus(MARK)
+        }
     }
 
     /// The timestamp one step lower; saturates.
@@ -283,6 +301,14 @@ impl Clock {
         Ok(first)
     }
 
+    /// As [`stamps`](Clock::stamps), with [marked](Stamp::is_marked) timestamps.
+    #[cold]
+    pub(crate) fn marked_stamps(&mut self, now: Now, count: u64) -> Result<Stamp, Error> {
+        let last = self.clone().stamp(now)?.first_marked(count).previous();
+        let mut next = Self { last, ..self.clone() };
+        next.stamps(now, count).inspect(|_| *self = next)
+    }
+
     /// Observes another node's timestamp: all later timestamps of this clock are above it.
     ///
     /// # Errors
@@ -331,6 +357,12 @@ impl Clock {
     /// Forgets the timestamps above this one, which must be in use nowhere.
     pub(crate) fn lower(&mut self, stamp: Stamp) {
         self.last = self.last.min(stamp);
+    }
+
+    /// Goes on from this timestamp, also without a wall clock. Those above it must be in use nowhere.
+    pub(crate) fn go_on_from(&mut self, now: Now, stamp: Stamp) {
+        self.last = stamp;
+        self.received = now.wall.is_none().then_some((stamp.millis(), now.mono));
     }
 
     /// The bound that the host should make durable now, if any. Call this after every timestamp, and when

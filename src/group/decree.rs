@@ -23,7 +23,7 @@ pub(super) struct Decrees {
     /// The number of the last decree, and when it is sent again.
     last: u64,
     repeat_at: Instant,
-    /// The time of the group when this member left the epoch. Within an epoch it only rises.
+    /// The time of the group when this member left the epoch. No wall clock lowers it within an epoch.
     left_at: Stamp,
 }
 
@@ -46,6 +46,11 @@ impl Decrees {
 
     fn raise_time(&mut self, time: Stamp) {
         self.left_at = self.left_at.max(time);
+    }
+
+    /// The member has learned that this is the time.
+    pub(super) fn lower_time(&mut self, time: Stamp) {
+        self.left_at = self.left_at.min(time);
     }
 
     /// Forgets the time of the report, because another epoch has begun.

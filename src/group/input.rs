@@ -2,7 +2,7 @@
 
 #[cfg(doc)]
 use super::Output;
-use super::{Charter, Fetch, Segment};
+use super::{Charter, Fetch, HeldBack, Segment};
 use crate::id::{ClientId, Slot};
 use crate::replica::{self, Entry};
 
@@ -53,5 +53,12 @@ pub enum Input<'a, C, H> {
     Certify {
         /// The epoch.
         epoch: u32,
+    },
+    /// Another member [holds the group's time back](super::Group::held_back).
+    HeldBack {
+        /// The member.
+        from: Slot,
+        /// What it says.
+        word: HeldBack,
     },
 }

@@ -49,6 +49,7 @@
 //! - **C20** Only the operator or `f + 1` members together list a client: [`Clients`].
 //! - **C21** A signed read shows the state at an opening, which no liar can change: [`CertifiedState`].
 //! - **C22** Only the operator lists a member, and a listed slot keeps its node and its key: `Charter::seat`.
+//! - **C23** A member that has missed a step of the wall clocks takes the time of `f + 1` others: [`Group::held_back`].
 //!
 //! **Changing the members** ends an epoch, and the opening of the next one puts the new members into force. The council
 //! ends there too ([`Council::has_ended`](crate::council::Council::has_ended)). The next council has the new members, and
@@ -67,6 +68,7 @@ pub mod degraded;
 mod epoch;
 mod fetch;
 mod forged;
+mod held_back;
 mod input;
 mod opening;
 mod outbox;
@@ -87,6 +89,7 @@ pub use charter::{Answer, Charter, Command, Decree, Report, WINDOW};
 pub use clients::{Clients, Listed, Listing, OFFERED, Offer};
 pub use degraded::Degraded;
 pub use fetch::{Fetch, Segment};
+pub use held_back::HeldBack;
 pub use input::Input;
 pub use opening::{COMMANDS, Checkpoint, Critical, OPERATOR, Opening, client_of, lister_of};
 pub use output::Output;
@@ -108,6 +111,7 @@ use decided::Decided;
 use decree::Decrees;
 use epoch::Epoch;
 use fetch::Fetcher;
+use held_back::Words;
 use point::digest_of;
 use progress::Progress;
 use proposals::Proposals;
@@ -183,6 +187,7 @@ pub struct Group<S: StateMachine, H> {
     decrees: Decrees,
     progress: Progress,
     idleness: Idleness,
+    words: Words,
     schedule: Schedule,
     hash: PhantomData<fn() -> H>,
 }
@@ -233,6 +238,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             decrees: Decrees::NONE,
             progress: Progress::UNWATCHED,
             idleness: Idleness::BUSY,
+            words: Words::new(),
             schedule: Schedule::EMPTY,
             hash: PhantomData,
         })

@@ -37,6 +37,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
             (&Input::Request { client, sequence }, _) => self.expect(client, sequence),
             (Input::Wish, _) => self.epoch.ask_to_close(),
             (&Input::Certify { epoch }, _) => self.want_state(epoch),
+            (&Input::HeldBack { from, word }, _) => self.hear_held_back(now, from, word),
             (&Input::Fetch { from, request }, _) => self.send_segment(from, request, out),
             (&Input::Segment { from, segment, entries }, Mode::Behind) => {
                 self.receive_segment(now, from, (segment, entries), out)?;
@@ -158,6 +159,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
         self.take_checkpoint(out);
         self.certified.hash::<S, H>(&self.replica);
+        self.follow_words(now);
         self.watch_start(now);
         self.close(now, out)?;
         self.watch_time(now);

@@ -17,6 +17,7 @@ impl<S: StateMachine> Replica<S> {
     pub(crate) fn among_liars(mut self) -> Self {
         self.raft = self.raft.among_liars();
         self.evicted = Some(Evicted::new());
+        self.timestamps.ignore_marks();
         self
     }
 
@@ -84,7 +85,7 @@ impl<S: StateMachine> Replica<S> {
         let source = Source::Entries(prev.index.next(), entries, last);
         self.step_raft(now, raft::Input::Message { from, message }, source, out)?;
         if self.raft.log().last() == EntryId::new(term, last)
-            && self.is_clock_set_back(now)
+            && !self.accepts_stamp(now, self.clock.last())
             && let Some(entry) = entries.last()
         {
             // Later timestamps are of entries that were replaced, for example those from a time when this clock was ahead.
@@ -143,6 +144,11 @@ impl<S: StateMachine> Replica<S> {
     /// Takes the time that the reports have decided.
     pub(crate) fn follow_reports(&mut self, now: Now, time: Stamp) {
         self.timestamps.reached(self.monotonic(now), time);
+    }
+
+    /// Takes the time that a correct member has told.
+    pub(crate) fn follow_members(&mut self, now: Now, time: Stamp) {
+        self.timestamps.go_on_from(self.monotonic(now), time);
     }
 
     /// Lets the group's time be civil time.

@@ -22,7 +22,7 @@ pub struct Header {
     /// Raft's message.
     pub message: raft::Message,
     /// The sender refuses the receiver's newest entries for now, because their timestamps are too far ahead
-    /// of its clock.
+    /// of its clock. With a vote: the sender [holds the group's time back](super::Replica::held_back).
     pub early: bool,
     /// The entries themselves are left out, and only Raft's message is sent, because the receivers are
     /// witnesses.

@@ -126,7 +126,7 @@ impl<S: StateMachine> Replica<S> {
         if let Command::Dismiss(life) = command {
             self.check_dismissal(life)?;
         }
-        let stamp = self.clock.stamps(self.stamping_time(now), 1).map_err(Refused::Clock)?;
+        let stamp = self.stamps(now, 1).map_err(Refused::Clock)?;
         let first = EntryId::new(self.raft.term(), self.raft.log().last().index.next());
         self.step_raft(now, propose, Source::Own(stamp, &Body::Roster(command)), out)?;
         out.push(Output::Submitted { first, count: 1 });

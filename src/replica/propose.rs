@@ -22,8 +22,7 @@ impl<S: StateMachine> Replica<S> {
         let propose = raft::Input::Propose { count };
         self.raft.check(&propose)?;
         self.check_weight(requests)?;
-        let stamps = self.clock.stamps(self.stamping_time(now), u64::from(count));
-        let stamp = stamps.map_err(Refused::Clock)?;
+        let stamp = self.stamps(now, u64::from(count)).map_err(Refused::Clock)?;
         let index = self.raft.log().last().index.next();
         let source = Source::Requests(stamp, index, requests);
         let (raft, mut raft_out) = self.raft_with_outbox(now, source, out);
@@ -62,7 +61,7 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
-    /// Proposes what this leader has to propose itself: the next step of the roster, or else a due command.
+    /// Proposes what this leader has to propose itself: the next step of the roster, a marked timestamp, or else a due command.
     #[inline(never)]
     pub(super) fn propose_own<X: Outbox<Output> + ?Sized>(
         &mut self,
@@ -75,7 +74,8 @@ impl<S: StateMachine> Replica<S> {
         let Some((_, command)) = self.state.due().filter(|_| is_due) else { return Ok(()) };
         // If the command cannot be proposed now, it is tried again a heartbeat later.
         self.due_retry_at = now.mono.after(self.raft.config().heartbeat);
-        if has_changed { Ok(()) } else { self.propose(now, &Body::Due(command), out) }
+        let body = if self.owes_mark(now) { Body::Barrier } else { Body::Due(command) };
+        if has_changed { Ok(()) } else { self.propose(now, &body, out) }
     }
 
     /// Proposes an entry of the leader's own, if that is possible now.
@@ -86,9 +86,7 @@ impl<S: StateMachine> Replica<S> {
         out: &mut X,
     ) -> Result<(), Refused> {
         let propose = raft::Input::Propose { count: 1 };
-        if self.raft.check(&propose).is_ok()
-            && self.clock.stamps(self.timestamps.steady(now), 1).is_ok()
-        {
+        if self.raft.check(&propose).is_ok() && self.stamps(now, 1).is_ok() {
             let stamp = self.clock.last();
             self.step_raft(now, propose, Source::Own(stamp, body), out)?;
             self.last_own_entry = self.raft.log().last().index;
@@ -109,8 +107,10 @@ impl<S: StateMachine> Replica<S> {
             return None;
         }
         // Without a timestamp the command cannot be proposed. The next heartbeat tries again.
-        let here = self.clock.clone().stamp(self.timestamps.steady(now)).ok()?;
-        let wait = if stamp < here { Span::ZERO } else { stamp.since(here).plus(Span::millis(1)) };
+        let steady = self.timestamps.steady(now);
+        let here = self.clock.clone().stamp(steady).ok()?;
+        let is_due = stamp < here || (steady.wall != now.wall && self.owes_mark(now));
+        let wait = if is_due { Span::ZERO } else { stamp.since(here).plus(Span::millis(1)) };
         Some(now.mono.after(wait).max(self.due_retry_at))
     }
 }

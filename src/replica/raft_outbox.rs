@@ -66,10 +66,15 @@ impl<S: StateMachine, X: Outbox<Output> + ?Sized> Outbox<raft::Output> for RaftO
                 self.out.push(Output::Persist { receipt, write });
             }
             raft::Output::Send { to, message } => {
-                let early = self
-                    .from_raft
-                    .refusing
-                    .is_some_and(|term| term.get() == message.term().number());
+                let early = match message {
+                    raft::Message::VoteReply { .. } if S::MEASURES_TIME => {
+                        self.timestamps.has_to_tell(self.now)
+                    }
+                    _ => self
+                        .from_raft
+                        .refusing
+                        .is_some_and(|term| term.get() == message.term().number()),
+                };
                 let brings_entries = match message {
                     raft::Message::Append { count, .. } => count > 0,
                     raft::Message::Configure { .. } => true,
@@ -154,6 +159,10 @@ impl<S: StateMachine, X: ?Sized> RaftOutbox<'_, S, X> {
         if let Some(stamp) = newest.filter(|_| S::MEASURES_TIME && self.follows_entries) {
             let is_new = !matches!(self.source, Source::Entries(_, _, commit) if last <= commit);
             self.timestamps.appended(self.now, stamp, is_new);
+            if self.timestamps.is_told_by(stamp) && matches!(self.source, Source::Entries(..)) {
+                self.clock.go_on_from(self.now, stamp);
+                self.timestamps.go_on_from(self.now, stamp);
+            }
         }
     }
 
@@ -179,8 +188,8 @@ impl<S: StateMachine, X: ?Sized> RaftOutbox<'_, S, X> {
         };
         // The timestamp must be above that of the entry before, even if this clock is wrong.
         let last = self.clock.last();
-        let now = if S::MEASURES_TIME { self.timestamps.steady(self.now) } else { self.now };
-        let stamp = self.clock.stamp(now).ok().or(last.next()).unwrap_or(last);
+        let stamp =
+            self.timestamps.make(self.clock, self.now, 1).ok().or(last.next()).unwrap_or(last);
         Entry { stamp, body }
     }
 }

@@ -85,6 +85,14 @@ impl<S: StateMachine> Replica<S> {
                 let others = self.refused_by.without(from);
                 self.refused_by = if header.early { others.with(from) } else { others };
             }
+            raft::Message::VoteReply { term, .. }
+                if S::MEASURES_TIME
+                    && header.early
+                    && term == self.raft.term()
+                    && !self.raft.leads() =>
+            {
+                self.doubt_wall_clock(now);
+            }
             _ => {}
         }
         if now.mono >= self.now {

@@ -103,6 +103,7 @@ impl<S: StateMachine> Replica<S> {
         if is_too_long || self.window.last() != self.raft.log().last().index {
             return Err(RecoverError::Entries);
         }
+        self.take_stored_time();
         Ok(())
     }
 

@@ -8,6 +8,10 @@
 //! next was set forward, and timestamps do not follow it, but gain at most one part in [`CATCH_UP`] on
 //! monotonic time until they reach civil time or the state measures nothing.
 //!
+//! **The log tells every member.** A leader *marks* each timestamp that is not the time of its wall clock, by the highest bit of the
+//! counter. It appends a no-op entry as soon as it begins to hold the time back. A member whose last entry is marked goes on from that
+//! timestamp by its monotonic clock, also after a restart. The entry may be old, so leases last longer then, and never shorter.
+//!
 //! What follows from it:
 //!
 //! - *Civil clocks that are set forward,* one or all: leases last as long as before.
@@ -15,18 +19,18 @@
 //!   agree with the new civil time.
 //! - *Civil clocks that are set back, and set right later:* the second step counts as one forward.
 //! - *A change of leaders:* every member knows the group's time from the entries that it has appended.
-//! - *A restart:* the monotonic clock begins anew and contradicts nothing, so civil time counts until an entry
-//!   is appended.
+//! - *A step while no member leads:* a member that has noticed it says so with its vote. A candidate that has restarted since goes on
+//!   from its last entry.
+//! - *A step that no member of the next quorum has seen or stored:* no monotonic clock contradicts it, so it counts as time that has passed.
 //! - *A suspended machine:* the host's monotonic clock must count that time.
-//! - *A leader without a civil clock,* or with one that is far behind: its new entries name a time long past. A
-//!   member that leads after it goes on from that time. Where members may lie, no member follows such entries.
+//! - *A leader without a civil clock:* it marks all its timestamps.
 //!
-//! Where members may lie, a restarted member cannot learn from a leader that the time is held back, so its host remembers
-//! that. While the time is held back, a member follows no leader at all, only the openings of epochs.
+//! Where members may lie, no mark counts. While the time is held back, a member follows no leader at all, only the openings of epochs and
+//! the words of `f + 1` members (`group/time.rs`). Its host remembers how far the time is held back.
 
 use super::raft_outbox::Source;
 use super::{Output, Replica};
-use crate::hlc::Stamp;
+use crate::hlc::{self, Clock, Stamp};
 use crate::id::{Index, Members};
 use crate::machine::Outbox;
 use crate::quorum::Vote;
@@ -38,21 +42,66 @@ use crate::time::{Instant, Now, Span, Wall};
 /// assume that their own clock loses one part in 1000 at most, which includes this.
 const CATCH_UP: u64 = 4_000;
 
-/// A new entry that names a time so far in the past was not delayed on the way: its leader counts another time.
-/// Hosts replace a connection that was silent for half of this.
-const APART: Span = Span::secs(10);
+/// No delay explains a timestamp that is so far from the time: hosts replace a connection that was silent for half of this. It limits
+/// the harm of a wall clock that is behind, and of a leader whose program marks no timestamps.
+const LONGEST_DELAY: Span = Span::secs(10);
 
-/// The group's time, as this member knows it from the entries that it has appended since it started.
+/// The group's time, as this member knows it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Timestamps {
     max_offset: Span,
+    known: Known,
+    /// Whether this member marks timestamps, and believes the marks of others.
+    has_marks: bool,
+    /// Whether an entry has agreed with this member's time since it started.
+    is_confirmed: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+enum Known {
+    /// The wall clock counts, whatever it says.
+    Nothing,
+    /// The last timestamp on the disk. The next step makes a time of it.
+    Stored(Stamp),
     /// The group's time at an instant.
-    known: Option<(Wall, Instant)>,
+    At(Wall, Instant),
 }
 
 impl Timestamps {
-    pub(super) const fn new(max_offset: Span) -> Self {
-        Self { max_offset, known: None }
+    pub(super) const fn new(max_offset: Span, measures_time: bool) -> Self {
+        let known = if measures_time { Known::Stored(Stamp::ZERO) } else { Known::Nothing };
+        Self { max_offset, known, has_marks: measures_time, is_confirmed: false }
+    }
+
+    /// A liar could set the group's time back with a mark, and forward again once a lease is granted.
+    pub(super) const fn ignore_marks(&mut self) {
+        self.has_marks = false;
+    }
+
+    /// Whether this timestamp is the group's time, whatever the wall clock says.
+    #[inline]
+    pub(super) const fn is_told_by(&self, stamp: Stamp) -> bool {
+        self.has_marks && stamp.is_marked()
+    }
+
+    /// Whether this member holds the time back, and others believe it.
+    pub(super) fn has_to_tell(&self, now: Now) -> bool {
+        self.has_marks && self.is_held_back(now)
+    }
+
+    /// Makes the timestamps of so many entries, and returns the first.
+    #[inline]
+    pub(super) fn make(
+        &self,
+        clock: &mut Clock,
+        now: Now,
+        count: u64,
+    ) -> Result<Stamp, hlc::Error> {
+        let steady = self.steady(now);
+        if self.has_marks && (now.wall.is_none() || steady.wall != now.wall) {
+            return clock.marked_stamps(steady, count);
+        }
+        clock.stamps(steady, count)
     }
 
     /// The time for the next timestamp: civil time, unless that has gained too much on monotonic time.
@@ -64,10 +113,16 @@ impl Timestamps {
 
     /// Follows the civil clock while that agrees with monotonic time. To be called in every step.
     pub(super) fn follow(&mut self, now: Now) {
-        let (Some(wall), Some(time)) = (now.wall, self.time(now)) else { return };
-        if wall <= later(time, self.max_offset) && time <= later(wall, self.max_offset) {
-            self.known = Some((wall, now.mono));
+        let Some(time) = self.time(now) else { return };
+        if let Some(wall) = now.wall.filter(|it| self.agree(*it, time)) {
+            self.known = Known::At(wall, now.mono);
+        } else if matches!(self.known, Known::Stored(_)) {
+            self.known = Known::At(time, now.mono);
         }
+    }
+
+    fn agree(&self, one: Wall, other: Wall) -> bool {
+        one.as_micros().abs_diff(other.as_micros()) <= self.max_offset.as_micros()
     }
 
     /// Takes the time from an entry that was appended. An entry that its leader has not committed yet is new,
@@ -76,11 +131,26 @@ impl Timestamps {
         self.used(now, stamp);
         let Some(time) = self.time(now).or(now.wall) else { return };
         let named = wall_of(stamp);
-        let is_far_behind = is_new && later(named, APART) < time;
+        self.is_confirmed |= self.agree(named, time);
+        let is_far_behind = is_new && later(named, LONGEST_DELAY) < time;
         if named > time || is_far_behind {
-            self.known = Some((named, now.mono));
-        } else if self.known.is_none() {
-            self.known = Some((time, now.mono));
+            self.go_on_from(now, stamp);
+        } else if !matches!(self.known, Known::At(..)) {
+            self.known = Known::At(time, now.mono);
+        }
+    }
+
+    /// Takes this timestamp as the present time.
+    pub(super) const fn go_on_from(&mut self, now: Now, stamp: Stamp) {
+        self.known = Known::At(wall_of(stamp), now.mono);
+    }
+
+    /// Takes the timestamp with which the log ends, after a replay or a snapshot.
+    fn stored(&mut self, stamp: Stamp) {
+        match &mut self.known {
+            Known::At(..) | Known::Nothing if !self.has_marks => {}
+            Known::At(time, _) if !stamp.is_marked() => *time = wall_of(stamp).max(*time),
+            known => *known = Known::Stored(stamp),
         }
     }
 
@@ -94,14 +164,14 @@ impl Timestamps {
     pub(super) fn used(&mut self, now: Now, stamp: Stamp) {
         let (Some(wall), Some(time)) = (now.wall, self.time(now)) else { return };
         if later(wall, self.max_offset) < time {
-            self.known = Some((wall.max(wall_of(stamp)), now.mono));
+            self.known = Known::At(wall.max(wall_of(stamp)), now.mono);
         }
     }
 
     /// Takes a time that a correct member has reached.
     pub(super) fn reached(&mut self, now: Now, stamp: Stamp) {
         if self.time(now).is_some_and(|time| wall_of(stamp) > time) {
-            self.known = Some((wall_of(stamp), now.mono));
+            self.go_on_from(now, stamp);
         }
     }
 
@@ -109,19 +179,25 @@ impl Timestamps {
     pub(super) fn hold_back(&mut self, now: Now, by: Span, last: Stamp) {
         let time =
             now.wall.map(|it| Wall::from_micros(it.as_micros().saturating_sub(by.as_micros())));
-        let time = time.filter(|it| by > Span::ZERO && later(*it, APART) >= wall_of(last));
-        self.known = time.map(|it| (it, now.mono));
+        let time = time.filter(|it| by > Span::ZERO && later(*it, LONGEST_DELAY) >= wall_of(last));
+        self.known = time.map_or(Known::Stored(last), |it| Known::At(it, now.mono));
     }
 
     /// Forgets the group's time, because nothing is being measured: the next timestamp is civil time.
     pub(super) const fn release(&mut self) {
-        self.known = None;
+        self.known = Known::Nothing;
     }
 
     fn time(&self, now: Now) -> Option<Wall> {
-        let (wall, at) = self.known?;
-        let passed = now.mono.since(at);
-        Some(later(wall, passed.plus(passed.divided(CATCH_UP))))
+        match self.known {
+            Known::Nothing => None,
+            Known::Stored(stamp) if self.is_told_by(stamp) => Some(wall_of(stamp)),
+            Known::Stored(stamp) => now.wall.map(|it| it.max(wall_of(stamp))),
+            Known::At(wall, at) => {
+                let passed = now.mono.since(at);
+                Some(later(wall, passed.plus(passed.divided(CATCH_UP))))
+            }
+        }
     }
 }
 
@@ -144,6 +220,59 @@ impl<S: StateMachine> Replica<S> {
     /// The time that the next timestamp is made from.
     pub(super) fn stamping_time(&self, now: Now) -> Now {
         self.timestamps.steady(self.monotonic(now))
+    }
+
+    /// How far the wall clocks of the members may differ.
+    pub(crate) const fn max_offset(&self) -> Span {
+        self.timestamps.max_offset
+    }
+
+    /// Makes the timestamps of so many entries, and returns the first.
+    #[inline]
+    pub(super) fn stamps(&mut self, now: Now, count: u64) -> Result<Stamp, hlc::Error> {
+        let now = self.monotonic(now);
+        if S::MEASURES_TIME {
+            self.timestamps.make(&mut self.clock, now, count)
+        } else {
+            self.clock.stamps(now, count)
+        }
+    }
+
+    /// The timestamp with which the log ends.
+    fn last_stamp(&self) -> Stamp {
+        let last = self.window.get(self.raft.log().last().index);
+        last.map_or(Stamp::ZERO, |it| it.stamp).max(self.applied.stamp)
+    }
+
+    /// Takes the time from what was replayed or restored.
+    pub(super) fn take_stored_time(&mut self) {
+        if S::MEASURES_TIME {
+            let last = self.last_stamp();
+            self.timestamps.stored(last);
+            if self.timestamps.is_told_by(last) {
+                // Higher timestamps are of entries that were replaced.
+                self.clock.lower(last);
+            }
+        }
+    }
+
+    /// Whether this leader holds the time back for something that is measured, and its log does not say so yet.
+    pub(crate) fn owes_mark(&self, now: Now) -> bool {
+        S::MEASURES_TIME
+            && self.raft.leads()
+            && self.timestamps.has_to_tell(self.monotonic(now))
+            && !self.clock.last().is_marked()
+            && self.state.due().is_some()
+    }
+
+    /// A voter holds the time back. This candidate may have been down when the clocks were set, unless an entry has confirmed its time.
+    pub(super) fn doubt_wall_clock(&mut self, now: Now) {
+        let (now, it) = (self.monotonic(now), &self.timestamps);
+        if it.has_marks && !it.is_confirmed && !it.is_held_back(now) && !self.measures_nothing() {
+            let last = self.last_stamp();
+            self.clock.go_on_from(now, last);
+            self.timestamps.go_on_from(now, last);
+        }
     }
 
     /// Lets timestamps follow the civil clock. If nothing is measured, the leader may go to civil time at once. Where members may

@@ -148,7 +148,7 @@ impl<S: Service<Command: Codec>> Node for HybridNode<S> {
                         Packet::Council(packet) => return Some(packet),
                         // A node that has lost its disk could contradict its former votes, and report a log that lacks what it
                         // acknowledged.
-                        _ if member.council.doubts_node() => {}
+                        _ if member.council.doubts_node() && packet.held_back().is_none() => {}
                         packet => {
                             self.inbox.events.extend(member.receive(now, from, packet, effects))
                         }

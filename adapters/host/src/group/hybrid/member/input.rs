@@ -29,6 +29,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         heard: Heard<Rules<S>>,
         effects: &mut Vec<Effect<S::Command>>,
     ) {
+        self.tell_held_back(now, from, effects);
         let heard = match heard {
             Heard::Request(request) if !self.admits(&request) => return,
             Heard::Request(request) if council::reads_the_log(&request.signed.command) => {
@@ -71,6 +72,12 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         packet: Packet<S::Command>,
         effects: &mut Vec<Effect<S::Command>>,
     ) -> Option<driver::Event<S>> {
+        if let Some(word) = packet.held_back() {
+            self.feed(now, Input::HeldBack { from, word });
+            self.go_on(now, Vec::new(), effects);
+            return None;
+        }
+        self.tell_held_back(now, from, effects);
         match packet {
             Packet::Council(_) => {}
             Packet::Log(frame) => {

@@ -5,6 +5,7 @@ mod backup;
 mod clients;
 mod ending;
 mod gathering;
+mod held_back;
 mod input;
 mod packet;
 mod turns;
@@ -91,6 +92,7 @@ pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     /// Set while the host hears too few members for a quorum. The council's timers then rest.
     pub(crate) is_cut_off: bool,
     turn: Option<turns::Turn>,
+    told: held_back::Told,
 }
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
@@ -125,6 +127,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             held_wish: None,
             is_cut_off: false,
             turn: None,
+            told: held_back::Told::default(),
         }
     }
 

@@ -281,7 +281,9 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
         match Packet::from_bytes(bytes)? {
             Packet::Council(packet) => return self.sift(from, packet, bytes.len()),
             // A node that has lost its disk could contradict its former votes, and report a log that lacks what it acknowledged.
-            _ if self.it.council.doubts_node() || !has_room => {}
+            packet
+                if (self.it.council.doubts_node() || !has_room) && packet.held_back().is_none() => {
+            }
             packet => {
                 self.inbox.events.extend(self.it.receive(now, from, packet, &mut self.effects))
             }

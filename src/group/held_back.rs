@@ -1,0 +1,91 @@
+//! How members tell each other that the group's time is held back (C23).
+//!
+//! A member that was down, or no member yet, has not seen the wall clocks jump. It cannot learn that from a leader, which may lie. So it goes
+//! back to the time of `f + 1` others, because one of them is correct.
+
+use super::{Command, Group, HashFunction};
+use crate::bounded::Map;
+use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::hlc::Stamp;
+use crate::id::Slot;
+use crate::limits::MOST;
+use crate::quorum;
+use crate::state_machine::StateMachine;
+use crate::time::{Instant, Now, Span, Wall};
+
+/// How long a word counts. The monotonic clocks of two members drift apart by a few milliseconds meanwhile.
+const FRESH: Span = Span::secs(10);
+
+/// A member's word that the group's time is behind its wall clock.
+///
+/// ```
+/// # use quorate::group::{Group, HashFunction, Input};
+/// # use quorate::{Machine, id::Slot, lease::Custody, time::Now};
+/// fn tell<H: HashFunction>(now: Now, from: Slot, sender: &Group<Custody, H>, receiver: &mut Group<Custody, H>) {
+///     if let Some(word) = sender.held_back(now) {
+///         let outputs = receiver.step_vec(now, Input::HeldBack { from, word });
+///     }
+/// }
+/// ```
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub struct HeldBack {
+    /// The sender's epoch. The next opening may move its time.
+    epoch: u32,
+    /// Its wall clock, and how far its time is behind that, in milliseconds. A delay does not change the second.
+    wall: u64,
+    by: u64,
+}
+
+impl Codec for HeldBack {
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        (self.epoch, self.wall, self.by).encode(sink)
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        Codec::decode(bytes).map(|(epoch, wall, by)| Self { epoch, wall, by })
+    }
+}
+
+/// The last word of each member: its epoch, and its time at an instant of this member.
+pub(super) type Words = Map<Slot, (u32, Stamp, Instant), { MOST.members }>;
+
+impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
+    /// What this member tells the others while it holds the group's time back. A host sends it to each member that it hears: at once in a
+    /// new epoch, and otherwise every 100 ms. Without it, a member that has missed a step of the wall clocks counts among the `f`.
+    #[must_use]
+    pub fn held_back(&self, now: Now) -> Option<HeldBack> {
+        let (wall, by) = (now.wall?.as_millis(), self.replica.held_back(now).as_millis());
+        (by > 0).then_some(HeldBack { epoch: self.opening().epoch, wall, by })
+    }
+
+    /// Keeps a word, unless the sender's wall clock was set and this one not yet.
+    pub(super) fn hear_held_back(&mut self, now: Now, from: Slot, word: HeldBack) {
+        let Some(wall) = now.wall.map(Wall::as_millis) else { return };
+        if S::MEASURES_TIME
+            && Span::millis(word.wall.saturating_sub(wall)) <= self.replica.max_offset()
+        {
+            let time = Stamp::at_millis(wall.max(word.wall).saturating_sub(word.by));
+            // There is room for each slot that a member can have.
+            let _ = self.words.insert(from, (word.epoch, time, now.mono));
+        }
+    }
+
+    /// Goes back to a time that `f + 1` members have not passed, if this member is further ahead of it than correct ones differ.
+    pub(super) fn follow_words(&mut self, now: Now) {
+        let Some(wall) = now.wall.filter(|_| !self.words.is_empty()) else { return };
+        let (members, epoch) = (self.decided.members(), self.opening().epoch);
+        let times = || {
+            let said = members.without(self.me()).iter().filter_map(|it| self.words.get(&it));
+            said.filter(|it| it.0 >= epoch && now.mono.since(it.2) <= FRESH)
+                .map(|(_, time, at)| time.after(now.mono.since(*at)))
+        };
+        let is_sure =
+            |time: &Stamp| times().filter(|it| it <= time).count() > quorum::liars(members.len());
+        let Some(time) = times().filter(is_sure).min() else { return };
+        let own = wall.as_millis().saturating_sub(self.replica.held_back(now).as_millis());
+        if Stamp::at_millis(own).since(time) > self.replica.max_offset() {
+            self.replica.follow_members(now, time);
+            self.decrees.lower_time(time);
+        }
+    }
+}
