@@ -70,10 +70,14 @@ impl<S: StateMachine> Council<S> {
             }
             return Ok(());
         }
-        match self.pool.admit(digest, request, now.mono) {
+        match self.pool.admit(digest, request, (now.mono, self.executed)) {
             Admitted::New(replaced) => {
-                let forgotten = replaced.as_slice();
-                self.step_pbft(now, pbft::Input::Executed(forgotten), out)?;
+                // Otherwise a client that asks anew before each timeout would keep a dead primary in place.
+                if let Some((older, _)) = replaced.filter(|it| it.1 == self.executed) {
+                    self.pbft.pass_timer(older, digest);
+                }
+                let forgotten = replaced.map(|it| it.0);
+                self.step_pbft(now, pbft::Input::Executed(forgotten.as_slice()), out)?;
                 self.step_pbft(now, pbft::Input::Request(digest), out)
             }
             Admitted::Known => Ok(()),

@@ -1,7 +1,7 @@
 //! Client requests, and the pool of those that wait to be ordered.
 
 use crate::bounded::List;
-use crate::id::{ClientId, Digest, View};
+use crate::id::{ClientId, Digest, Index, View};
 use crate::limits::{MOST, REQUESTS};
 use crate::time::Instant;
 
@@ -40,6 +40,8 @@ pub(super) struct Waiting<C> {
     pub(super) request: Request<C>,
     /// Since when this member knows it.
     since: Instant,
+    /// The last position that was executed then.
+    executed: Index,
     /// The newest view in which this member proposed it as primary.
     pub(super) proposed: Option<View>,
 }
@@ -52,9 +54,9 @@ pub(super) struct Pool<C> {
 
 /// The result of adding a request to the pool.
 pub(super) enum Admitted {
-    /// The request was added. It may have replaced an older one of the same client, whose digest
-    /// this is.
-    New(Option<Digest>),
+    /// The request was added. It may have replaced an older one of the same client, which has this
+    /// digest and arrived after this position.
+    New(Option<(Digest, Index)>),
     /// This request, or a newer one of the same client, is in the pool already.
     Known,
     /// The pool is full.
@@ -70,8 +72,14 @@ impl<C: Clone + PartialEq> Pool<C> {
         self.waiting.iter()
     }
 
-    pub(super) fn admit(&mut self, digest: Digest, request: &Request<C>, now: Instant) -> Admitted {
-        let waiting = Waiting { digest, request: request.clone(), since: now, proposed: None };
+    pub(super) fn admit(
+        &mut self,
+        digest: Digest,
+        request: &Request<C>,
+        (now, executed): (Instant, Index),
+    ) -> Admitted {
+        let waiting =
+            Waiting { digest, request: request.clone(), since: now, executed, proposed: None };
         let known = self.waiting.iter().position(|it| it.request.client == request.client);
         let is_newer = |it: &Waiting<C>| it.request.sequence < request.sequence;
         if let Some(it) = known.and_then(|at| self.waiting.get_mut(at)).filter(|it| !is_newer(it)) {
@@ -83,7 +91,8 @@ impl<C: Clone + PartialEq> Pool<C> {
         }
         // A replaced request moves to the end of the queue. Otherwise a client that sends requests
         // faster than they are answered would always be first.
-        let replaced = known.and_then(|at| self.waiting.remove(at)).map(|it| it.digest);
+        let replaced =
+            known.and_then(|at| self.waiting.remove(at)).map(|it| (it.digest, it.executed));
         match self.waiting.push(waiting) {
             Ok(()) => Admitted::New(replaced),
             Err(_) => Admitted::Full,

@@ -81,6 +81,17 @@ impl Requests {
 }
 
 impl Pbft {
+    /// Lets the timer of a request run on for the one that replaces it.
+    pub(crate) fn pass_timer(&mut self, from: Digest, to: Digest) {
+        if self.requests.position(to).is_none() {
+            self.requests
+                .waiting
+                .iter_mut()
+                .filter(|it| it.request == from)
+                .for_each(|it| it.request = to);
+        }
+    }
+
     /// Forwards requests whose timer has expired once, and leaves the view if one has expired
     /// twice.
     pub(super) fn check_requests<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
