@@ -3,7 +3,7 @@
 use super::{ONE, finish, read_backup, saved, state, written};
 use crate::arguments::{Group, Recovery};
 use crate::groups;
-use crate::output::{Waiting, plain, show};
+use crate::output::{Waiting, plain, show, tell};
 use crate::verdict::{Failure, Verdict};
 use quorate::id::{GroupId, NodeId};
 use quorate_host::clock::Clock;
@@ -12,7 +12,7 @@ use quorate_host::disk::folder::StateLimits;
 use quorate_host::group::cluster::directory::DIRECTORY;
 use quorate_host::start::anew::Remains;
 use quorate_host::storage::backup::inventory::Inventory;
-use quorate_host::wire::diagnostics::{FIGURES, IDENTITY};
+use quorate_host::wire::diagnostics::{FIGURES, IDENTITY, REMOVED};
 use quorate_std::Client;
 use quorate_std::ask::Asker;
 use std::path::Path;
@@ -78,7 +78,18 @@ fn inventory(asker: &Asker, nodes: &[String], timeout: Duration) -> Result<Inven
         )
     };
     let (identity, factor) = nodes.iter().find_map(ask).ok_or_else(unknown)?;
-    Ok(Inventory::new(identity, factor, groups))
+    // All are asked, because only the leader is sure to have applied every removal.
+    let removed = Vec::from_iter(
+        nodes.iter().filter_map(|it| asker.answer(it, DIRECTORY, ONE, REMOVED).ok()?),
+    );
+    if removed.is_empty() {
+        tell(
+            "no node has said which groups were removed, so a restored cluster may use their numbers again; upgrade the nodes",
+        );
+    }
+    Ok(removed
+        .iter()
+        .fold(Inventory::new(identity, factor, groups), |it, answer| it.with_removed_in(answer)))
 }
 
 /// Begins a new cluster from one backup, or from a folder of them.

@@ -48,6 +48,9 @@ pub const UNUSED: u64 = u64::MAX - 1_003;
 /// The number of the request for the id and the key of a hybrid node that waits to be added, and whom it believes. No other node answers it.
 pub(crate) const WAITING: u64 = u64::MAX - 1_004;
 
+/// The number of the request for the groups that a cluster has removed. The answer has a word `FIRST-LAST` for each range.
+pub const REMOVED: u64 = u64::MAX - 1_005;
+
 /// The number of the request whether the node is ready. [`Readiness::read`](crate::observer::health::Readiness::read) reads the answer.
 pub const READY: u64 = u64::MAX - 1_100;
 

@@ -238,7 +238,7 @@ impl Agreement {
     /// What to show to operators while the state has this number.
     pub(crate) fn standing(&self, number: RulesNumber) -> Standing {
         let held_by = match self.policy {
-            _ if number == RulesNumber::NEWEST => Members::NONE,
+            _ if number >= self.most => Members::NONE,
             Policy::Keep => Members::only(self.me),
             _ => self.held_by,
         };

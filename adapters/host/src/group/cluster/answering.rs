@@ -3,7 +3,7 @@
 
 use super::Io;
 use super::clients::{Body, Reading, reply};
-use super::directory::DIRECTORY;
+use super::directory::{DIRECTORY, Directory};
 use super::driver::Driver;
 use super::state::{CommandOf, Inner, OneOf, QueryOf};
 use crate::logging::{Level, Line};
@@ -61,6 +61,10 @@ impl<S: Service> Driver<S> {
             Ask::Status if from.1 == diagnostics::FIGURES => ReplyBody::Busy(self.figures(group)),
             Ask::Status if from.1 == diagnostics::UNUSED && !self.unused().is_empty() => {
                 ReplyBody::Busy(self.unused().join("\n"))
+            }
+            Ask::Status if from.1 == diagnostics::REMOVED && self.directory().is_some() => {
+                let ranges = self.directory().into_iter().flat_map(Directory::removed);
+                ReplyBody::Busy(ranges.map(|(first, last)| format!("{first}-{last} ")).collect())
             }
             Ask::Status if from.1 == diagnostics::NUMBER => {
                 let status = || ReplyBody::Status(self.status(group));

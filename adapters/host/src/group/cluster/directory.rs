@@ -145,7 +145,7 @@ impl Directory {
                 .filter(|it| *it != DIRECTORY)
                 .collect(),
             removed: removed.iter().copied().take(REMOVED).collect(),
-            rules: RulesNumber::NEWEST,
+            rules: super::rules::HIGHEST,
             master: Some(Box::new(master)),
             ..Self::default()
         }

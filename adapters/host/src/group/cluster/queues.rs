@@ -129,6 +129,9 @@ impl<S: Service> Driver<S> {
         request: RequestOf<S>,
         io: &mut impl Io,
     ) {
+        if let Some(refusal) = self.refuse_too_new(group, &request) {
+            return reply::<S>(group, (connection, request.number), refusal, io);
+        }
         let bytes = match &request.ask {
             Ask::Submit(it) => weight_of::<State<S>>(it),
             _ => 0,

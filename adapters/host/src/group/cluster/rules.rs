@@ -2,15 +2,18 @@
 //! groups that it leads.
 
 use super::Io;
+use super::clients::Body;
 use super::directory::{DIRECTORY, Directory};
 use super::driver::Driver;
-use super::state::{OneOf, State};
+use super::state::{OneOf, RequestOf, State};
 use super::wire::encode_beside;
 use crate::group::agreement::{Agreement, Group, Message};
 use crate::observer::rules_line;
 use crate::service::Service;
 use crate::service::rules::{self, Policy};
+use crate::service::size::command_in;
 use crate::sorted::SortedSet;
+use crate::wire::protocol::ReplyBody;
 use quorate::StateMachine as _;
 use quorate::id::{GroupId, Members, NodeId, Slot};
 use quorate::node::Input;
@@ -18,10 +21,10 @@ use quorate::replica;
 use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Span};
 
-const _: () = assert!(
-    RulesNumber::NEWEST.number() == super::map::RULES,
-    "for a later number, the nodes of the map must agree, and the map must have the number"
-);
+/// The highest number of such a cluster, because later rules change nothing in it. For a higher one the nodes of the map must agree, and
+/// the map must have the number.
+pub(super) const HIGHEST: RulesNumber =
+    RulesNumber::new(super::map::RULES).expect("this program knows them");
 
 /// How many groups a node raises at once, and the pause before the next ones. Each raise wakes a group that may be idle.
 const AT_ONCE: usize = 64;
@@ -39,7 +42,7 @@ impl Raising {
     /// A host that makes its own handshakes cannot follow a map, so it agrees only to the rules before.
     pub(crate) fn new(me: Slot, policy: Policy, is_server: bool) -> Self {
         let most = RulesNumber::new(super::map::RULES - 1).filter(|_| !is_server);
-        let agreement = Agreement::new(me, policy).up_to(most.unwrap_or(RulesNumber::NEWEST));
+        let agreement = Agreement::new(me, policy).up_to(most.unwrap_or(HIGHEST));
         Self { agreement, behind: SortedSet::new(), next_at: Instant::ORIGIN }
     }
 
@@ -68,11 +71,29 @@ impl<S: Service> Driver<S> {
         receivers.for_each(|(_, frames)| frames.push(&item));
     }
 
+    /// The number of the cluster. A node with a map may have no replica of the directory, or one that is still receiving its log.
+    fn rules(&self) -> Option<RulesNumber> {
+        let of_map = self.view.membership().and(Some(HIGHEST));
+        of_map.or_else(|| self.directory()?.rules_number())
+    }
+
+    /// Refuses a command that a member's program may be unable to read.
+    pub(super) fn refuse_too_new(&self, group: GroupId, request: &RequestOf<S>) -> Option<Body<S>> {
+        let command = command_in(&request.ask)?;
+        let needed =
+            Some(State::<S>::rules_needed_by(command)).filter(|it| *it > RulesNumber::FIRST)?;
+        rules::is_too_new(self.node.group(group)?.state(), command).then(|| {
+            if self.rules() >= Some(needed) {
+                ReplyBody::Busy("the group is raising its rules number; try again later".to_owned())
+            } else {
+                ReplyBody::Rejected(rules::TOO_NEW.replace("status", "status --group 0"))
+            }
+        })
+    }
+
     /// Takes the steps that are due.
     pub(super) fn follow_rules(&mut self, io: &mut impl Io) {
-        // A node with a map may have no replica of the directory, or one that is still receiving its log.
-        let of_map = self.view.membership().and(RulesNumber::new(super::map::RULES));
-        let Some(rules) = of_map.or_else(|| self.directory()?.rules_number()) else { return };
+        let Some(rules) = self.rules() else { return };
         if !self.raising.agreement.is_settled(rules) {
             self.agree(rules, io);
         }

@@ -44,6 +44,14 @@ impl Inventory {
         Report::in_answer(&ReplyBody::<(), ()>::Busy(answer))?.identity
     }
 
+    /// Adds the groups in a node's answer to [`REMOVED`](crate::wire::diagnostics::REMOVED).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_removed_in(self, answer: &str) -> Self {
+        let ranges = answer.split(' ').filter_map(|it| it.split_once('-'));
+        self.removing(ranges.filter_map(|(first, last)| first.parse().ok().zip(last.parse().ok())))
+    }
+
     /// Adds what another node of the same cluster knows. A number is never used again, so a removal is the later news.
     #[must_use]
     pub fn and(self, other: &Self) -> Self {
