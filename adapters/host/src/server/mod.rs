@@ -19,6 +19,7 @@ mod joining;
 mod kind;
 mod long;
 mod renewal;
+mod unreadable;
 mod verification;
 
 #[doc(hidden)]

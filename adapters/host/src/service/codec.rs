@@ -36,6 +36,31 @@ pub(crate) fn encode<S: Sink + ?Sized>(value: &impl Serialize, sink: &mut S) -> 
     sink.put(&postcard::to_stdvec(value).map_err(|_| NoRoom)?)
 }
 
+/// What a client is told instead of a response that cannot be decoded.
+pub(crate) const RESPONSE_LOST: &str = "the command has taken effect, and serde cannot decode its response; keep that type within the limits of `Serde`";
+
+/// Decodes all of these bytes.
+pub(crate) fn decode_whole<T: DeserializeOwned>(bytes: &[u8]) -> postcard::Result<T> {
+    match postcard::take_from_bytes(bytes)? {
+        (value, []) => Ok(value),
+        _ => Err(postcard::Error::DeserializeBadEncoding),
+    }
+}
+
+/// The encoding of a value, if serde can decode it as a `T`.
+pub(crate) fn readable<T: DeserializeOwned>(value: &impl Serialize) -> postcard::Result<Vec<u8>> {
+    let bytes = postcard::to_stdvec(value)?;
+    decode_whole::<T>(&bytes).map(|_| bytes)
+}
+
+/// Why a request is refused at which serde has failed.
+pub(crate) fn unreadable_request(error: &postcard::Error) -> String {
+    format!(
+        "serde cannot decode the request ({error}); use the same types as the nodes, and none that needs names or tags in its encoding, \
+         such as `serde_json::Value`, `flatten`, `untagged` or `skip_serializing_if`"
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

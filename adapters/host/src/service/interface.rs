@@ -93,6 +93,12 @@ pub trait Service:
         None
     }
 
+    /// Whether the last snapshot has failed because it could not be decoded, and not because of its size.
+    #[doc(hidden)]
+    fn is_unreadable(&self) -> bool {
+        false
+    }
+
     /// The command that says for which holder of leases a client speaks, if the state has holders: see
     /// [`Clients`](quorate::group::Clients). A state that contains one with holders passes this call on to it.
     #[must_use]

@@ -110,9 +110,16 @@ pub(crate) fn unsendable(error: &frame::Error) -> String {
 /// The longest command that counts as one that shrinks a state, if the state machine does not say.
 const SHORT: usize = 128;
 
-/// Why a leader refuses a command.
-pub(crate) const TOO_LARGE: &str = "the group's state is larger than its limit of 256 MiB, or cannot be encoded; remove something from it \
-                                    with a command that the function `shrinks` names, and try again";
+/// Why a leader refuses a command while it can make no snapshot.
+pub(crate) const fn no_snapshot(is_unreadable: bool) -> &'static str {
+    if is_unreadable {
+        "serde cannot decode the group's state, so no snapshot can replace the log; restart the nodes with a program whose state has no \
+         `serde_json::Value`, `flatten`, `untagged` or `skip_serializing_if`"
+    } else {
+        "the group's state is larger than its limit of 256 MiB, or cannot be encoded; remove something from it with a command that the \
+         function `shrinks` names, and try again"
+    }
+}
 
 /// Whether a replica whose state is too large must refuse a command. `shrinks` is [`Service::shrinks`]. Commands that may add something
 /// get only a part of the reserve and of the log, so there is always room for those that do not.

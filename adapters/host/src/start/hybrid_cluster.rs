@@ -167,7 +167,7 @@ pub(crate) struct Seat<'a> {
 }
 
 fn decode<T: DeserializeOwned>(records: &[Vec<u8>]) -> Option<Vec<T>> {
-    let lists = records.iter().map(|it| postcard::from_bytes::<Vec<T>>(it).ok());
+    let lists = records.iter().map(|it| crate::wire::frame::decode::<Vec<T>>(it).ok());
     Some(lists.collect::<Option<Vec<_>>>()?.into_iter().flatten().collect())
 }
 

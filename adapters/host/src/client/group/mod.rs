@@ -300,9 +300,12 @@ impl Router {
 /// The application's response to a command.
 ///
 /// # Errors
-/// [`Failure::Refused`] if the node has not passed the command to the application.
+/// [`Failure::Refused`] if the node has not passed the command to the application, or [`Failure::ResponseLost`].
 pub fn response<A: Application>(response: Response<A>) -> Result<A::Response, Failure> {
-    response.own().map_err(Failure::Refused)
+    match response {
+        Response::Lost => Err(Failure::ResponseLost),
+        other => other.own().map_err(Failure::Refused),
+    }
 }
 
 /// The failure of a key that is no client's.

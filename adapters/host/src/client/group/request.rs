@@ -6,6 +6,7 @@ use crate::client::session::Failure;
 use crate::group::council::{Answered, Asked};
 use crate::group::hybrid::{Certified, Decided, Epoch};
 use crate::service::Service;
+use crate::service::codec::{readable, unreadable_request};
 use crate::signing::MOST_COMMAND;
 use quorate::client::broadcast::{self, Kind};
 use quorate::codec::Codec;
@@ -18,6 +19,11 @@ type Signed = broadcast::Answer<Vec<u8>>;
 
 fn too_large<T>() -> Result<T, Failure> {
     Err(unanswered(NoAnswer::TooLong))
+}
+
+/// Members drop a signed request that they cannot decode, so its client would wait in vain.
+fn check<T: Serialize + DeserializeOwned>(request: &T) -> Result<(), Failure> {
+    readable::<T>(request).map(drop).map_err(|it| Failure::Refused(unreadable_request(&it)))
 }
 
 /// A request for a [`Caller`](crate::client::signed::Caller), whose answer is a `T`.
@@ -59,6 +65,7 @@ impl<T: DeserializeOwned + 'static> SignedRequest<T> {
     pub fn critical<S: Service<Command: Codec, Response = T>>(
         command: S::Command,
     ) -> Result<Self, Failure> {
+        check(&command)?;
         let asked = Asked::<_, ()>::Command(Decree::Critical(command)).to_bytes();
         Self::new(Kind::Command, asked, |it| {
             match Answered::<Decided<T>, Epoch>::from_bytes(&it.answer) {
@@ -77,6 +84,7 @@ impl<T: DeserializeOwned + 'static> SignedRequest<T> {
 
     /// A command for a group with PBFT alone.
     pub(super) fn ordered<S: Service<Response = T>>(command: S::Command) -> Result<Self, Failure> {
+        check(&command)?;
         Self::new(
             Kind::Command,
             Asked::<_, ()>::Command(command).to_bytes(),
@@ -92,6 +100,7 @@ impl<T: DeserializeOwned + 'static> SignedRequest<T> {
     /// # Errors
     /// [`Failure::Refused`] if it is too large.
     pub fn query<S: Service<Answer = T>>(query: S::Query) -> Result<Self, Failure> {
+        check(&query)?;
         Self::new(Kind::Read, Asked::<(), _>::Read(query).to_bytes(), |it| {
             match Answered::<(), T>::from_bytes(&it.answer) {
                 Some(Answered::Read(answer)) => Ok(answer),

@@ -37,6 +37,8 @@ pub enum Failure {
     },
     /// The request is invalid, or the nodes belong to another group. It had no effect.
     Refused(String),
+    /// The command has taken effect, and serde cannot decode its response.
+    ResponseLost,
 }
 
 impl Failure {
@@ -52,6 +54,7 @@ impl Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::ResponseLost => f.write_str(crate::service::codec::RESPONSE_LOST),
             Self::NoAnswer { within, nodes } => {
                 write!(f, "no answer within {within:?}: ")?;
                 for (address, why) in nodes {

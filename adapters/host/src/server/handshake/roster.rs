@@ -56,7 +56,9 @@ impl Door<'_> {
                     events.extend(admitted);
                 }
                 Peer::Client(role) => {
-                    let request = frame::decode(body)?;
+                    let Ok(request) = frame::decode(body) else {
+                        return io.refuse_unreadable::<S>((id, self.group), body);
+                    };
                     let refusal = Role::refuse::<S>(role, self.group, &request).or_else(|| {
                         let command = command_in(&request.ask);
                         io.refuse_long::<S>((self.group, request.number), body.len(), command)

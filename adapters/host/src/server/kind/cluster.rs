@@ -144,7 +144,9 @@ impl<S: Service> ClusterNode<S> {
                 self.events.extend(takes_part.then_some(driver::Event::Node(from, life, batch)));
             }
             Peer::Client(role) => {
-                let request = request_in::<S>(group, body)?;
+                let Ok(request) = request_in::<S>(group, body) else {
+                    return io.refuse_unreadable::<S>((id, group), body);
+                };
                 let needed = match request.ask {
                     Ask::Submit(_) if group == DIRECTORY => Role::Administer,
                     _ => Role::needed_for(&request),

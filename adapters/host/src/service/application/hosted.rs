@@ -7,7 +7,7 @@
 use super::messages::{Command, Response};
 use super::{Application, Class, mergeable_part};
 use crate::service::Service;
-use crate::service::codec::Serde;
+use crate::service::codec::{Serde, readable};
 use postcard::ser_flavors::Size;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all, digest};
 use quorate::crdt::{Delta, Document};
@@ -17,8 +17,9 @@ use quorate::limits::{LARGEST_DOCUMENT, SERVER};
 use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// A node without a quorum takes no change once the fields of its state that [merge](Application::merge) have so many bytes. It writes
 /// all of them for each change.
@@ -49,6 +50,8 @@ pub struct Hosted<A> {
     document: Document<(), Vec<u8>>,
     /// The digest of the document when its values were last merged, and the digest of each.
     merged: (u64, Vec<u64>),
+    /// Whether serde has failed at the last snapshot, which may be that of a clone. It only chooses the words of a refusal.
+    is_unreadable: Arc<AtomicBool>,
 }
 
 impl<A> fmt::Debug for Hosted<A> {
@@ -61,20 +64,20 @@ fn size_of(value: &impl Serialize) -> usize {
     postcard::serialize_with_flavor(value, Size::default()).unwrap_or(usize::MAX)
 }
 
-/// The encoding of a value, unless serde cannot make one or cannot decode it.
-fn readable<T: DeserializeOwned>(value: &impl Serialize) -> Option<Vec<u8>> {
-    let is_whole =
-        |it: &Vec<u8>| postcard::take_from_bytes::<T>(it).is_ok_and(|it| it.1.is_empty());
-    postcard::to_stdvec(value).ok().filter(is_whole)
-}
-
 impl<A: Application> Hosted<A> {
     /// The state with which a group begins.
     pub(crate) fn new(is_hybrid: bool) -> Self {
         let mut document = Document::with_rules(OF_DOCUMENT);
         document.set_limit(LARGEST_DOCUMENT);
         let (rules, merged) = (RulesNumber::FIRST, (document.digest(), Vec::new()));
-        Self { state: A::default(), is_hybrid, rules, document, merged }
+        Self {
+            state: A::default(),
+            is_hybrid,
+            rules,
+            document,
+            merged,
+            is_unreadable: Arc::default(),
+        }
     }
 
     /// The state of the application.
@@ -104,7 +107,7 @@ impl<A: Application> Hosted<A> {
         }
         let mut state = self.state.clone();
         let response = state.apply(at, command);
-        let Some(part) = readable::<A>(&mergeable_part(&state)) else {
+        let Ok(part) = readable::<A>(&mergeable_part(&state)) else {
             return Response::Unreadable;
         };
         let change = Some(part).filter(|it| it.len() <= LONGEST);
@@ -126,14 +129,16 @@ impl<A: Application> StateMachine for Hosted<A> {
 
     fn apply(&mut self, at: Position, command: &Command<A>) -> Response<A> {
         match command {
-            Command::Own(own) if at.is_aside() => self.apply_alone(at, own),
-            // A lying leader can forge any command that PBFT has not ordered.
-            Command::Own(own)
-                if self.is_hybrid && !at.is_certified() && A::class(own) == Class::Critical =>
-            {
-                Response::NotCertified
+            Command::Own(own) | Command::Received(own, _) => {
+                if at.is_aside() {
+                    self.apply_alone(at, own)
+                } else if self.is_hybrid && !at.is_certified() && A::class(own) == Class::Critical {
+                    // A lying leader can forge any command that PBFT has not ordered.
+                    Response::NotCertified
+                } else {
+                    Response::Own(self.state.apply(at, own))
+                }
             }
-            Command::Own(own) => Response::Own(self.state.apply(at, own)),
             Command::Merge(part) => {
                 // The leader asks again for a part that the document does not take.
                 let _ = self.document.join(part);
@@ -175,7 +180,9 @@ impl<A: Application> StateMachine for Hosted<A> {
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.document.encode(sink)?;
         // The log is dropped for a snapshot, so one that cannot be restored would lose the state.
-        sink.put(&readable::<(RulesNumber, A)>(&(self.rules, &self.state)).ok_or(NoRoom)?)
+        let bytes = readable::<(RulesNumber, A)>(&(self.rules, &self.state));
+        self.is_unreadable.store(bytes.is_err(), Ordering::Relaxed);
+        sink.put(&bytes.map_err(|_| NoRoom)?)
     }
 
     fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
@@ -205,7 +212,7 @@ impl<A: Application> Mergeable for Hosted<A> {
     }
 
     fn may_diverge(command: &Command<A>) -> bool {
-        matches!(command, Command::Own(own) if A::class(own) == Class::Mergeable)
+        command.own().is_some_and(|it| A::class(it) == Class::Mergeable)
     }
 
     fn merge(part: Delta<(), Vec<u8>>) -> Command<A> {
@@ -229,7 +236,11 @@ impl<A: Application> Service for Hosted<A> {
     }
 
     fn shrinks(command: &Command<A>) -> Option<bool> {
-        if let Command::Own(own) = command { A::shrinks(own) } else { None }
+        A::shrinks(command.own()?)
+    }
+
+    fn is_unreadable(&self) -> bool {
+        self.is_unreadable.load(Ordering::Relaxed)
     }
 
     fn duplicate(&self) -> Option<Self> {

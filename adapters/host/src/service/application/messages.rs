@@ -2,18 +2,19 @@
 //!
 //! An application's types need neither `Eq` nor `Hash`, so these compare their encodings.
 
+use super::transcript::Received;
 use super::{Application, MERGEABLE_BYTES};
-use crate::service::codec::{Serde, encode};
+use crate::service::codec::{RESPONSE_LOST, Serde, encode, readable};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::crdt::Delta;
 use quorate::rules::RulesNumber;
-use serde::{Deserialize, Serialize};
+use serde::ser::SerializeTuple as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
 /// A command in the log of an application.
-#[derive(Clone, Serialize, Deserialize)]
-#[serde(bound = "")]
+#[derive(Clone)]
 #[non_exhaustive]
 #[doc(hidden)]
 pub enum Command<A: Application> {
@@ -23,10 +24,68 @@ pub enum Command<A: Application> {
     Merge(Delta<(), Vec<u8>>),
     /// Raises the [rules number](crate::service::rules).
     RaiseRules(RulesNumber),
+    /// The application's own, with the bytes in which it has arrived. It travels and is stored as an `Own` with these bytes.
+    #[non_exhaustive]
+    Received(A::Command, Box<[u8]>),
+}
+
+impl<A: Application> Command<A> {
+    /// The command of the application, if it is one.
+    pub(crate) const fn own(&self) -> Option<&A::Command> {
+        match self {
+            Self::Own(own) | Self::Received(own, _) => Some(own),
+            Self::Merge(_) | Self::RaiseRules(_) => None,
+        }
+    }
+}
+
+/// Bytes that postcard writes as they are, without their length.
+struct Verbatim<'a>(&'a [u8]);
+
+impl Serialize for Verbatim<'_> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let mut all = to.serialize_tuple(self.0.len())?;
+        self.0.iter().try_for_each(|it| all.serialize_element(it))?;
+        all.end()
+    }
+}
+
+/// A [`Command`] as it travels.
+#[derive(Serialize, Deserialize)]
+#[serde(rename = "Command")]
+enum Form<C, D> {
+    Own(C),
+    Merge(D),
+    RaiseRules(RulesNumber),
+}
+
+impl<A: Application> Serialize for Command<A> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let form = match self {
+            Self::Received(_, bytes) if !to.is_human_readable() => {
+                return Form::<_, ()>::Own(Verbatim(bytes)).serialize(to);
+            }
+            Self::Own(own) | Self::Received(own, _) => Form::Own(own),
+            Self::Merge(part) => Form::Merge(part),
+            Self::RaiseRules(number) => Form::RaiseRules(*number),
+        };
+        form.serialize(to)
+    }
+}
+
+impl<'de, A: Application> Deserialize<'de> for Command<A> {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        Ok(match Form::deserialize(from)? {
+            Form::Own(Received(own, None)) => Self::Own(own),
+            Form::Own(Received(own, Some(bytes))) => Self::Received(own, bytes.into()),
+            Form::Merge(part) => Self::Merge(part),
+            Form::RaiseRules(number) => Self::RaiseRules(number),
+        })
+    }
 }
 
 /// The response to a [`Command`].
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Deserialize)]
 #[serde(bound = "")]
 #[non_exhaustive]
 #[doc(hidden)]
@@ -41,16 +100,36 @@ pub enum Response<A: Application> {
     TooLarge,
     /// No other node could decode the change of a node without a quorum.
     Unreadable,
+    /// The application has applied the command, and serde cannot decode its response.
+    Lost,
+}
+
+/// Sessions keep responses, so one that cannot be decoded would spoil a snapshot or a database.
+impl<A: Application> Serialize for Response<A> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let (index, name) = match self {
+            Self::Own(own) if to.is_human_readable() || readable::<A::Response>(own).is_ok() => {
+                return to.serialize_newtype_variant("Response", 0, "Own", own);
+            }
+            Self::Done => (1, "Done"),
+            Self::NotCertified => (2, "NotCertified"),
+            Self::TooLarge => (3, "TooLarge"),
+            Self::Unreadable => (4, "Unreadable"),
+            Self::Own(_) | Self::Lost => (5, "Lost"),
+        };
+        to.serialize_unit_variant("Response", index, name)
+    }
 }
 
 impl<A: Application> Response<A> {
     /// The response of the application.
     ///
     /// # Errors
-    /// Why the command had no effect.
+    /// Why the command had no effect, or that its response is [lost](Self::Lost).
     pub fn own(self) -> Result<A::Response, String> {
         match self {
             Self::Own(response) => Ok(response),
+            Self::Lost => Err(RESPONSE_LOST.to_owned()),
             Self::Done => Err("a node has answered another command".to_owned()),
             Self::NotCertified => Err(
                 "the command is critical, and has arrived as a normal one; send it signed, with the key of a client".to_owned(),
@@ -69,7 +148,7 @@ impl<A: Application> Response<A> {
 impl<A: Application> fmt::Debug for Command<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Own(command) => command.fmt(f),
+            Self::Own(command) | Self::Received(command, _) => command.fmt(f),
             Self::Merge(_) => f.write_str("Merge"),
             Self::RaiseRules(to) => write!(f, "RaiseRules({})", to.number()),
         }
@@ -84,6 +163,7 @@ impl<A: Application> fmt::Debug for Response<A> {
             Self::NotCertified => f.write_str("NotCertified"),
             Self::TooLarge => f.write_str("TooLarge"),
             Self::Unreadable => f.write_str("Unreadable"),
+            Self::Lost => f.write_str("Lost"),
         }
     }
 }

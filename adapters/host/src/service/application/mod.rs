@@ -7,6 +7,7 @@ mod fields;
 mod hosted;
 pub mod laws;
 mod messages;
+mod transcript;
 
 pub use fields::{Counter, Register, Set};
 pub use hosted::{Hosted, MERGEABLE_BYTES};
@@ -49,7 +50,8 @@ pub enum Class {
 /// A replicated state machine.
 ///
 /// A group begins with the [`Default`]. serde encodes the state and all four types, within the limits of
-/// [`Serde`](super::codec::Serde). A state that serde cannot decode counts as too large for a snapshot. A node clones a large state for
+/// [`Serde`](super::codec::Serde). A command may also have a `HashMap` or a `HashSet`. A node stores no state and no response
+/// that serde cannot decode. A node clones a large state for
 /// each snapshot, and encodes the clone on another thread. A state that is slow, or above 256 MiB, is a
 /// [`Database`](super::database::Database).
 /// Only [`apply`](Self::apply) and [`answer`](Self::answer) are required.

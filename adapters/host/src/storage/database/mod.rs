@@ -156,7 +156,9 @@ impl<D: Database> Worker<D> {
             }
             let at = Position { entry, stamp };
             let clients = self.sessions.apply(at, &body, |command| match command {
-                Command::Own(own) => D::apply(&mut transaction, at, own).map(Response::Own),
+                Command::Own(own) | Command::Received(own, _) => {
+                    D::apply(&mut transaction, at, own).map(Response::Own)
+                }
                 Command::Merge(_) | Command::RaiseRules(_) => Ok(Response::Done),
             })?;
             changed.extend(clients.into_iter().flatten());

@@ -223,7 +223,7 @@ pub(crate) fn open_log<W: DeserializeOwned, D: Disk>(
     let (log, _) = Log::open(disk, options, |record| {
         let (log::Record::Base(bytes) | log::Record::Batch(bytes)) = record;
         if let Ok(known) = &mut writes {
-            match postcard::from_bytes::<Vec<W>>(bytes) {
+            match crate::wire::frame::decode::<Vec<W>>(bytes) {
                 Ok(more) => known.extend(more),
                 Err(_) => writes = Err(OpenError::Record),
             }

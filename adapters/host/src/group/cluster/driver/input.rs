@@ -74,7 +74,10 @@ impl<S: Service> Driver<S> {
                     {
                         // A quiesced group has no timer by which it would measure its state again.
                         self.step(Input::Group { group, input: replica::Input::Tick }, io);
-                        Some(Objection::Ever(size::TOO_LARGE.to_owned()))
+                        let state = self.node.group(group).map(replica::Replica::state);
+                        let is_unreadable =
+                            matches!(state, Some(State::Service(it)) if it.is_unreadable());
+                        Some(Objection::Ever(size::no_snapshot(is_unreadable).to_owned()))
                     }
                     _ => (group == DIRECTORY).then(|| self.objection(&request)).flatten(),
                 };

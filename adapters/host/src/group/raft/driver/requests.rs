@@ -41,7 +41,7 @@ pub(super) fn refused<S: Service>(
             if replica.is_too_large()
                 && size::is_refused_for_size(replica, command, S::shrinks(command)) =>
         {
-            Some(size::TOO_LARGE)
+            Some(size::no_snapshot(state.is_unreadable()))
         }
         _ if !has_boards => None,
         Ask::Submit(replica::Request::Command { command, .. }) if !S::is_for_boards(command) => {

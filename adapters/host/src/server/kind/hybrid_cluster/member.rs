@@ -332,7 +332,9 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
         (id, role): (ConnectionId, Option<Role>),
         body: &[u8],
     ) -> Result<(), frame::Error> {
-        let request: Request<S::Command, S::Query> = frame::decode(body)?;
+        let Ok(request) = frame::decode::<Request<S::Command, S::Query>>(body) else {
+            return io.refuse_unreadable::<S>((id, self.group), body);
+        };
         let too_long = || {
             io.refuse_long::<S>((self.group, request.number), body.len(), command_in(&request.ask))
         };
