@@ -12,9 +12,9 @@
 //! | 4 | The members of a group with Raft and PBFT, with their keys and addresses, are part of its state once the operator has named them: see [`Seat`](crate::group::Seat). |
 //! | 5 | In a cluster of `quorate-host`, a new group is founded by the present nodes, also by those that have replaced others. No state of this crate changes. |
 //! | 6 | The directory of such a cluster lists its nodes, and which of them have each group. Its councils accept requests that share a signature. In a group with Raft and PBFT, the limit of uncommitted entries counts proposals, and a [report](crate::group::Report) may have gaps. |
+//! | 7 | A group with Raft and PBFT that has used all its [seats](crate::group::Seat) gives those of former members again. The directory of a cluster of such groups does so for its nodes, and can cancel a move. |
 //!
-//! Rules 1 to 6 are released, and never change. All changes until the next release share the number 7. The first of them raises
-//! [`RulesNumber::NEWEST`], because a group that has a higher number cannot return to the released program.
+//! Rules 1 to 6 are released, and never change. All changes until the next release share the number 7.
 //!
 //! [`Custody`](crate::lease::Custody), [`Data`](crate::data::Data) and [`Charter`](crate::group::Charter) have a number.
 //!
@@ -60,9 +60,11 @@ impl RulesNumber {
     pub(crate) const FOURTH: Self = Self(4);
     /// The rules with which a report shows whole proposals.
     pub(crate) const SIXTH: Self = Self(6);
+    /// The rules with which a group gives its seats again.
+    pub(crate) const SEVENTH: Self = Self(7);
     /// The newest rules that this program knows. A later version may have a higher number here, so store the number with
     /// which a log begins.
-    pub const NEWEST: Self = Self(6);
+    pub const NEWEST: Self = Self(7);
 
     /// The rules of this number. `None` if this program does not know them.
     #[must_use]

@@ -166,6 +166,13 @@ pub trait StateMachine {
         None
     }
 
+    /// Whether the next council must not know this client's last request, because the number has another owner there. A council asks when
+    /// it ends.
+    #[doc(hidden)]
+    fn has_new_owner(&self, _client: ClientId) -> bool {
+        false
+    }
+
     /// The [rules](crate::rules) by which the state applies commands. `None` if it has no rules number. A state machine that
     /// contains one with a number passes this call and the next four on to it.
     fn rules_number(&self) -> Option<RulesNumber> {

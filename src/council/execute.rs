@@ -104,6 +104,9 @@ impl<S: StateMachine> Council<S> {
             }
         }
         self.executed = index;
+        if self.has_ended() {
+            self.answers.forget(|it| self.machine.has_new_owner(it));
+        }
         if self.clock.observe(now, self.at.stamp).is_err() {
             self.clock.raise(self.at.stamp); // The stamp is committed, so it counts.
         }

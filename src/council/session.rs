@@ -2,7 +2,7 @@
 //! however often it is ordered (deduplication).
 //!
 //! A faulty member can have an old request ordered again at any time, because the client's
-//! signature stays valid. So no client is ever forgotten. When the table is full, requests of new
+//! signature stays valid. So a council forgets no client. When the table is full, requests of new
 //! clients have no effect. The number of clients must be limited where their keys are issued.
 
 use crate::bounded::Map;
@@ -59,6 +59,17 @@ impl<R: Codec> Answers<R> {
     pub(super) fn remember(&mut self, client: ClientId, answer: Answer<R>) {
         // The caller has checked with `is_new` that there is room.
         let _ = self.answers.insert(client, answer);
+    }
+
+    /// Only when the council ends, because no signature of its requests is valid in the next one.
+    pub(super) fn forget(&mut self, is_meant: impl Fn(ClientId) -> bool) {
+        while let Some(client) = self.first_where(&is_meant) {
+            self.answers.remove(&client);
+        }
+    }
+
+    fn first_where(&self, is_meant: impl Fn(ClientId) -> bool) -> Option<ClientId> {
+        self.iter().map(|it| it.0).find(|it| is_meant(*it))
     }
 
     pub(super) fn encode<K: Sink + ?Sized>(&self, sink: &mut K) -> Result<(), NoRoom> {

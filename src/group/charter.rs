@@ -292,6 +292,13 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         Some(self.members)
     }
 
+    /// A former member may have used up the numbers of its requests (C22).
+    fn has_new_owner(&self, client: ClientId) -> bool {
+        let slot = member_of(client).or_else(|| member_listing_as(client));
+        self.rules >= RulesNumber::SEVENTH
+            && slot.is_some_and(|it| self.members.minus(self.former).contains(it))
+    }
+
     fn rules_number(&self) -> Option<RulesNumber> {
         Some(self.rules)
     }

@@ -48,7 +48,7 @@
 //!   [`Group::with_time_held_back`], [`Decree::IdleReport`].
 //! - **C20** Only the operator or `f + 1` members together list a client: [`Clients`].
 //! - **C21** A signed read shows the state at an opening, which no liar can change: [`CertifiedState`].
-//! - **C22** Only the operator lists a member, and a listed slot keeps its node and its key: `Charter::seat`.
+//! - **C22** Only the operator lists a member, and a slot changes its node and its key only while it is no member: `Charter::seat`.
 //! - **C23** A member that has missed a step of the wall clocks takes the time of `f + 1` others: [`Group::held_back`].
 //!
 //! **Changing the members** ends an epoch, and the opening of the next one puts the new members into force. The council

@@ -5,17 +5,20 @@ use crate::bounded::List;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::id::{Digest, Members, NodeId, Slot};
 use crate::limits::MOST;
+use crate::rules::RulesNumber;
 
 /// The most bytes of an address: the longest host name with a port. Members with a short log have room for IPv4 with a port.
 const ADDRESS: usize = if MOST.entries < 8 * 256 { 21 } else { 259 };
 
-/// The nodes that are or were members. The place of a node in the list is its slot, and the ids ascend.
+/// The nodes that are or were members. The place of a node in the list is its slot. The ids ascend until the list is full.
 pub type Seats = List<Seat, { MOST.members }>;
 
 /// The node that has a slot, in a group with [rules](crate::rules) 4.
 ///
-/// Only the operator lists nodes, with [`Decree::Seat`](super::Decree::Seat). The list only grows, and an entry never changes. So a
-/// slot always means the same node and key (C22).
+/// Only the operator lists nodes, with [`Decree::Seat`](super::Decree::Seat). A member's entry never changes, so within a generation a
+/// slot means one node and one key (C22). With rules 7, a new member takes the entry of a former one once the list is full. Its id is above
+/// all others, or that of the entry. It inherits nothing: each generation signs under its own number, and the council forgets the
+/// slot's sessions.
 ///
 /// ```
 /// use quorate::{group::Seat, id::NodeId};
@@ -58,17 +61,26 @@ pub(super) fn extended(
     named: &Seats,
     present: Members,
     next: Members,
+    rules: RulesNumber,
 ) -> Option<Seats> {
     let mut all = listed.clone();
-    all.extend(named.get(listed.len()..).unwrap_or_default()).ok()?;
+    let mut highest = listed.iter().map(|it| it.node).max();
+    let mut is_new = |seat: &Seat| highest.replace(seat.node) < Some(seat.node);
+    for seat in named.get(listed.len()..).unwrap_or_default() {
+        is_new(seat).then(|| all.push(seat.clone()).ok())??;
+    }
+    let may_reuse = rules >= RulesNumber::SEVENTH && all.is_full();
+    for place in next.minus(present).iter().map(Slot::position).filter(|it| *it < listed.len()) {
+        let (former, seat) = (all.get_mut(place)?, named.get(place)?);
+        (may_reuse && (seat.node == former.node || is_new(seat)))
+            .then(|| former.clone_from(seat))?;
+    }
     let key_of = |slot: Slot| all.get(slot.position()).map(|it| it.key);
     let has_own_key = |slot: Slot| {
         key_of(slot).is_some()
             && present.and(next).without(slot).iter().all(|other| key_of(other) != key_of(slot))
     };
-    let is_sound = listed.iter().zip(named.iter()).all(|(one, other)| one.node == other.node)
-        && all.is_sorted_by(|one, other| one.node < other.node)
-        && next.minus(present).iter().all(|it| it.position() >= listed.len())
+    let is_sound = all.iter().zip(named.iter()).all(|(one, other)| one.node == other.node)
         && present.and(next).iter().all(has_own_key);
     is_sound.then_some(all)
 }

@@ -91,7 +91,8 @@ impl Raft {
         let last = self.log.last().index;
         let has_room = |term| self.last_index_with_room(term, last, None) > last;
         electable.contains(self.config.me)
-            && self.log.configured().at >= self.config.since
+            // Among liars the members are not in the log.
+            && (self.log.configured().at >= self.config.since || self.has_liars())
             && self.disk.has_ballot()
             && self.term.next().is_some_and(has_room)
     }

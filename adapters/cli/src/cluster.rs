@@ -27,7 +27,7 @@ pub(crate) enum ClusterCommand {
         #[arg(value_name = "ID", value_parser = number)]
         node: u64,
         #[command(flatten)]
-        signed: Signed,
+        signed: Changing,
     },
     /// Move all replicas of a node to others, and remove it. It need not run.
     Remove {
@@ -35,11 +35,27 @@ pub(crate) enum ClusterCommand {
         #[arg(value_name = "ID", value_parser = number)]
         node: u64,
         #[command(flatten)]
-        signed: Signed,
+        signed: Changing,
+    },
+    /// Add a node, give it the replicas of another one, and remove that one. Start the new node first, with --join. The file must list it.
+    Replace {
+        /// The id of the node that leaves. It need not run.
+        #[arg(value_name = "OLD", value_parser = number)]
+        old: u64,
+        /// The id of the new node, which is above those of all others.
+        #[arg(value_name = "NEW", value_parser = number)]
+        new: u64,
+        #[command(flatten)]
+        signed: Changing,
     },
     /// Move replicas until each node has its share, and each group the `replication_factor` of the file. This also finishes the moves of
     /// a command that was interrupted.
     Balance {
+        #[command(flatten)]
+        signed: Changing,
+    },
+    /// Cancel the moves of a command that was interrupted. End that command first.
+    Cancel {
         #[command(flatten)]
         signed: Signed,
     },
@@ -69,6 +85,27 @@ pub(crate) struct Signed {
     /// How long each step may take, such as 10s or 2m.
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration)]
     pub(crate) timeout: Duration,
+}
+
+/// The options of a command that changes members.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Changing {
+    #[command(flatten)]
+    signed: Signed,
+    /// Go on although a group would be left without a quorum that runs. It stops until enough of its nodes return.
+    #[arg(long)]
+    force: bool,
+}
+
+impl Changing {
+    fn run(
+        &self,
+        procedure: impl FnOnce(
+            &mut Operator<'_, Custody, Connections>,
+        ) -> Result<usize, session::Failure>,
+    ) -> Result<usize, Failure> {
+        self.signed.operate(true, |it| procedure(if self.force { it.force() } else { it }))
+    }
 }
 
 /// Reads a file. `None` if it is that of another kind of node.
@@ -122,17 +159,26 @@ pub(crate) fn run(command: &ClusterCommand) -> Verdict {
     let tell = &mut |moved| crate::output::tell(&format!("{moved} replicas have moved so far"));
     let (moved, what) = match *command {
         ClusterCommand::Add { node, ref signed } => (
-            signed.operate(true, |it| it.add_node(NodeId::new(node), tell))?,
+            signed.run(|it| it.add_node(NodeId::new(node), tell))?,
             format!("node {node} is added"),
         ),
         ClusterCommand::Remove { node, ref signed } => (
-            signed.operate(true, |it| it.remove_node(NodeId::new(node), tell))?,
+            signed.run(|it| it.remove_node(NodeId::new(node), tell))?,
             format!("node {node} is removed, and may be stopped"),
         ),
-        ClusterCommand::Balance { ref signed } => (
-            signed.operate(true, |it| it.balance(tell))?,
-            "no further move is possible or needed".to_owned(),
+        ClusterCommand::Balance { ref signed } => {
+            (signed.run(|it| it.balance(tell))?, "no further move is possible or needed".to_owned())
+        }
+        ClusterCommand::Replace { old, new, ref signed } => (
+            signed.run(|it| it.replace_node(NodeId::new(old), NodeId::new(new), tell))?,
+            format!("node {new} has replaced node {old}, which may be stopped"),
         ),
+        ClusterCommand::Cancel { ref signed } => {
+            return show(&format!(
+                "moves cancelled: {}",
+                signed.operate(true, |it| it.cancel_moves())?
+            ));
+        }
         ClusterCommand::Show { ref signed, json } => return show_nodes(signed, json),
     };
     show(&format!(

@@ -43,6 +43,9 @@ pub(crate) enum GroupCommand {
     Replace {
         /// The node's id, as in the configuration files.
         node: u64,
+        /// Replace it although groups would be left without a quorum that runs. They may be lost for good.
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         nodes: Nodes,
     },
@@ -131,7 +134,7 @@ pub(crate) fn run(command: &GroupCommand) -> Verdict {
                 None => change(nodes, Command::Remove { first, last }, "removed"),
             }
         }
-        GroupCommand::Replace { node, nodes } => replace(*node, nodes),
+        GroupCommand::Replace { node, force, nodes } => replace(*node, *force, nodes),
         GroupCommand::Replicas { count, nodes } => {
             let waiting = Waiting::show("waiting for an answer");
             let response = connect(nodes)?.command(Command::SetReplicationFactor(*count))?;
@@ -179,9 +182,10 @@ fn change(nodes: &Nodes, command: Command, done: &str) -> Verdict {
     }
 }
 
-fn replace(node: u64, nodes: &Nodes) -> Verdict {
+fn replace(node: u64, force: bool, nodes: &Nodes) -> Verdict {
+    let command = if force { Command::ForceReplace } else { Command::Replace };
     let waiting = Waiting::show("waiting for an answer");
-    let response = connect(nodes)?.command(Command::Replace(NodeId::new(node)))?;
+    let response = connect(nodes)?.command(command(NodeId::new(node)))?;
     drop(waiting);
     match response {
         Response::Done { .. } => show(&format!(

@@ -117,6 +117,13 @@ pub mod tls;
 #[doc(hidden)]
 pub mod wire;
 
+/// For the other crates of this repository. It may change with every version.
+#[cfg(feature = "node")]
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::group::running::{Prospect, check, named};
+}
+
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]
 pub use legacy::paths::*;

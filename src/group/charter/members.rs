@@ -47,7 +47,8 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         if members == self.members {
             return Answer::Noted;
         }
-        let Some(seats) = seats::extended(&self.seats, named, self.members, members) else {
+        let Some(seats) = seats::extended(&self.seats, named, self.members, members, self.rules)
+        else {
             return Answer::Taken;
         };
         let answer = self.plan_change(members);

@@ -62,7 +62,8 @@ pub enum Decree<C> {
         generation: u32,
         /// The next members.
         members: Members,
-        /// The nodes from the first slot on. Of those that are listed already only the id counts, and must be the same.
+        /// The nodes from the first slot on. Of those that are listed already only the id counts, and must be the same, except in
+        /// a slot that is [given again](crate::group::Seat).
         seats: Seats,
     },
 }
@@ -145,7 +146,7 @@ pub enum Answer {
     TooManyNew,
     /// Another change of the members is under way, or has come first. Look who the members are then, and try again.
     Overtaken,
-    /// The nodes do not suit those that are [listed](crate::group::Seat). A new member needs a new slot, an id above all others, and
+    /// The nodes do not suit those that are [listed](crate::group::Seat). A new member needs a free slot, an id above all others, and
     /// a key of its own.
     Taken,
 }

@@ -10,6 +10,7 @@ use quorate::group::{Answer, Decree};
 use quorate::id::{GroupId, Members, Slot};
 use quorate::lease::Custody;
 use quorate::quorum;
+use quorate_host::__private::{Prospect, check};
 use quorate_host::config::council::Config as CouncilConfig;
 use quorate_host::config::hybrid::Config;
 use quorate_host::group::council::{Answered, Asked};
@@ -24,6 +25,8 @@ use std::time::{Duration, Instant};
 
 /// How long to wait for one node.
 const ONE: Duration = Duration::from_secs(2);
+/// How long a change of the members waits for nodes that are starting.
+const STARTING: Duration = Duration::from_secs(10);
 /// The pause before the next question.
 const PAUSE: Duration = Duration::from_millis(250);
 
@@ -107,9 +110,38 @@ pub(super) fn as_operator(
     Ok(client)
 }
 
+/// Waits until a quorum of the next members answers. A new node does not count, because it listens only once it is a member.
+fn await_quorum(config: &Config, asker: &Asker, next: Members, until: Instant) -> Verdict {
+    let (group, ids) = (GroupId::new(config.node.group.id), config.node.member_ids());
+    let node_at =
+        |slot: Slot| config.node.members.iter().find(|it| Some(&it.id) == ids.get(slot.position()));
+    let answers = |slot: &Slot| {
+        let answer = node_at(*slot)
+            .and_then(|it| asker.answer(&it.address, group, ONE, diagnostics::GENERATION).ok()?);
+        answer.is_some_and(|it| Present::read(&it).is_some())
+    };
+    loop {
+        let running = next.iter().filter(answers).collect();
+        let Err(why) = check([(group, Prospect::among_liars(next, running))]) else {
+            return Ok(());
+        };
+        if Instant::now() >= until {
+            let silent = Vec::from_iter(
+                next.minus(running).iter().filter_map(node_at).map(|it| it.id.to_string()),
+            );
+            return Err(Failure::Refused(format!(
+                "{why}, because the nodes {} take no part; start them or leave them out, and add one node at a time; --force \
+                 overrides this",
+                silent.join(", ")
+            )));
+        }
+        thread::sleep(PAUSE);
+    }
+}
+
 /// Changes the members, and waits until the new ones take part.
 pub(crate) fn change(
-    ids: &[u64],
+    (ids, force): (&[u64], bool),
     file: &Path,
     asker: &Asker,
     key: &Path,
@@ -131,6 +163,9 @@ pub(crate) fn change(
     let began = Instant::now();
     let _waiting = Waiting::show("waiting until the new members take part");
     let mut client = as_operator(&config, asker, key, timeout)?;
+    if !force {
+        await_quorum(&config, asker, members, began + timeout.min(STARTING))?;
+    }
     let asked = Asked::<_, ()>::Command(Decree::Change { members });
     match client.ask::<Rules<Custody>>(&asked).map(|it| it.1) {
         Ok(Answered::Done(Decided::Said(Answer::Noted))) => {}

@@ -84,6 +84,9 @@ pub(crate) enum Council {
         /// replace one node at a time.
         #[arg(value_name = "IDS", required = true, value_delimiter = ',')]
         ids: Vec<u64>,
+        /// Change them although too few of those that stay answer. The group stops until a quorum of the new members runs.
+        #[arg(long)]
+        force: bool,
         /// The configuration file of any node.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
@@ -123,8 +126,8 @@ pub(crate) fn run(command: Council) -> ExitCode {
         Council::Status { config, key, identity, timeout, json } => {
             status::run(&config, &key, &Asker::new(identity), timeout, json)
         }
-        Council::Members { ids, config, key, identity, timeout } => {
-            members::change(&ids, &config, &Asker::new(identity), &key, timeout)
+        Council::Members { ids, force, config, key, identity, timeout } => {
+            members::change((&ids, force), &config, &Asker::new(identity), &key, timeout)
         }
         Council::Client(change) => clients::run(change),
         Council::Key { file } => show_key(&file),

@@ -5,7 +5,8 @@ use crate::arguments::{Group, Recovery};
 use crate::groups;
 use crate::output::{Waiting, plain, show, tell};
 use crate::verdict::{Failure, Verdict};
-use quorate::id::{GroupId, NodeId};
+use quorate::id::NodeId;
+use quorate_host::__private::named;
 use quorate_host::clock::Clock;
 use quorate_host::config::{self, cluster::Config};
 use quorate_host::disk::folder::StateLimits;
@@ -21,8 +22,6 @@ use std::time::Duration;
 /// The file of the node, and both readings of it.
 type Node<'a> = (&'a Path, &'a config::Config, &'a Config);
 
-/// The most missing groups that are named.
-const NAMED: usize = 20;
 const OR_EMPTY: &str = "or let them begin empty with --accept-missing";
 
 pub(super) fn load(file: &Path) -> Result<Option<Config>, Failure> {
@@ -151,17 +150,6 @@ pub(super) fn recover(
             "nothing was changed; if several nodes are left, collect the latest state of each group with --into",
         ),
         None => begin(remains, node),
-    }
-}
-
-/// How many groups these are, and the first of them. `None` if there are none.
-fn named(groups: impl Iterator<Item = GroupId>) -> Option<String> {
-    let all = Vec::from_iter(groups.map(|it| it.to_string()));
-    match all.as_slice() {
-        [] => None,
-        [one] => Some(format!("group {one}")),
-        all if all.len() <= NAMED => Some(format!("the groups {}", all.join(", "))),
-        all => Some(format!("{} groups, beginning with {}", all.len(), all[..NAMED].join(", "))),
     }
 }
 

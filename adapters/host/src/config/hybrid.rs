@@ -59,6 +59,8 @@ pub struct Config {
     pub(crate) source: Source,
     /// The node's key, if it is in no file.
     pub(crate) keys: Option<Keys>,
+    /// Whether `node.members` has the charter's seats, in the order of their slots.
+    pub(crate) is_seated: bool,
 }
 
 impl Config {
@@ -88,6 +90,15 @@ impl Config {
     pub fn without_merging(mut self) -> Self {
         self.unused.extend(self.source.tables().as_ref().and_then(unused::without_merging));
         self
+    }
+
+    /// The id of the node at each slot. They ascend until a seat is given again.
+    pub(crate) fn ids(&self) -> Vec<u64> {
+        if self.is_seated {
+            self.node.members.iter().map(|it| it.id).collect()
+        } else {
+            self.node.member_ids()
+        }
     }
 
     /// The clients of critical commands, with their keys.
@@ -205,7 +216,16 @@ pub(super) fn read(
             |table| wrong(table, Names(ids).in_line(&error.0)),
         ));
     }
-    Ok(Some(Config { node, council, holders, unused, removed, source, keys: None }))
+    Ok(Some(Config {
+        node,
+        council,
+        holders,
+        unused,
+        removed,
+        source,
+        keys: None,
+        is_seated: false,
+    }))
 }
 
 /// The subfolder of the data folder that has the node's log.

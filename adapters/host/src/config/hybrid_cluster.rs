@@ -48,6 +48,8 @@ pub struct Config {
     pub directory: hybrid::Config,
     /// How many nodes get each group, when the operator plans with this file.
     pub replication_factor: u8,
+    /// Whether the file names that number. Otherwise groups that exist keep theirs.
+    pub(crate) names_factor: bool,
     /// The zones that the file names, by the id of the node.
     pub(crate) zones: SortedMap<u64, String>,
 }
@@ -100,6 +102,7 @@ impl Config {
             removed,
             source: Source::none(),
             keys: None,
+            is_seated: true,
         }
     }
 }
@@ -164,7 +167,8 @@ pub(super) fn read(
         return Err(wrong(groups, why));
     }
     let timeout = read_shared(file, groups.get_ref())?;
-    let factor = read_factor(file)?.unwrap_or(LEAST as u8);
+    let named = read_factor(file)?;
+    let factor = named.unwrap_or(LEAST as u8);
     node.group.heartbeat_timeout_ms = timeout.or(node.group.heartbeat_timeout_ms);
     (node.group.id, node.group.replication_factor, node.group.evict_after_ms) = (0, None, None);
     let Some(mut directory) = hybrid::read(node, file, source)? else { return Ok(None) };
@@ -195,5 +199,5 @@ pub(super) fn read(
         Some(read_zone(zone).map(|zone| (id, zone)))
     };
     let zones = file.member.iter().filter_map(zone).collect::<Result<_, _>>()?;
-    Ok(Some(Config { directory, replication_factor: factor, zones }))
+    Ok(Some(Config { directory, replication_factor: factor, names_factor: named.is_some(), zones }))
 }

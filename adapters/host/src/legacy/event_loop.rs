@@ -109,7 +109,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
         let (frames, outgoing) = channel();
         let wires = Wires { tasks: node_disk, link: link_to(config, frames), house: server };
         let mut driver = Driver::new(&config.node, core, book).with_short_form().saving_commits();
-        let names = Names(config.node.member_ids());
+        let names = Names(config.ids());
         driver.observer_mut().set_council(names.clone());
         driver.observer_mut().note_unused(&config.unused);
         let node = Work::new(driver, wires).0.identified_by_keys(config);
@@ -217,7 +217,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
                 self.clients.opened(connection, client, replies);
             }
             Event::Closed(connection) => self.clients.closed(connection),
-            Event::Found(generation) => self.lifecycle.found(now.mono, *generation),
+            Event::Found(generation) => self.lifecycle.found::<S>(now.mono, *generation),
             Event::Note(line) => self.log(&line),
             Event::Disk(Ok(done)) => self.member.done(now, done, effects),
             Event::Disk(Err(failed)) => {
@@ -290,7 +290,7 @@ fn link_to(
     config: &Config,
     frames: Sender<Frame>,
 ) -> Box<dyn Fn(Ends) -> Option<work::Link> + Send> {
-    let ids = config.node.member_ids();
+    let ids = config.ids();
     Box::new(move |ends| {
         let slot = ids.iter().position(|id| *id == ends.to.number())?;
         let (slot, frames) = (Slot::new(u8::try_from(slot).ok()?), frames.clone());

@@ -433,9 +433,12 @@ impl Io {
 
     /// Closes the connections of the members for which `is_removed` says so.
     pub(super) fn abort_members(&mut self, is_removed: impl Fn(Slot, MemberId) -> bool) {
-        let is_meant =
-            |it: &Connection| matches!(it.peer, Peer::Member(slot, id) if is_removed(slot, id));
-        let removed = self.connections.open.iter().filter(|it| is_meant(it.1));
+        self.abort_peers(&|it| matches!(it, Peer::Member(slot, id) if is_removed(slot, id)));
+    }
+
+    /// The same for any peers.
+    pub(super) fn abort_peers(&mut self, is_meant: &dyn Fn(Peer) -> bool) {
+        let removed = self.connections.open.iter().filter(|it| is_meant(it.1.peer));
         removed.map(|it| *it.0).collect::<Vec<_>>().into_iter().for_each(|it| self.abort(it));
     }
 

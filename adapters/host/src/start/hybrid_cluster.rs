@@ -33,7 +33,7 @@ use crate::storage::store::{self, OpenError};
 use crate::wire::protocol::LogWrite;
 use quorate::codec::Codec;
 use quorate::group::{Group, degraded};
-use quorate::id::{EntryId, GroupId, Incarnation, Members, NodeId};
+use quorate::id::{EntryId, GroupId, Incarnation, Index, Members, NodeId};
 use quorate::limits::Limits;
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
@@ -162,6 +162,8 @@ pub(crate) struct Seat<'a> {
     pub(crate) generation: &'a Generation,
     pub(crate) names: &'a Names,
     pub(crate) voters: Members,
+    /// As [`Generation::since`], in its first generation.
+    pub(crate) since: Index,
     /// The first state, if the group was created in a restored cluster.
     pub(crate) blank: Option<&'a [u8]>,
 }
@@ -204,7 +206,15 @@ pub(crate) fn recover<S: Service<Command: Codec>>(
             .map_err(|it| StartError::Council(council_store::OpenError::Folder(it.0)))?;
     }
 
-    let inner = GroupCore::new(group, generation, config.node.member_ids())
+    if id != DIRECTORY {
+        council.raise_rules_up_to(rules);
+        if seat.since > Index::ZERO {
+            // This node may have had the seat before. Its member of the directory notices a lost disk.
+            council.ignore_earlier_councils();
+        }
+    }
+
+    let inner = GroupCore::new(group, generation, config.ids())
         .calling(names.0.clone())
         .restored(first.map(|it| it.snapshot));
     let record = GroupRecord::unused(book.me(), book.slot());
@@ -238,7 +248,7 @@ fn group<S: Service<Command: Codec>>(
     let (slot, founders) = (seat.config.council.me.number(), seat.voters.bits());
     let membership = Membership {
         slot,
-        since: 0,
+        since: seat.since.number(),
         founders,
         replication_factor: u32::MAX,
         heartbeat_timeout_ms: crate::config::LAN_MS,

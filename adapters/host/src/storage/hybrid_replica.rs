@@ -9,7 +9,7 @@ use super::shared_log::Task;
 use super::{council, divergence, store};
 use crate::sorted::SortedMap;
 use crate::wire::address_book::Page;
-use quorate::id::{EntryId, GroupId, Members, Slot};
+use quorate::id::{EntryId, GroupId, Index, Members, Slot};
 use quorate::pbft::Checkpoint;
 use quorate::raft::Snapshot;
 use quorate::time::Span;
@@ -39,7 +39,7 @@ pub(crate) const DIRECTORY: Key = key(GroupId::ZERO, Slot::new(u8::MAX), (part::
 /// A kind of list, and which of them.
 type List = (u8, u64);
 
-/// The slot is in the key, so a replica that returns to a node finds nothing of the earlier one.
+/// The slot is in the key, so a replica that returns to a node finds nothing of an earlier one in another slot.
 const fn key(group: GroupId, slot: Slot, (part, number): List) -> Key {
     (group, (slot.number() as u64) << 56 | (part as u64) << 48 | number)
 }
@@ -73,8 +73,8 @@ impl Journal {
 #[derive(Default)]
 pub(crate) struct Stored {
     pub(crate) generation: Option<Vec<u8>>,
-    /// The voters with which its log began.
-    pub(crate) voters: Option<Members>,
+    /// The voters with which its log began, and the entry since which it has its slot.
+    pub(crate) voters: Option<(Members, Index)>,
     /// Whether the others have accepted it.
     pub(crate) has_joined: bool,
     pub(crate) held_back: Span,
@@ -139,7 +139,17 @@ impl Store {
                         .map_or(EntryId::ZERO, |it| it.1)
                 }
                 part::GENERATION => it.generation = records.pop(),
-                part::VOTERS => it.voters = Some(postcard::from_bytes(records.last()?).ok()?),
+                part::VOTERS => {
+                    let (voters, since) = postcard::take_from_bytes(records.last()?).ok()?;
+                    it.voters = Some((
+                        voters,
+                        if since.is_empty() {
+                            Index::ZERO
+                        } else {
+                            postcard::from_bytes(since).ok()?
+                        },
+                    ));
+                }
                 part::JOINED => it.has_joined = true,
                 part::HELD_BACK => {
                     it.held_back = Span::micros(postcard::from_bytes(records.last()?).ok()?)
@@ -188,9 +198,19 @@ impl Store {
     }
 
     /// Begins a run in this generation, and removes what the councils before have left.
-    pub(crate) fn begin(&mut self, journal: &mut Journal, generation: u32, voters: Members) {
+    pub(crate) fn begin(
+        &mut self,
+        journal: &mut Journal,
+        generation: u32,
+        (voters, since): (Members, Index),
+    ) {
         if !self.lists.contains_key(&(part::VOTERS, 0)) {
-            self.set(journal, (part::VOTERS, 0), with_head(&voters, &[]));
+            let record = if since == Index::ZERO {
+                with_head(&voters, &[])
+            } else {
+                with_head(&(voters, since), &[])
+            };
+            self.set(journal, (part::VOTERS, 0), record);
         }
         self.remove(journal, |part, place| {
             [part::COUNCIL, part::STATE].contains(&part) && place.0 < generation

@@ -200,7 +200,7 @@ impl<S: Service<Command: Codec>> Client<S> {
     pub(super) fn endpoint_at(&self, address: &str) -> Option<Endpoint> {
         [self.nodes.config(), &self.config.directory].into_iter().find_map(|config| {
             let id = config.node.members.iter().find(|it| it.address == address)?.id;
-            let slot = config.node.member_ids().iter().position(|it| *it == id)?;
+            let slot = config.ids().iter().position(|it| *it == id)?;
             endpoints(&config.council).remove(&Slot::new(slot as u8))
         })
     }

@@ -1,9 +1,9 @@
 //! Which nodes should get which replicas: [the plan of every cluster](quorate::membership::placement), for this directory.
 
-use crate::group::hybrid_cluster::directory::{Directory, Move};
+use crate::group::hybrid_cluster::directory::{Directory, Move, Placement};
+use crate::group::running::Prospect;
 use quorate::id::{GroupId, Members, Slot};
 use quorate::membership::placement::{self, Group, Node, Source, Step};
-use quorate::quorum;
 
 /// How many replicas a node receives at a time.
 const AT_ONCE: u32 = 16;
@@ -58,17 +58,33 @@ pub(crate) fn plan(
             {
                 let from = if let Source::Node(node) = from { Some(node) } else { None };
                 let it = Move { group, generation: placement.generation, from, to };
-                // Most members are no quorum here.
-                let has_quorum = |members: Members, seats: &crate::group::hybrid_cluster::directory::Placement| {
-                    seats.nodes_at(members).shared(nodes.answering).len() >= quorum::correct(members.len())
-                };
-                let is_safe = placement.moving(it).is_some_and(|next| {
-                    next.next.into_iter().chain([next.members]).all(|it| has_quorum(it, &next))
-                });
-                moves.extend(is_safe.then_some(it));
+                moves.extend(is_safe(placement, it, nodes.answering).then_some(it));
             }
             _ => {}
         }
     });
     (founded, moves)
+}
+
+/// The next moves that give one node the replicas of another.
+pub(crate) fn hand_over(
+    directory: &Directory,
+    answering: Members,
+    (from, to): (Slot, Slot),
+) -> Vec<Move> {
+    let moves = directory.groups.iter().filter_map(|(&group, placement)| {
+        let it = Move { group, generation: placement.generation, from: Some(from), to: Some(to) };
+        is_safe(placement, it, answering).then_some(it)
+    });
+    moves.take(AT_ONCE as usize).collect()
+}
+
+/// Whether a move is possible, and a quorum runs before and after it.
+fn is_safe(placement: &Placement, it: Move, answering: Members) -> bool {
+    placement.moving(it).is_some_and(|next| {
+        next.next
+            .into_iter()
+            .chain([next.members])
+            .all(|it| Prospect::among_liars(next.nodes_at(it), answering).has_quorum())
+    })
 }

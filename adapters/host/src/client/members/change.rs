@@ -6,7 +6,9 @@ use crate::client::session::Failure;
 use crate::config::hybrid::Config;
 use crate::config::{self, council};
 use crate::group::council::{Answered, Asked};
+use crate::group::hybrid::seating::REUSING;
 use crate::group::hybrid::{Decided, Epoch};
+use crate::group::running::Prospect;
 use crate::signing::words::Names;
 use crate::signing::{LogHash, MOST_COMMAND, PublicKey};
 use crate::wire::diagnostics::{FIGURES, WAITING};
@@ -39,6 +41,8 @@ pub struct MemberChange {
     lack: Option<String>,
     /// The generation whose council has taken the request.
     noted_in: Option<u32>,
+    /// Whether the group may be left without a quorum that runs.
+    pub(crate) is_forced: bool,
 }
 
 #[derive(Debug)]
@@ -115,6 +119,7 @@ impl MemberChange {
             newcomer: Newcomer::Unknown,
             lack: None,
             noted_in: None,
+            is_forced: false,
         }
     }
 
@@ -177,14 +182,16 @@ impl MemberChange {
         };
         let seats = seats(&config, present.and(members))?;
         let decree = Decree::<u8>::Seat { generation: known.generation(), members, seats };
-        let needs = Charter::<_, LogHash>::rules_needed_by(&decree);
+        let is_reusing = self.new.is_some() && is_full(known.config(), node);
+        let needs =
+            if is_reusing { REUSING } else { Charter::<_, LogHash>::rules_needed_by(&decree) };
         self.needs = Some(needs).filter(|it| self.rules < Some(it.number()));
         if self.needs.is_some() {
             self.questions = self.questions.wrapping_add(1);
             let asked = self.questions.checked_rem(all.len()).and_then(|it| all.get(it));
             return Ok(asked.map_or(Step::Wait, |it| Step::Ask(it.address.clone(), FIGURES)));
         }
-        if let Some(step) = self.await_quorum(known, &newcomer)? {
+        if let Some(step) = self.await_quorum(known, &newcomer, (present, members))? {
             return Ok(step);
         }
         let asked = Asked::<_, ()>::Command(decree).to_bytes();
@@ -203,10 +210,11 @@ impl MemberChange {
         &mut self,
         known: &KnownMembers,
         newcomer: &Newcomer,
+        (present, next): (Members, Members),
     ) -> Result<Option<Step>, Failure> {
         let (node, mut stay) = (self.node, known.members(None));
         stay.retain(|it| it.node != node.number());
-        let may_fail = quorum::liars(stay.len().saturating_add(self.new.iter().len()));
+        let may_fail = quorum::liars(next.len());
         let (running, silent): (Vec<_>, Vec<_>) =
             stay.into_iter().partition(|it| known.has_confirmed(it));
         let mut silent = Vec::from_iter(silent.into_iter().map(|it| it.address));
@@ -240,7 +248,10 @@ impl MemberChange {
                 }
             }
         }
-        if silent.len() <= may_fail {
+        let waiting =
+            if matches!(step, Step::Ask(..)) { Members::NONE } else { next.minus(present) };
+        let running = waiting.and(running.iter().map(|it| Slot::new(it.slot)).collect());
+        if self.is_forced || Prospect::among_liars(next, running).has_quorum() {
             return Ok(None);
         }
         if matches!(step, Step::Ask(..)) {
@@ -321,6 +332,11 @@ fn was_member(config: &Config, node: NodeId) -> bool {
     config.node.members.iter().any(|it| it.id == node.number() && it.address.is_empty())
 }
 
+/// Whether every seat has had an owner before this node.
+fn is_full(config: &Config, node: NodeId) -> bool {
+    config.ids().get(..Members::MOST).is_some_and(|ids| ids.iter().all(|it| *it < node.number()))
+}
+
 fn key_at(config: &Config, slot: Slot) -> Option<PublicKey> {
     config.council.members.iter().find(|it| it.slot == slot.number())?.key.parse().ok()
 }
@@ -333,7 +349,7 @@ fn list(
     addresses: [&String; 2],
     key: &PublicKey,
 ) -> Result<Slot, Failure> {
-    let (id, ids) = (node.number(), config.node.member_ids());
+    let (id, ids) = (node.number(), config.ids());
     let highest = present.iter().filter_map(|it| ids.get(it.position())).max();
     if let Some(highest) = highest.filter(|it| **it >= id) {
         return refused(format!(
@@ -342,15 +358,33 @@ fn list(
     }
     let [address, council] = addresses.map(|it| config::address(it).map_err(Failure::Refused));
     let (address, council) = (address?, council?);
-    config.node.members.retain(|it| it.id < id);
-    let Some(slot) =
-        u8::try_from(config.node.members.len()).ok().filter(|it| usize::from(*it) < Members::MOST)
-    else {
+    let slot = if is_full(config, node) {
+        // That of the oldest former member.
+        let free = Members::first(Members::MOST)
+            .minus(present)
+            .iter()
+            .min_by_key(|it| ids.get(it.position()));
+        let Some(slot) = free else {
+            return refused(format!(
+                "the group has {} members, which is the most; remove one first",
+                Members::MOST
+            ));
+        };
+        slot.number()
+    } else if let Some(highest) = ids.iter().take(Members::MOST).max().filter(|_| !ids.is_sorted())
+    {
         return refused(format!(
-            "the group has had {} members, which is the most; found a new one",
-            Members::MOST
+            "the group has had a node with the id {highest}, so a new one needs a higher id than that"
         ));
+    } else {
+        ids.iter().filter(|it| **it < id).count() as u8
     };
+    let by_slot = ids.iter().take(Members::MOST).filter(|it| **it < id);
+    let by_slot = by_slot
+        .filter_map(|id| config.node.members.iter().find(|it| it.id == *id))
+        .cloned()
+        .collect();
+    (config.node.members, config.is_seated) = (by_slot, true);
     let is_member = |id| present.iter().any(|it| ids.get(it.position()) == Some(&id));
     let nodes = config.node.members.iter().filter(|it| is_member(it.id)).map(|it| &it.address);
     let mut used = nodes.chain(config.council.members.iter().map(|it| &it.address));
@@ -359,11 +393,14 @@ fn list(
             "node {id} needs two addresses that no member has; {address} and {council} are not"
         ));
     }
-    config.node.members.push(config::Member { id, address });
+    match config.node.members.get_mut(usize::from(slot)) {
+        Some(former) => *former = config::Member { id, address },
+        None => config.node.members.push(config::Member { id, address }),
+    }
     config.council.members.push(council::Member { slot, address: council, key: key.to_string() });
     // The node of this configuration may have been removed.
     config.council.me = Slot::new(slot);
-    let names = Names(config.node.member_ids());
+    let names = Names(config.ids());
     config.council.check().map_err(|it| Failure::Refused(names.in_line(&it.0)))?;
     Ok(Slot::new(slot))
 }
@@ -371,7 +408,7 @@ fn list(
 /// The nodes of a configuration, up to the last of these members.
 fn seats(config: &Config, members: Members) -> Result<Seats, Failure> {
     let (mut seats, last) = (Seats::new(), members.iter().last().map_or(0, Slot::number));
-    for (slot, id) in (0..=last).map(Slot::new).zip(config.node.member_ids()) {
+    for (slot, id) in (0..=last).map(Slot::new).zip(config.ids()) {
         let node =
             config.node.members.iter().find(|it| it.id == id).filter(|_| members.contains(slot));
         let addresses = [node.map(|it| it.address.as_str()), config.council.address(slot)];

@@ -122,7 +122,7 @@ impl KnownMembers {
         let present = answer.as_deref().filter(|_| counts).and_then(Present::read);
         if let Some(present) = present.filter(|it| it.generation == self.generation()) {
             let named = Vec::from_iter(answer.iter().flat_map(|it| Present::ids_in(it)));
-            let ids = self.trusted.node.member_ids();
+            let ids = self.trusted.ids();
             let differs = named.iter().any(|(slot, id)| {
                 present.members.contains(*slot) && ids.get(slot.position()) != Some(id)
             });
@@ -157,7 +157,7 @@ impl KnownMembers {
     /// The members. The one that is `leader` has that role.
     #[must_use]
     pub fn members(&self, leader: Option<NodeId>) -> Vec<Member> {
-        let (config, ids) = (self.config(), self.trusted.node.member_ids());
+        let (config, ids) = (self.config(), self.trusted.ids());
         let member = |slot: u8| {
             let node = *ids.get(usize::from(slot))?;
             let address = config.node.members.iter().find(|it| it.id == node)?.address.clone();
@@ -211,6 +211,13 @@ impl KnownMembers {
             };
             (it.address, what.to_owned())
         };
-        Failure::NoAnswer { within, nodes: self.members(None).into_iter().map(said).collect() }
+        let mut nodes = Vec::from_iter(self.members(None).into_iter().map(said));
+        if self.said.is_empty() {
+            nodes.push((
+                "the configuration".to_owned(),
+                "must list the present members, if these have all left".to_owned(),
+            ));
+        }
+        Failure::NoAnswer { within, nodes }
     }
 }

@@ -118,6 +118,11 @@ impl Agreement {
         Self { most, ..self }
     }
 
+    /// Says that the programs of all members know this number, and that no higher one is wanted. So no silent member holds it back.
+    pub(crate) const fn allow(&mut self, most: RulesNumber) {
+        (self.most, self.policy) = (most, Policy::Force);
+    }
+
     /// The highest number to which this member agrees.
     fn knows(&self) -> RulesNumber {
         if self.policy == Policy::Keep { self.rules } else { self.most.max(self.rules) }
@@ -250,7 +255,7 @@ impl Agreement {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Standing {
     pub(crate) number: RulesNumber,
-    known: RulesNumber,
+    pub(crate) known: RulesNumber,
     held_by: Members,
 }
 

@@ -58,6 +58,8 @@ pub enum Command {
     /// A part of a change of the map. Only nodes submit it.
     #[doc(hidden)]
     Part(Part),
+    /// As `Replace`, although a group would have no quorum that runs. The log has it as `Replace`.
+    ForceReplace(NodeId),
 }
 
 /// The response to a [`Command`].
@@ -294,7 +296,7 @@ impl StateMachine for Directory {
                 self.rules = self.rules.max(to);
                 return Response::Done { changed: 0 };
             }
-            Command::Replace(node) => return self.replace(node),
+            Command::Replace(node) | Command::ForceReplace(node) => return self.replace(node),
             Command::SetReplicationFactor(factor) => {
                 let master = self.master.as_mut().filter(|_| (1..=NODES).contains(&factor.into()));
                 let Some(master) = master else { return Response::Invalid };

@@ -5,8 +5,10 @@ use super::clients::Body;
 use super::directory::{Command, DIRECTORY, Directory};
 use super::driver::Driver;
 use super::map::change::Change;
+use super::map::placement::Course;
 use super::state::{OneOf, RequestOf};
 use crate::config::cluster::NODES;
+use crate::group::running::{self, Prospect};
 use crate::service::Service;
 use crate::wire::protocol::Ask;
 use crate::wire::protocol::ReplyBody;
@@ -30,12 +32,18 @@ pub(super) enum Objection {
 }
 
 impl<S: Service> Driver<S> {
-    /// Why a request to the directory must not be submitted.
-    pub(super) fn objection(&self, request: &RequestOf<S>) -> Option<Objection> {
+    /// Why a request to the directory must not be submitted. A forced replacement becomes a plain one, which every program reads.
+    pub(super) fn objection(&self, request: &mut RequestOf<S>) -> Option<Objection> {
+        if let Ask::Submit(Submitted { command: OneOf::Directory(command), .. }) = &mut request.ask
+            && let Command::ForceReplace(node) = *command
+        {
+            *command = Command::Replace(node);
+            return self.objection_to_replacing(node);
+        }
         match &request.ask {
             Ask::Submit(Submitted {
                 command: OneOf::Directory(Command::Replace(node)), ..
-            }) => self.objection_to_replacing(*node),
+            }) => self.objection_to_replacing(*node).or_else(|| self.objection_to_losing(*node)),
             Ask::Submit(Submitted {
                 command: OneOf::Directory(Command::Create { .. }), ..
             }) => self.objection_to_creating(),
@@ -104,6 +112,27 @@ impl<S: Service> Driver<S> {
         // Perhaps the failure detector has not noticed yet that it does not.
         let why = || format!("node {node} runs with its data, so there is nothing to replace");
         self.runs(node).then(|| Objection::Now(why()))
+    }
+
+    /// A group gets a new replica only by its own quorum. Without a map, every group has the nodes of the directory, which has one.
+    fn objection_to_losing(&self, node: NodeId) -> Option<Objection> {
+        let map = self
+            .view
+            .map()
+            .filter(|_| self.node.group(DIRECTORY).is_some_and(|it| it.raft().leads()))?;
+        let concerned = map.groups.iter().filter(|it| it.1.on(node, &map.membership).is_some());
+        let why = running::check(concerned.map(|(group, it)| {
+            let voters =
+                it.members.iter().filter(|it| it.course != Course::Joins).map(|it| it.slot);
+            let running =
+                it.existing(&map.membership).filter(|it| self.runs(it.node)).map(|it| it.slot);
+            (*group, Prospect::among_crashes(voters.collect(), running.collect()))
+        }))
+        .err()?;
+        Some(Objection::Ever(format!(
+            "without the data of node {node}, {why}; start the other nodes with their data first. If that is lost too, save what is left \
+             with `quorate recover --into FOLDER`, or give these groups up with --force"
+        )))
     }
 
     /// Below rules 5 a group begins with the members that have the first slots. If most of these were replaced, it would never get a

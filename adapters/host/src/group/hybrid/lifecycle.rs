@@ -47,8 +47,8 @@ impl Lifecycle {
         Self { present: Some(present), ..self }
     }
 
-    fn with_earlier(&self, next: Generation) -> Generation {
-        self.present.iter().fold(next, Generation::following)
+    fn with_earlier<S: Service<Command: Codec>>(&self, next: Generation) -> Generation {
+        self.present.iter().fold(next, Generation::following::<S>)
     }
 
     /// When the node leaves its council.
@@ -60,8 +60,12 @@ impl Lifecycle {
     }
 
     /// A [`Search`](super::Search) has found that the members have changed.
-    pub(crate) fn found(&mut self, now: Instant, generation: Generation) {
-        self.succession = Succession::At(now, Box::new(self.with_earlier(generation)));
+    pub(crate) fn found<S: Service<Command: Codec>>(
+        &mut self,
+        now: Instant,
+        generation: Generation,
+    ) {
+        self.succession = Succession::At(now, Box::new(self.with_earlier::<S>(generation)));
     }
 
     /// Takes the proofs of earlier generations that this node lacks from another node's copy of the present one.
@@ -121,7 +125,7 @@ impl Lifecycle {
         let Some(generation) = member.next_generation() else {
             return Ok(member.is_left_out().then(|| self.say_removed()).flatten());
         };
-        let generation = self.with_earlier(generation);
+        let generation = self.with_earlier::<S>(generation);
         member.tell(&generation);
         if generation.members().contains(member.council.council().pbft().config().me) {
             self.succession = Succession::At(now.mono.after(STAYS), Box::new(generation));

@@ -148,6 +148,10 @@ impl<S: Service<Command: Codec>> StateMachine for Rules<S> {
         self.0.council()
     }
 
+    fn has_new_owner(&self, client: ClientId) -> bool {
+        self.0.has_new_owner(client)
+    }
+
     fn rules_number(&self) -> Option<RulesNumber> {
         self.0.rules_number()
     }

@@ -1,7 +1,7 @@
 //! The configuration of a node or a client in one generation: the nodes that the charter lists, or else those of the file.
 //!
 //! The charter decides the slot and the key of each node that it lists. The file may give another address for one, because an address
-//! may work only on some machines. The ids of listed nodes ascend, so a slot is still the place of an id among all.
+//! may work only on some machines.
 
 use super::{StartError, council_of};
 use crate::config::hybrid::{Config, as_client};
@@ -9,11 +9,15 @@ use crate::config::{self, council};
 use crate::signing::PublicKey;
 use quorate::group::{Seat, client_of};
 use quorate::id::{GroupId, Members, Slot};
+use quorate::rules::RulesNumber;
+
+/// The rules with which a group that has used all its seats gives those of former members again.
+pub(crate) const REUSING: RulesNumber = RulesNumber::new(7).expect("this program knows them");
 
 /// The same configuration with these seats. A listed node that is not among `members` keeps only its id.
 fn with_seats(config: &Config, seats: &[Seat], members: Members) -> Config {
-    let (ids, mut next) = (config.node.member_ids(), config.clone());
-    let Some(last) = seats.last().map(|it| it.node.number()) else { return next };
+    let (ids, mut next) = (config.ids(), config.clone());
+    let Some(last) = seats.iter().map(|it| it.node.number()).max() else { return next };
     let table_of = |id: u64| {
         let place = ids.iter().position(|it| *it == id)?;
         config
@@ -44,7 +48,7 @@ fn with_seats(config: &Config, seats: &[Seat], members: Members) -> Config {
     next.council.clients.extend(tables.iter().map(as_client));
     next.council.me = Slot::new(place.unwrap_or(u8::MAX));
     (next.node.members, next.council.members, next.removed) = (nodes, tables, Vec::new());
-    next
+    Config { is_seated: true, ..next }
 }
 
 /// The configuration in the generation with this number. `config` is that of a file, or of an earlier generation.
@@ -65,10 +69,14 @@ pub(super) fn config_in(
 
 /// The tables of the file that the charter overrules, in lines that say what to do.
 pub(crate) fn overruled(file: &Config, seated: &Config) -> Vec<String> {
-    let (in_file, in_group) = (file.node.member_ids(), seated.node.member_ids());
+    let (in_file, in_group) = (file.ids(), seated.ids());
     let line = |table: &council::Member| {
         let id = in_file.get(usize::from(table.slot))?;
         let Some(place) = in_group.iter().position(|it| it == id) else {
+            // A later node has the seat of this one.
+            if in_group.len() >= Members::MOST && in_group.iter().any(|it| it > id) {
+                return None;
+            }
             return Some(format!(
                 "the group does not list node {id}, so its [[member]] has no effect; delete it, or add the node with `add_member`"
             ));

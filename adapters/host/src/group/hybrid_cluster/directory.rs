@@ -8,11 +8,13 @@ pub use crate::group::cluster::directory::{DIRECTORY, Response};
 use crate::config::cluster::NODES;
 use crate::config::hybrid_cluster::{CLERK, LEAST};
 use crate::group::cluster::directory::RANGES;
+use crate::group::hybrid::seating::REUSING;
 use crate::service::Service;
 use crate::service::codec::{Serde, encode};
 use crate::signing::PublicKey;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
 use quorate::id::{ClientId, GroupId, Members, NodeId, Slot};
+use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +43,7 @@ pub struct Node {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Placement {
-    /// The node at each slot of the group. The list only grows.
+    /// The node at each slot of the group. Once the list is full, a new replica takes the slot of a former one.
     pub seats: Vec<Slot>,
     /// How many of them have founded it.
     pub founders: u8,
@@ -75,6 +77,22 @@ impl Placement {
         self.seated().iter().find(|it| self.node_at(*it) == Some(node))
     }
 
+    /// Whether a new replica needs the slot of a former one.
+    pub(crate) const fn is_full(&self) -> bool {
+        self.seats.len() >= Members::MOST
+    }
+
+    /// The slot of the next new replica. That of a founder is never given again, because a node in it would found the group (K5).
+    fn free_slot(&self) -> Option<Slot> {
+        if !self.is_full() {
+            return Some(Slot::new(self.seats.len() as u8));
+        }
+        let free = Members::first(Members::MOST)
+            .minus(Members::first(self.founders.into()))
+            .minus(self.members);
+        free.iter().nth((self.generation as usize).checked_rem(free.len())?)
+    }
+
     /// The same placement with this move under way, if that is possible.
     pub(crate) fn moving(&self, Move { generation, from, to, .. }: Move) -> Option<Self> {
         let (mut it, mut next) = (self.clone(), self.members);
@@ -82,9 +100,12 @@ impl Placement {
             next = next.without(self.slot_of(from)?);
         }
         if let Some(to) = to {
-            let is_free = self.slot_of(to).is_none() && self.seats.len() < Members::MOST;
-            next = next.with(is_free.then_some(Slot::new(self.seats.len() as u8))?);
-            it.seats.push(to);
+            let slot = self.free_slot().filter(|_| self.slot_of(to).is_none())?;
+            next = next.with(slot);
+            match it.seats.get_mut(slot.position()) {
+                Some(former) => *former = to,
+                None => it.seats.push(to),
+            }
         }
         let is_due = generation == self.generation && self.next.is_none();
         (is_due && next != self.members && (LEAST..=NODES).contains(&next.len()))
@@ -121,6 +142,12 @@ pub enum Command {
     Move(Vec<Move>),
     /// The moves have ended that began in these generations of these groups.
     Finish(Vec<(GroupId, u32)>),
+    /// As `List`. A node with a higher id takes the slot of one that has no replica. It needs rules 7.
+    ListAgain(Vec<(Slot, Node)>),
+    /// As `Move`, also in groups that have used all their seats. It needs rules 7.
+    MoveAgain(Vec<Move>),
+    /// The moves that began in these generations of these groups will never end. It needs rules 7.
+    Cancel(Vec<(GroupId, u32)>),
 }
 
 impl Codec for Command {
@@ -178,6 +205,11 @@ fn done(changed: usize) -> Response {
 }
 
 impl Directory {
+    /// The slot of this node, or none.
+    pub(crate) fn slots_of(&self, node: Option<NodeId>) -> Members {
+        self.nodes.iter().filter(|it| Some(it.1.id) == node).map(|it| *it.0).collect()
+    }
+
     /// The copy that a node stores.
     pub(crate) fn to_copy(&self) -> Vec<u8> {
         // Encoding into memory cannot fail.
@@ -192,9 +224,12 @@ impl Directory {
         Some(Self { blanks, ..it })
     }
 
-    fn list(&mut self, nodes: &[(Slot, Node)]) -> Response {
+    fn list(&mut self, nodes: &[(Slot, Node)], may_reuse: bool) -> Response {
         let mut next = self.nodes.clone();
         for (slot, node) in nodes {
+            if may_reuse && self.groups.values().all(|it| it.slot_of(*slot).is_none()) {
+                next.retain(|at, it| at != slot || it.id >= node.id);
+            }
             let fits = next
                 .iter()
                 .all(|(at, it)| [it.id == node.id, it.key == node.key] == [at == slot; 2]);
@@ -248,12 +283,15 @@ impl Directory {
         done(self.removed.len() - before)
     }
 
-    fn begin(&mut self, step: Move) -> Option<()> {
-        let it = self
-            .groups
-            .get_mut(&step.group)
-            .filter(|_| step.to.is_none_or(|to| self.nodes.contains_key(&to)))?;
+    fn begin(&mut self, step: Move, may_reuse: bool) -> Option<()> {
+        let it = self.groups.get_mut(&step.group).filter(|it| {
+            step.to.is_none_or(|to| self.nodes.contains_key(&to) && (may_reuse || !it.is_full()))
+        })?;
         it.moving(step).map(|next| *it = next)
+    }
+
+    fn cancel(&mut self, (group, generation): (GroupId, u32)) -> Option<Members> {
+        self.groups.get_mut(&group).filter(|it| it.generation == generation)?.next.take()
     }
 
     fn finish(&mut self, (group, generation): (GroupId, u32)) -> Option<()> {
@@ -278,12 +316,23 @@ impl StateMachine for Directory {
             return Response::Invalid;
         }
         self.version += 1;
+        let may_reuse = Self::rules_needed_by(command) >= REUSING;
         match command {
-            Command::List(nodes) => self.list(nodes),
+            Command::List(nodes) | Command::ListAgain(nodes) => self.list(nodes, may_reuse),
             Command::Create(groups) => self.create(groups),
             Command::Remove(first, last) => self.remove(*first, *last),
-            Command::Move(moves) => done(moves.iter().filter_map(|it| self.begin(*it)).count()),
+            Command::Move(moves) | Command::MoveAgain(moves) => {
+                done(moves.iter().filter_map(|it| self.begin(*it, may_reuse)).count())
+            }
+            Command::Cancel(moves) => done(moves.iter().filter_map(|it| self.cancel(*it)).count()),
             Command::Finish(moves) => done(moves.iter().filter_map(|it| self.finish(*it)).count()),
+        }
+    }
+
+    fn rules_needed_by(command: &Command) -> RulesNumber {
+        match command {
+            Command::ListAgain(_) | Command::MoveAgain(_) | Command::Cancel(_) => REUSING,
+            _ => RulesNumber::FIRST,
         }
     }
 
@@ -326,13 +375,11 @@ mod tests {
     use super::*;
     use crate::wire::generation::group_of;
 
-    /// Two councils have one number only if the difference of their generations adds that of their groups. Each change of the members
-    /// uses or frees one of the 32 slots.
+    /// Two councils have one number only if the difference of their generations adds that of their groups. A million changes of the
+    /// members are one every ten minutes for 19 years.
     #[test]
     fn no_two_councils_sign_under_one_number() {
         let added = |generations| group_of(GroupId::ZERO, generations).number();
-        assert!(
-            (1..=2 * Members::MOST as u32).map(added).all(|it| it.min(it.wrapping_neg()) > HIGHEST)
-        );
+        assert!((1..=1_000_000).map(added).all(|it| it.min(it.wrapping_neg()) > HIGHEST));
     }
 }

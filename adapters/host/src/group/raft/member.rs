@@ -108,7 +108,7 @@ impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
 
     /// Tells clients the keys of the members as the identity of a group that tolerates lying members.
     pub(crate) fn identified_by_keys(self, config: &hybrid::Config) -> Self {
-        self.identified_as(config, &config.node.member_ids())
+        self.identified_as(config, &config.ids())
     }
 
     /// The same with the id of the node at each slot.

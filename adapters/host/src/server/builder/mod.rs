@@ -412,8 +412,7 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
     let contact =
         Contact { hybrid: Some(config.clone()), ..Contact::of(&book, group, identity.cloned()) };
 
-    let (members, record) =
-        (Names(config.node.member_ids()), GroupRecord::unused(book.me(), book.slot()));
+    let (members, record) = (Names(config.ids()), GroupRecord::unused(book.me(), book.slot()));
     let mut driver =
         Driver::new(&config.node, core, book).with_short_form().saving_commits().with_syncs(syncs);
     driver.observer_mut().set_council(members.clone());

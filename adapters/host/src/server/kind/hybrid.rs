@@ -77,7 +77,7 @@ impl<S: Service<Command: Codec>> HybridNode<S> {
         self.port.verify(io, |from, packet| self.member.council.sift(from, packet));
         self.hear_valid(io);
         if let Some(generation) = self.searching.follow::<S>(io) {
-            self.lifecycle.found(io.now.mono, generation);
+            self.lifecycle.found::<S>(io.now.mono, generation);
         }
         if let Some(generation) = self.searching.take_passed() {
             self.member.learn(io.now, &generation, &mut self.effects);

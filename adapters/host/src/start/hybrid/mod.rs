@@ -104,7 +104,7 @@ pub(super) fn book_with(
     (me, address): (MemberId, Address),
     applied: EntryId,
 ) -> Book {
-    let ids = config.node.member_ids();
+    let ids = config.ids();
     let entry = |slot: Slot| {
         let id = ids.get(slot.position())?;
         let member = config.node.members.iter().find(|it| it.id == *id)?;
@@ -165,9 +165,17 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
         wall: now.wall.filter(|_| known.as_ref().is_none_or(|it| has_run(it.number()))),
         ..now
     };
-    let AmongLiars { replica, store, newest } =
-        store::open_among_liars(platform, &entered.as_ref().unwrap_or(config).node, state, checked)
-            .map_err(StartError::Node)?;
+    let seat = entered
+        .as_ref()
+        .zip(known.as_ref())
+        .map(|(config, it)| (config.council.me, it.since::<S>()));
+    let AmongLiars { replica, store, newest } = store::open_among_liars(
+        platform,
+        (&entered.as_ref().unwrap_or(config).node, seat),
+        state,
+        checked,
+    )
+    .map_err(StartError::Node)?;
     let generation = match known {
         Some(generation) => generation,
         // It is written down when the group begins, so that nodes which are added to the file later do not count as founders.
@@ -196,8 +204,8 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
         group = group.with_snapshot(&newest);
     }
     let mut config = seated?;
-    let names = Names(file.node.member_ids());
-    let ids = config.node.member_ids();
+    let names = Names(file.ids());
+    let ids = config.ids();
     let is_member = |slot: &Slot| {
         let mut all = generation.members().iter().filter_map(|it| ids.get(it.position()));
         all.any(|it| Some(it) == names.0.get(slot.position()))
@@ -226,11 +234,10 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     if is_empty || is_new {
         council.0.doubt_node(is_new).map_err(|it| StartError::Council(OpenError::Folder(it.0)))?;
     }
-    let (stored, members) =
-        (store.book(), (generation.members(), &Names(config.node.member_ids())));
+    let (stored, members) = (store.book(), (generation.members(), &Names(config.ids())));
     let book = book_with(members, &config, (stored.me(), stored.address()), stored.applied);
-    let core = GroupCore::new(group, &generation, config.node.member_ids())
-        .restored(first.map(|it| it.snapshot));
+    let core =
+        GroupCore::new(group, &generation, config.ids()).restored(first.map(|it| it.snapshot));
     let (generation, present) = (generation.number(), generation);
     Ok(Opened { core, store, book, council, config, generation, held_back, present })
 }

@@ -179,14 +179,14 @@ impl<D: Disk> Store<D> {
         disks: Disks<D>,
     ) -> Result<(Self, Contents<W>), OpenError> {
         let Disks { mut folder, log, snapshots, options, .. } = disks;
-        let mut membership = membership_of(config, &mut folder)?;
+        let mut membership = membership_of(config, &mut folder, None)?;
         let address = address_of(&config.node)?;
         let (log, writes) = open_log(&mut folder, log, options)?;
         let is_new = membership.since == 0 && writes.is_empty();
         if is_new && !config.members.is_empty() {
             // The node has promised nothing yet, so a corrected configuration file counts.
             folder.forget_membership().map_err(OpenError::Folder)?;
-            membership = membership_of(config, &mut folder)?;
+            membership = membership_of(config, &mut folder, None)?;
         }
         let kept = if is_new { None } else { folder.members() };
         let book = book_of(config, &folder, membership, address, kept);

@@ -15,7 +15,7 @@ use crate::storage::backup::positions;
 use crate::storage::files;
 use crate::storage::platform::{Os, Platform};
 use crate::wire::protocol::LogWrite;
-use quorate::id::NodeId;
+use quorate::id::{Index, NodeId, Slot};
 use quorate::limits::Limits;
 use quorate::raft::{Snapshot, Write};
 use quorate::replica::{self, Replica};
@@ -90,10 +90,19 @@ pub(crate) fn disks_of<P: Platform>(
     config: &Config,
     limits: Option<StateLimits>,
 ) -> Result<Disks<P::Disk>, OpenError> {
+    disks_at(platform, (config, None), limits)
+}
+
+/// The same, with the seat that a new folder records.
+fn disks_at<P: Platform>(
+    platform: &P,
+    (config, seat): (&Config, Option<(Slot, Index)>),
+    limits: Option<StateLimits>,
+) -> Result<Disks<P::Disk>, OpenError> {
     let (data, identity) =
         (&config.node.data, Identity { group: config.group.id, node: config.node.id });
     let mut folder = platform.data_folder(data, identity).map_err(OpenError::Folder)?;
-    membership_of(config, &mut folder)?;
+    membership_of(config, &mut folder, seat)?;
     if let Some(limits) = limits {
         folder.expect_limits(limits).map_err(OpenError::Folder)?;
     }
@@ -175,11 +184,11 @@ pub(crate) struct AmongLiars<S: Service, D: Disk> {
 /// from the one at which its log begins.
 pub(crate) fn open_among_liars<S: Service, P: Platform>(
     platform: &P,
-    config: &Config,
+    (config, seat): (&Config, Option<(Slot, Index)>),
     state: S,
     now: Now,
 ) -> Result<AmongLiars<S, P::Disk>, OpenError> {
-    let disks = disks_of(platform, config, None)?;
+    let disks = disks_at(platform, (config, seat), None)?;
     let (limits, seed) = (disks.limits, disks.seed);
     let (mut store, mut contents) = Store::read::<LogWrite<S::Command>>(config, disks)?;
     store.has_uncertified = true;

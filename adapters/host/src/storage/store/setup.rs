@@ -14,18 +14,20 @@ use quorate::{hlc, raft, replica};
 use std::net::ToSocketAddrs;
 
 /// The node's membership in its group. That of a founder is written into its data folder at the first start:
-/// its slot is its place among the members of the configuration file, in the order of their ids.
+/// its slot is its place among the members of the configuration file, in the order of their ids. A charter may have given it
+/// another `seat`, since that log entry.
 pub(super) fn membership_of<D: Disk>(
     config: &Config,
     folder: &mut Folder<D>,
+    seat: Option<(Slot, Index)>,
 ) -> Result<Membership, OpenError> {
     let ids = config.member_ids();
     if let (None, Some(place)) =
         (folder.membership(), ids.iter().position(|id| *id == config.node.id))
     {
         let membership = Membership {
-            slot: u8::try_from(place).unwrap_or(u8::MAX),
-            since: 0,
+            slot: seat.map_or(u8::try_from(place).unwrap_or(u8::MAX), |it| it.0.number()),
+            since: seat.map_or(0, |it| it.1.number()),
             founders: Members::first(ids.len()).bits(),
             replication_factor: config.group.replication_factor.unwrap_or(u32::MAX),
             heartbeat_timeout_ms: config.group.heartbeat_timeout_ms.unwrap_or(LAN_MS),

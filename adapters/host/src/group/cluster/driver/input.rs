@@ -59,7 +59,7 @@ impl<S: Service> Driver<S> {
                     }
                 }
             }
-            Event::Request(connection, group, request) => {
+            Event::Request(connection, group, mut request) => {
                 let objection = match &request.ask {
                     Ask::Submit(it) if rules::is_reserved::<State<S>>(it) => {
                         Some(Objection::Ever(rules::NOT_FOR_CLIENTS.to_owned()))
@@ -79,7 +79,7 @@ impl<S: Service> Driver<S> {
                             matches!(state, Some(State::Service(it)) if it.is_unreadable());
                         Some(Objection::Ever(size::no_snapshot(is_unreadable).to_owned()))
                     }
-                    _ => (group == DIRECTORY).then(|| self.objection(&request)).flatten(),
+                    _ => (group == DIRECTORY).then(|| self.objection(&mut request)).flatten(),
                 };
                 match objection {
                     Some(objection) => {

@@ -57,6 +57,8 @@ pub(super) struct Joining<S: Service> {
     /// Whether such a node has the mark that it is new, and why the mark could not be removed.
     is_new: bool,
     failure: Option<String>,
+    /// Whether its key may have signed in this slot for an earlier member.
+    may_have_returned: bool,
     /// When each other member was first heard.
     heard: SortedMap<Slot, Instant>,
     answers: SortedMap<Slot, Introduction>,
@@ -73,6 +75,7 @@ impl<S: Service> Joining<S> {
             doubts_node: false,
             is_new: false,
             failure: None,
+            may_have_returned: false,
             heard: SortedMap::new(),
             answers: SortedMap::new(),
             strangers: Members::NONE,
@@ -105,6 +108,11 @@ impl<S: Service> Member<S> {
         Ok(())
     }
 
+    /// Says that a message of this key in an earlier council proves no loss.
+    pub(crate) fn ignore_earlier_councils(&mut self) {
+        self.joining.iter_mut().for_each(|it| it.may_have_returned = true);
+    }
+
     /// Why the member has stopped instead of taking part, if its disk is the reason.
     pub(crate) fn failure_to_join(&self) -> Option<DiskFailed> {
         self.joining.as_ref()?.failure.clone().map(DiskFailed)
@@ -120,7 +128,7 @@ impl<S: Service> Member<S> {
     fn proves_loss(&self, message: &Scoped) -> bool {
         let (signed, scope) = (&message.signed, message.scope());
         let group = self.verifier.scope().group;
-        let counts = if self.joining.as_ref().is_some_and(|it| it.is_new) {
+        let counts = if self.joining.as_ref().is_some_and(|it| it.is_new && !it.may_have_returned) {
             is_generation_of(scope.group, group)
         } else {
             is_vote(signed) && scope.group == group

@@ -37,6 +37,11 @@ impl<S: Service> Member<S> {
         self
     }
 
+    /// As [`Agreement::allow`].
+    pub(crate) fn raise_rules_up_to(&mut self, most: RulesNumber) {
+        self.agreement.allow(most);
+    }
+
     /// The rules number for operators. `None` if the state has none.
     pub(crate) fn rules(&self) -> Option<Standing> {
         self.council.state().rules_number().map(|it| self.agreement.standing(it))

@@ -57,7 +57,7 @@ impl Present {
 }
 
 /// What a node answers to others that ask for the generation: first its number and length, then its parts.
-pub(in crate::group::hybrid) struct Answers {
+pub(crate) struct Answers {
     number: u32,
     members: Members,
     bytes: Vec<u8>,
@@ -67,14 +67,14 @@ pub(in crate::group::hybrid) struct Answers {
 
 impl Answers {
     /// `nodes` has the id at each slot.
-    pub(in crate::group::hybrid) fn new(generation: &Generation, nodes: &[u64]) -> Self {
+    pub(crate) fn new(generation: &Generation, nodes: &[u64]) -> Self {
         let word = |slot: Slot| Some(format!("{}:{}", slot.number(), nodes.get(slot.position())?));
         let (bytes, ids) =
             (generation.to_bytes(), generation.members.iter().filter_map(word).collect());
         Self { number: generation.number, members: generation.members, bytes, ids }
     }
 
-    /// Answers with another generation. No slot changes its id.
+    /// Answers with another generation. No member changes its id.
     pub(in crate::group::hybrid) fn replace(&mut self, generation: &Generation) {
         (self.number, self.members, self.bytes) =
             (generation.number, generation.members, generation.to_bytes());
@@ -84,7 +84,7 @@ impl Answers {
         &self.bytes
     }
 
-    pub(in crate::group::hybrid) fn answer(&self, request: u64) -> Option<String> {
+    pub(crate) fn answer(&self, request: u64) -> Option<String> {
         match diagnostics::GENERATION.checked_sub(request)? {
             0 => Some(format!(
                 "{} {} {} {}",

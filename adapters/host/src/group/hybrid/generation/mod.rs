@@ -11,7 +11,7 @@
 mod answers;
 mod search;
 
-pub(super) use answers::Answers;
+pub(crate) use answers::Answers;
 pub use answers::{Present, present_council};
 pub use search::Search;
 
@@ -25,8 +25,9 @@ use crate::sorted::SortedMap;
 use crate::storage::records::Record;
 use crate::wire::generation::group_of;
 use answers::PART;
+use quorate::StateMachine as _;
 use quorate::codec::Codec;
-use quorate::id::{GroupId, Members, NodeId, Slot};
+use quorate::id::{GroupId, Index, Members, NodeId, Slot};
 use quorate::limits::Limits;
 use quorate::quorum;
 use search::PARTS;
@@ -34,8 +35,10 @@ use serde::{Deserialize, Serialize};
 
 /// Why a node has stopped that must be started again: the members of its group have changed.
 pub const MEMBERS_CHANGED: &str = "the members of the group have changed; start the node again";
-/// The most earlier generations that one keeps. A group that lists its members has fewer.
-const EARLIER: usize = 2 * Members::MOST;
+/// The most earlier generations that one keeps, and the most that a program without rules 7 reads. A file whose members had all left before
+/// the first of them proves nothing.
+const EARLIER: usize = 256;
+const EARLIER_BEFORE_7: usize = 2 * Members::MOST;
 
 /// The members that take part.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -185,6 +188,21 @@ impl Generation {
         self.end.as_ref()?.rules(self.members)
     }
 
+    /// Whether this slot is a member, and no other key has taken it.
+    pub(super) fn has<S: Service<Command: Codec>>(&self, slot: Slot, key: &PublicKey) -> bool {
+        let listed = || Some(self.rules::<S>()?.charter().seats().get(slot.position())?.key);
+        self.members.contains(slot) && listed().is_none_or(|it| it == *key.bytes())
+    }
+
+    /// The [`since`](quorate::raft::Config::since) of a member that begins in this generation. If its seat may have had another owner, the
+    /// changes that both take without a quorum need different actors.
+    pub(crate) fn since<S: Service<Command: Codec>>(&self) -> Index {
+        let rules = self.rules::<S>().filter(|it| {
+            it.rules_number() >= Some(seating::REUSING) && it.charter().seats().is_full()
+        });
+        rules.map_or(Index::ZERO, |it| it.charter().opening().end.entry.index)
+    }
+
     /// The configuration in this generation, from that of a file or of an earlier generation.
     pub(crate) fn config<S: Service<Command: Codec>>(
         &self,
@@ -219,17 +237,17 @@ impl Generation {
     }
 
     /// The same generation, which also keeps `before` and what that keeps, as far as there is room.
-    pub(super) fn following(mut self, before: &Self) -> Self {
+    pub(super) fn following<S: Service<Command: Codec>>(mut self, before: &Self) -> Self {
         let mut last = before.clone();
         let mut all = std::mem::take(&mut last.earlier);
         all.extend(last.end.is_some().then_some(last));
         all.extend(self.earlier.drain(..).filter(|it| it.number > before.number));
         all.retain(|it| it.number < self.number);
-        self.keeping(all)
+        self.keeping::<S>(all)
     }
 
     /// The same generation with the earlier ones of `other` that it lacks, or that a liar has forged. `None` if there are none.
-    /// The charter lists the keys of all nodes that were ever members, so a node can check generations from before its time.
+    /// The charter lists the keys of former members too, so a node can check generations from before its time.
     pub(super) fn repaired<S: Service<Command: Codec>>(
         &self,
         group: GroupId,
@@ -260,12 +278,17 @@ impl Generation {
             good.extend(found);
         }
         all.extend(good.into_iter().map(|it| (it.number, it.clone())));
-        Some(self.clone().keeping(all.into_values().collect())).filter(|it| it != self)
+        Some(self.clone().keeping::<S>(all.into_values().collect())).filter(|it| it != self)
     }
 
     /// The same generation with the newest of these earlier ones, as far as there is room.
-    fn keeping(mut self, mut all: Vec<Self>) -> Self {
-        self.earlier = all.split_off(all.len().saturating_sub(EARLIER));
+    fn keeping<S: Service<Command: Codec>>(mut self, mut all: Vec<Self>) -> Self {
+        let is_new = self.rules::<S>().and_then(|it| it.rules_number()) >= Some(seating::REUSING);
+        self.earlier = all.split_off(all.len().saturating_sub(if is_new {
+            EARLIER
+        } else {
+            EARLIER_BEFORE_7
+        }));
         while !self.earlier.is_empty() && self.to_bytes().len().div_ceil(PART) as u64 > PARTS {
             self.earlier.remove(0);
         }
@@ -306,7 +329,7 @@ pub fn council_of(
             council.members.push(member.clone());
         }
     }
-    let ids = config.node.member_ids();
+    let ids = config.ids();
     match missing.iter().next().map(|slot| ids.get(slot.position())) {
         None => Ok(council),
         Some(Some(id)) => Err(StartError::Removed(NodeId::new(*id))),

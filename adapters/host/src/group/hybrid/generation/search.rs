@@ -57,7 +57,7 @@ enum Seeker {
 impl Search {
     /// As [`new`](Self::new). It asks the node at this random place first.
     pub(crate) fn beginning_at(config: &Config, known: Option<u32>, place: u64) -> Self {
-        let ids = config.node.member_ids();
+        let ids = config.ids();
         let slot_of = |id: u64| {
             let place = ids.iter().position(|it| *it == id)?;
             u8::try_from(place).ok().map(Slot::new)
@@ -194,7 +194,7 @@ impl Search {
 
     /// Asks the members of a generation too. Those that this node has known may all have left.
     fn meet(&mut self, config: &Config) {
-        let ids = config.node.member_ids();
+        let ids = config.ids();
         for slot in config.council.members.iter().map(|it| Slot::new(it.slot)) {
             let id = ids.get(slot.position());
             let Some(node) = config.node.members.iter().find(|it| Some(&it.id) == id) else {

@@ -33,6 +33,7 @@ use quorate::codec::Codec;
 use quorate::group::{Checkpoint, Decree, Fetch, Group, Input, Mode, client_of};
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, GroupId, Index, Members, Slot};
+use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now, Span};
 use quorate::{Event, pbft};
 use std::sync::Arc;
@@ -170,7 +171,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         generation: &Generation,
         effects: &mut Vec<Effect<S::Command>>,
     ) {
-        if !generation.members().contains(self.me) {
+        let keys = self.verifier().member_keys();
+        if !keys.iter().any(|(slot, key)| *slot == self.me && generation.has::<S>(*slot, key)) {
             self.node.step_core(|core, _| core.inner_mut().leave_out());
         }
         if generation.number().checked_sub(1) == Some(self.number_of_generation()) {
@@ -236,6 +238,21 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         let raft = self.group().replica().raft();
         if let Some(leader) = raft.leader().filter(|_| raft.is_quiesced()) {
             self.feed(now, Input::Replica(quorate::replica::Input::Suspect(leader)));
+        }
+    }
+
+    /// Begins to raise the rules number to one that all members know, unless that has begun.
+    pub(crate) fn raise_rules(
+        &mut self,
+        now: Now,
+        to: RulesNumber,
+        effects: &mut Vec<Effect<S::Command>>,
+    ) {
+        if self.council.rules().is_some_and(|it| it.known < to) {
+            let mut all = Vec::new();
+            self.council.raise_rules_up_to(to);
+            self.council.tick(self.clock.at(now), &mut all);
+            self.go_on(now, all, effects);
         }
     }
 

@@ -212,9 +212,15 @@ impl HybridClusterNode {
                 FromNode::Standing(self.standing(group))
             }
             ToNode::Question(WAITING) => FromNode::Answer(WAITING, self.waiting()),
+            ToNode::Question(number) if io.connections.is_full(id) => {
+                FromNode::Answer(number, None)
+            }
             ToNode::Question(number) => {
-                let member = self.groups.member(group).filter(|_| !io.connections.is_full(id));
-                FromNode::Answer(number, member.and_then(|it| it.answer(number)))
+                let proof = || self.proof.as_ref().filter(|_| group == DIRECTORY)?.answer(number);
+                FromNode::Answer(
+                    number,
+                    self.groups.member(group).map_or_else(proof, |it| it.answer(number)),
+                )
             }
             ToNode::Standing => FromNode::Standing(self.standing(group)),
         };

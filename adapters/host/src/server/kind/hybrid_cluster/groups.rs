@@ -14,6 +14,7 @@ use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::asides::Records;
 use crate::storage::hybrid_replica::{self, Store};
 use quorate::id::{GroupId, Members, Slot};
+use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now, Span};
 use std::sync::Arc;
 
@@ -28,6 +29,10 @@ const SHARING: Span = Span::millis(100);
 /// How many groups are admitted in one turn. A start takes about a millisecond, and the messages of the others wait meanwhile.
 const STARTS: usize = 4;
 
+/// A group takes the rules of the directory once it has used so many seats. Until the seats run out, rules 7 change nothing in it, and a
+/// raise costs an epoch.
+const RAISES_AT: usize = Members::MOST - 4;
+
 struct Entry {
     replica: Replica,
     /// Its places in the queues.
@@ -40,6 +45,8 @@ pub(super) struct Groups {
     recipe: Arc<dyn Recipe>,
     /// The newest state that the node's replica of the directory has had. That replica goes back to older ones after a restart.
     pub(super) directory: Directory,
+    /// The highest rules number that its charter has had. All nodes know those rules.
+    rules: RulesNumber,
     all: SortedMap<GroupId, Entry>,
     stirred: SortedSet<GroupId>,
     /// By the node's clock, and by that of the councils.
@@ -82,6 +89,7 @@ impl Groups {
             config,
             recipe,
             directory,
+            rules: RulesNumber::FIRST,
             all,
             stirred,
             timers,
@@ -143,6 +151,7 @@ impl Groups {
 
     /// Follows a newer state of the node's replica of the directory. No other word makes the node take or drop a replica (K2).
     fn follow_directory(&mut self, io: &mut Io, out: &mut Outlet) {
+        self.rules = self.member(DIRECTORY).map_or(self.rules, Member::rules).max(self.rules);
         let state = self.member(DIRECTORY).and_then(|it| it.state().downcast_ref::<Directory>());
         let Some(newer) = state.filter(|it| it.version > self.directory.version).cloned() else {
             return;
@@ -175,9 +184,15 @@ impl Groups {
                         .for_each(|site| it.replica.relocate(site));
                     self.stirred.insert(group);
                 }
-                None => Store::open(group, slot, Records::new())
-                    .into_iter()
-                    .for_each(|it| self.found(group, slot, it)),
+                None => {
+                    Store::open(group, slot, Records::new())
+                        .into_iter()
+                        .for_each(|it| self.found(group, slot, it));
+                    let new = self
+                        .get_mut(group)
+                        .filter(|it| it.site().is_some_and(|it| it.placement.is_full()));
+                    new.into_iter().for_each(|it| it.ask_for_leftovers(out));
+                }
             }
         }
     }
@@ -303,6 +318,9 @@ impl Groups {
             self.gate.note(group, false);
             return Ok(());
         };
+        if replica.site().is_some_and(|it| it.placement.seats.len() >= RAISES_AT) {
+            replica.member_mut().into_iter().for_each(|it| it.raise_rules(io.now, self.rules));
+        }
         replica.turn(io, out, how)?;
         let (mut deadlines, wants_election) = (
             replica.deadlines(),

@@ -32,8 +32,9 @@ use crate::wire::{diagnostics, frame};
 use quorate::codec::Codec;
 use quorate::council::Work;
 use quorate::group::{Decree, Mode};
-use quorate::id::{ClientId, GroupId, Members, Slot};
+use quorate::id::{ClientId, GroupId, Index, Members, Slot};
 use quorate::raft::Raft;
+use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now};
 use quorate::{Machine as _, quorum};
 use std::any::Any;
@@ -97,6 +98,8 @@ pub(super) trait Recipe: Send + Sync {
     ) -> Result<Box<dyn Member>, StartError>;
     /// As [`Generation::config`].
     fn config(&self, generation: &Generation, config: &Config) -> Result<Config, StartError>;
+    /// As [`Generation::since`].
+    fn since(&self, generation: &Generation) -> Index;
     /// As [`Search::hear`].
     fn hear(
         &self,
@@ -151,6 +154,10 @@ impl<S: Service<Command: Codec>> Recipe for Of<S> {
         generation.config::<S>(config)
     }
 
+    fn since(&self, generation: &Generation) -> Index {
+        generation.since::<S>()
+    }
+
     fn hear(
         &self,
         search: &mut Search,
@@ -202,6 +209,10 @@ pub(super) trait Member: Send {
     /// The answer to a [question](crate::group::hybrid_cluster::wire::ToNode::Question).
     fn answer(&self, number: u64) -> Option<String>;
     fn standing(&self) -> Standing;
+    /// The rules number of its charter.
+    fn rules(&self) -> RulesNumber;
+    /// Lets it raise that number to one that all nodes know.
+    fn raise_rules(&mut self, now: Now, to: RulesNumber);
     fn report(&mut self) -> Option<Report>;
     fn show(&mut self, io: &Io, figures: Vec<(&'static str, u64)>);
     fn probe(&mut self) -> &mut DiskProbe;
@@ -491,7 +502,7 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
 
     fn find(&mut self, now: Now, generation: Generation, enters: bool) {
         match enters {
-            true => self.lifecycle.found(now.mono, generation),
+            true => self.lifecycle.found::<S>(now.mono, generation),
             false => self.it.learn(now, &generation, &mut self.effects),
         }
     }
@@ -501,12 +512,19 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
     }
 
     fn answer(&self, number: u64) -> Option<String> {
-        let rules = || self.it.council.rules().map(|it| format!("rules {}", it.number.number()));
         if number == diagnostics::FIGURES {
-            rules()
+            Some(format!("rules {}", self.rules()))
         } else {
             self.it.node.driver.core().inner().answer(number)
         }
+    }
+
+    fn rules(&self) -> RulesNumber {
+        self.it.council.rules().unwrap_or_default().number
+    }
+
+    fn raise_rules(&mut self, now: Now, to: RulesNumber) {
+        self.it.raise_rules(now, to, &mut self.effects);
     }
 
     fn standing(&self) -> Standing {

@@ -21,6 +21,7 @@ use super::search::Searching;
 use super::{Event, Node};
 use crate::config::hybrid_cluster::Config;
 use crate::group::Stopped;
+use crate::group::hybrid::generation::Answers;
 use crate::group::hybrid::{Search, StartError};
 use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use crate::group::hybrid_cluster::wire::items;
@@ -66,6 +67,8 @@ pub(in crate::server) struct HybridClusterNode {
     searching: Option<Searching>,
     /// While the node is no member: the newest generation that it believes, and when the log says again that it waits.
     newcomer: Option<(u32, Instant)>,
+    /// The proof of that generation, for an operator whose file has no other node that still runs.
+    proof: Option<Answers>,
     /// When the next turn may begin, and whether a step has had to leave its inputs to it.
     turn_at: Instant,
     has_news: bool,
@@ -113,6 +116,7 @@ impl HybridClusterNode {
             newcomer: join.is_some().then_some((0, now.after(newcomer::TELLS))),
             searching: join
                 .map(|it| Searching::every(newcomer::BETWEEN, now, file.clone(), search(it))),
+            proof: None,
             config,
             groups,
             out,
@@ -180,7 +184,9 @@ impl HybridClusterNode {
         let (found, passed, copy) =
             (searching.follow::<Directory>(io), searching.take_passed(), searching.take_copy());
         if let Some((proved, tell_at)) = &mut self.newcomer {
-            *proved = passed.iter().fold(*proved, |known, it| known.max(it.number()));
+            if let Some(newer) = passed.as_ref().filter(|it| it.number() > *proved) {
+                (*proved, self.proof) = (newer.number(), Some(Answers::new(newer, &[])));
+            }
             if io.now.mono >= *tell_at {
                 *tell_at = io.now.mono.after(newcomer::TELLS);
                 io.warn(format!(
@@ -206,9 +212,16 @@ impl HybridClusterNode {
         else {
             return;
         };
-        (self.nodes, self.names) =
-            (self.port.follow(io, &config.council), Names(config.node.member_ids()));
+        let (before, ids) = (&self.names.0, config.ids());
+        self.out.accused = self
+            .out
+            .accused
+            .iter()
+            .filter(|it| before.get(it.position()) == ids.get(it.position()))
+            .collect();
+        (self.nodes, self.names) = (self.port.follow(io, &config.council), Names(ids));
         self.liveness.watch(io.now.mono, self.nodes);
+        self.proof = None;
         io.close_link(LinkId::Search);
         let search = Search::beginning_at(&config, Some(generation), self.out.own.rng.draw());
         (self.searching, self.newcomer) = (Some(Searching::new(io.now.mono, config, search)), None);

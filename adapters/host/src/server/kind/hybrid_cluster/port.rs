@@ -130,6 +130,8 @@ impl Port {
         let (me, keys) = (council.me, self.keys.clone());
         let others: SortedMap<_, _> =
             council.members.iter().filter_map(key).filter(|it| it.0 != me).collect();
+        // A slot may go to another node, and no connection may speak for that one.
+        io.abort_peers(&|it| matches!(it, Peer::Signed(who @ Speaker::Member(slot), _) if self.peers.get(&who) != others.get(&slot)));
         self.peers.retain(|who, _| matches!(who, Speaker::Client(_)));
         self.peers.extend(others.iter().map(|(slot, key)| (Speaker::Member(*slot), *key)));
         let slots = others.keys().copied().collect();

@@ -4,6 +4,7 @@ use super::member::{Done, Left, May, Member, Recipe, Said, Want};
 use super::outlet::Outlet;
 use super::port::Unchecked;
 use crate::config::hybrid::Config;
+use crate::config::hybrid_cluster::LEAST;
 use crate::group::hybrid::{Generation, MEMBERS_CHANGED, Search, StartError};
 use crate::group::hybrid_cluster::site::Site;
 use crate::group::hybrid_cluster::wire::{Carried, Standing};
@@ -200,20 +201,23 @@ impl Replica {
         if site.is_none() {
             config.unused.extend(crate::group::hybrid::seating::overruled(base, &config));
         }
-        let names = site.map_or_else(|| Names(config.node.member_ids()), |it| it.names.clone());
-        let voters = stored.voters.unwrap_or(if generation.number() == 0 {
-            members
-        } else {
-            Members::first(me.position() + 1)
+        let names = site.map_or_else(|| Names(config.ids()), |it| it.names.clone());
+        let (voters, since) = stored.voters.unwrap_or_else(|| {
+            let up_to_me = Members::first(LEAST.max(me.position() + 1));
+            (
+                if generation.number() == 0 { members } else { up_to_me },
+                self.recipe.since(&generation),
+            )
         });
         let blank = site.and_then(|it| it.blank.as_deref());
-        let seat = Seat { config: &config, generation: &generation, names: &names, voters, blank };
+        let seat =
+            Seat { config: &config, generation: &generation, names: &names, voters, since, blank };
         let member = self.recipe.recover((&mut out.own, &seat), (*stored, left), io.now)?;
         if known.is_none() {
             // So nodes that are added to the file later do not count as founders.
             self.store.record(&mut out.journal, generation.record());
         }
-        self.store.begin(&mut out.journal, generation.number(), voters);
+        self.store.begin(&mut out.journal, generation.number(), (voters, since));
         (self.stage, self.members, self.names, self.written) =
             (Stage::Runs(member), members, names, out.journal.issued);
         self.lies_as = out.liar.is_some().then(|| Box::new(config.clone()));
@@ -287,9 +291,11 @@ impl Replica {
 
     /// Takes a newer generation that is proved. It `enters` that one, or only learns of it.
     pub(super) fn find(&mut self, io: &Io, out: &mut Outlet, generation: Generation, enters: bool) {
+        // In an earlier generation the slot may have been that of another replica.
+        let is_own = self.site().is_none_or(|it| generation.number() >= it.placement.generation);
         match &mut self.stage {
             Stage::Runs(member) => member.find(io.now, generation, enters),
-            Stage::Holds(stored) if enters => {
+            Stage::Holds(stored) if enters && is_own => {
                 self.store.record(&mut out.journal, generation.record());
                 (stored.generation, self.generation) =
                     (Some(generation.to_bytes()), Some(generation.number()));
@@ -329,6 +335,12 @@ impl Replica {
             (it.asked, it.at) = (Some((node, number)), now.after(WITHIN));
             out.send(Members::only(node), (self.group, Carried::Question(number), &[]), false);
         }
+    }
+
+    /// Asks the log for what an earlier replica in this slot has left: changes that the group may lack.
+    pub(super) fn ask_for_leftovers(&mut self, out: &mut Outlet) {
+        (self.stage, self.written) = (Stage::Recalls, out.journal.issued);
+        out.journal.tasks.push(Task::Recall(self.group));
     }
 
     /// Takes the records that it has asked the log for.

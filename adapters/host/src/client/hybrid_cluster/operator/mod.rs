@@ -1,34 +1,32 @@
 //! What the operator does with a cluster whose nodes may lie. Each procedure may be interrupted and run again.
 
+mod moves;
+mod nodes;
+
 use super::lane::endpoints;
 use super::plan::{Nodes, plan};
 use super::{Client, Endpoint, Transport};
-use crate::client::group::{SignedRequest, of_call};
-use crate::client::members::{KnownMembers, MemberChange, NewMember, Step};
+use crate::client::group::SignedRequest;
 use crate::client::session::Failure;
-use crate::config::hybrid_cluster::{LEAST, seat_id};
-use crate::group::council::{Answered, Asked};
-use crate::group::hybrid::{Decided, Epoch};
+use crate::config::hybrid_cluster::LEAST;
 use crate::group::hybrid_cluster::directory::{
     Command, DIRECTORY, Directory, HIGHEST, MOST, Node, Placement, Response,
 };
 use crate::group::hybrid_cluster::site::addresses;
 use crate::group::hybrid_cluster::wire::{Standing, ToNode};
 use crate::service::Service;
-use quorate::client::broadcast::Kind;
+use crate::wire::diagnostics::FIGURES;
 use quorate::codec::Codec;
-use quorate::group::{Answer, Decree, Seat, Seats};
 use quorate::id::{GroupId, Members, NodeId, Slot};
-use quorate::quorum;
+use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Span};
+use quorate::{StateMachine as _, quorum};
 use std::collections::BTreeMap;
 
 /// The pause between two looks at the groups, at least and for each group, and how long a node has for its answer.
 const PAUSE: Span = Span::millis(100);
 const FOR_EACH: Span = Span::millis(2);
 const ATTEMPT: Span = Span::secs(1);
-/// How long a move waits for changes that a node has taken without a quorum. The node may lie about them.
-const MERGING: Span = Span::secs(3);
 /// How many groups, and how many nodes, one command names. So it fits into a signed request.
 const GROUPS: usize = 1_000;
 const NODES: usize = 16;
@@ -44,6 +42,7 @@ pub struct Operator<'a, S, T> {
     transport: &'a mut T,
     /// How long each step may take. A procedure has no limit while its steps succeed.
     within: Span,
+    is_forced: bool,
 }
 
 fn refused<T>(why: impl Into<String>) -> Result<T, Failure> {
@@ -65,7 +64,13 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
     /// Changes need a client that is [the operator's](Client::of_operator).
     #[doc(hidden)]
     pub const fn new(client: &'a mut Client<S>, transport: &'a mut T, within: Span) -> Self {
-        Self { client, transport, within }
+        Self { client, transport, within, is_forced: false }
+    }
+
+    /// Lets the next procedures finish a move, or change the nodes, although a group is left without a quorum that runs.
+    pub const fn force(&mut self) -> &mut Self {
+        self.is_forced = true;
+        self
     }
 
     fn after(&self, span: Span) -> Instant {
@@ -107,7 +112,39 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
         }
     }
 
+    /// Asks the node at this address about the directory.
+    fn question(&mut self, address: &str, number: u64) -> Option<String> {
+        let port = self.client.endpoint_at(address);
+        self.client.question = port.as_ref().map(|it| (it.key, number, None));
+        port.into_iter().for_each(|it| self.client.send(it, DIRECTORY, &ToNode::Question(number)));
+        self.wait(self.after(ATTEMPT), |it| it.question.as_ref().is_some_and(|it| it.2.is_some()));
+        self.client.question.take()?.2?
+    }
+
+    /// Waits until a node says that the directory has these rules. Before, the nodes drop a command that needs them.
+    fn await_rules(&mut self, needed: RulesNumber) -> Result<(), Failure> {
+        let until = self.after(self.within);
+        for member in self.client.nodes.members(None).iter().cycle() {
+            let said = self
+                .question(&member.address, FIGURES)
+                .and_then(|it| it.strip_prefix("rules ")?.parse().ok());
+            if said >= Some(needed.number()) {
+                return Ok(());
+            } else if self.transport.now().mono >= until {
+                break;
+            }
+            self.pause(PAUSE);
+        }
+        refused(format!(
+            "this needs rules {needed}; `quorate status --group 0` shows which node holds them back"
+        ))
+    }
+
     fn command(&mut self, command: Command) -> Result<u32, Failure> {
+        let needed = Directory::rules_needed_by(&command);
+        if needed > RulesNumber::FIRST {
+            self.await_rules(needed)?;
+        }
         let request = SignedRequest::critical::<Directory>(command)?;
         let ticket = self.client.ask_as(
             self.transport.now(),
@@ -136,6 +173,23 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
         self.wait(self.after(self.within), |it| it.round.is_none());
     }
 
+    /// That of the file. If the file names none, the number of replicas that most groups have.
+    fn replication_factor(&self, directory: &Directory) -> u8 {
+        let file = &self.client.config;
+        if file.names_factor || usize::from(file.replication_factor) != LEAST {
+            return file.replication_factor;
+        }
+        let mut groups_with = [0_usize; Members::MOST];
+        for it in directory.groups.values() {
+            groups_with.get_mut(it.members.len()).into_iter().for_each(|it| *it += 1);
+        }
+        (0..)
+            .zip(groups_with)
+            .filter(|it| it.1 > 0)
+            .max_by_key(|it| it.1)
+            .map_or(file.replication_factor, |it| it.0)
+    }
+
     /// Lets the directory list its present members. Returns it, and which of them answer.
     fn survey(&mut self) -> Result<(Directory, Nodes), Failure> {
         let until = self.after(self.within);
@@ -157,7 +211,7 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
             .collect();
         let listed = members.into_iter().filter_map(|it| {
             let (slot, Endpoint { address, key }) = ports.remove_entry(&Slot::new(it.slot))?;
-            let before = directory.nodes.get(&slot);
+            let before = directory.nodes.get(&slot).filter(|before| before.id.number() == it.node);
             let zone = self
                 .client
                 .config
@@ -172,11 +226,13 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
         });
         let (listed, nodes) = (
             Vec::from_iter(listed),
-            Nodes { staying, answering, replication_factor: self.client.config.replication_factor },
+            Nodes { staying, answering, replication_factor: self.replication_factor(&directory) },
         );
-        listed
-            .chunks(NODES)
-            .try_for_each(|it| self.command(Command::List(it.to_vec())).map(drop))?;
+        let is_reusing = listed
+            .iter()
+            .any(|(slot, node)| directory.nodes.get(slot).is_some_and(|it| it.id != node.id));
+        let list = if is_reusing { Command::ListAgain } else { Command::List };
+        listed.chunks(NODES).try_for_each(|it| self.command(list(it.to_vec())).map(drop))?;
         Ok((if listed.is_empty() { directory } else { self.directory()? }, nodes))
     }
 
@@ -320,232 +376,4 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
     pub fn remove(&mut self, first: GroupId, last: GroupId) -> Result<u32, Failure> {
         self.command(Command::Remove(first, last))
     }
-
-    /// Moves replicas until each node has its share. `tell` takes the number of moves so far, which is also the result.
-    ///
-    /// # Errors
-    /// [`Failure`].
-    pub fn balance(&mut self, tell: &mut dyn FnMut(usize)) -> Result<usize, Failure> {
-        self.move_replicas(None, tell)
-    }
-
-    fn move_replicas(
-        &mut self,
-        leaver: Option<NodeId>,
-        tell: &mut dyn FnMut(usize),
-    ) -> Result<usize, Failure> {
-        let (mut moved, mut stuck_at) = (0, None);
-        loop {
-            let (mut directory, mut nodes) = self.survey()?;
-            let leaving: Members = directory
-                .nodes
-                .iter()
-                .filter(|it| Some(it.1.id) == leaver)
-                .map(|it| *it.0)
-                .collect();
-            nodes.staying = nodes.staying.minus(leaving);
-            if directory.groups.values().all(|it| it.next.is_none()) {
-                let moves = plan(&directory, nodes, &[]).1;
-                if moves.is_empty() {
-                    let has_it = |it: &(&GroupId, &Placement)| {
-                        !it.1.nodes_at(it.1.members).shared(leaving).is_empty()
-                    };
-                    let left =
-                        Vec::from_iter(directory.groups.iter().filter(has_it).map(|it| *it.0));
-                    // A survey ends before the slowest node has answered.
-                    let until = *stuck_at.get_or_insert(self.after(self.within));
-                    if !left.is_empty() && self.transport.now().mono < until {
-                        self.pause(ATTEMPT);
-                        continue;
-                    }
-                    let why = "cannot move, because too few nodes answer, or because it has used all its 32 seats";
-                    return self.stuck(&left, why).map(|()| moved);
-                }
-                stuck_at = None;
-                let groups = Vec::from_iter(moves.iter().map(|it| it.group));
-                self.await_groups(
-                    (&directory, nodes.answering, MERGING),
-                    groups.clone(),
-                    |said, _| said.values().all(|it| !it.has_unmerged),
-                );
-                // A member that is still catching up would be missing from the next quorum.
-                let has_quorum =
-                    |said: &_, it: &Placement| is_ready(said, it, (it.generation, it.members));
-                let late = self.await_groups(
-                    (&directory, nodes.answering, self.within),
-                    groups,
-                    has_quorum,
-                );
-                self.stuck(&late, "has no quorum")?;
-                self.command(Command::Move(moves))?;
-                directory = self.directory()?;
-            }
-            moved += self.finish_moves(&directory, nodes.answering)?;
-            tell(moved);
-        }
-    }
-
-    /// Changes the members of each group whose move is under way, and tells the directory. Returns how many there were.
-    fn finish_moves(
-        &mut self,
-        directory: &Directory,
-        answering: Members,
-    ) -> Result<usize, Failure> {
-        let (now, mut tickets) = (self.transport.now(), Vec::new());
-        for (group, placement) in &directory.groups {
-            let Some(members) = placement.next else { continue };
-            let decree = Decree::<u8>::Seat {
-                generation: placement.generation,
-                members,
-                seats: seats(directory, placement)?,
-            };
-            let asked = Asked::<_, ()>::Command(decree).to_bytes().unwrap_or_default();
-            tickets
-                .push((*group, self.client.ask(now, *group, (Kind::Command, asked), self.within)));
-        }
-        let mut refusal = Ok(());
-        for (group, ticket) in &tickets {
-            // The standings say whether a request without an answer has taken effect.
-            let answer = self
-                .client
-                .finish(self.transport, *ticket)
-                .ok()
-                .and_then(|it| Answered::<Decided<()>, Epoch>::from_bytes(&it.answer));
-            if let Some(Answered::Done(Decided::Said(answer))) = answer
-                && !matches!(answer, Answer::Noted | Answer::Overtaken)
-            {
-                refusal = refused(format!(
-                    "group {group} has refused its new members ({answer:?}); check `operator` in the files of its nodes"
-                ));
-            }
-        }
-        refusal?;
-        let groups = Vec::from_iter(tickets.iter().map(|it| it.0));
-        // Until a quorum of the next members holds their first opening, the node that goes may be the only correct one that has it.
-        let has_moved = |said: &_, it: &Placement| {
-            it.next.is_some_and(|next| is_ready(said, it, (it.generation + 1, next)))
-        };
-        let late =
-            self.await_groups((directory, answering, self.within), groups.clone(), has_moved);
-        let done = groups
-            .iter()
-            .filter(|it| !late.contains(it))
-            .filter_map(|it| Some((*it, directory.groups.get(it)?.generation)));
-        let done = Vec::from_iter(done);
-        done.chunks(GROUPS)
-            .try_for_each(|it| self.command(Command::Finish(it.to_vec())).map(drop))?;
-        self.stuck(&late, "has not changed its members").map(|()| done.len())
-    }
-
-    /// Changes the members of the directory.
-    fn change(&mut self, mut change: MemberChange) -> Result<(), Failure> {
-        let until = self.after(self.within);
-        while self.transport.now().mono < until {
-            self.round();
-            match change.next(&self.client.nodes)? {
-                Step::Done => return Ok(()),
-                Step::Wait => self.pause(KnownMembers::PAUSE.into()),
-                Step::Ask(address, number) => {
-                    let port = self.client.endpoint_at(&address);
-                    self.client.question = port.as_ref().map(|it| (it.key, number, None));
-                    port.into_iter()
-                        .for_each(|it| self.client.send(it, DIRECTORY, &ToNode::Question(number)));
-                    self.wait(self.after(ATTEMPT), |it| {
-                        it.question.as_ref().is_some_and(|it| it.2.is_some())
-                    });
-                    let answer = self.client.question.take().and_then(|it| it.2).flatten();
-                    change.hear_figures(answer.as_deref());
-                    self.pause(if answer.is_some() { Span::ZERO } else { PAUSE });
-                }
-                Step::Send(asked) => {
-                    let (now, generation) = (self.transport.now(), self.client.nodes.generation());
-                    let ticket = self.client.ask(
-                        now,
-                        DIRECTORY,
-                        (Kind::Command, asked),
-                        until.since(now.mono),
-                    );
-                    match self.client.finish(self.transport, ticket) {
-                        Ok(it) => change.hear(generation, &it.answer)?,
-                        Err(failure @ Failure::Refused(_)) => return Err(failure),
-                        Err(_) => {}
-                    }
-                }
-            }
-        }
-        Err(of_call(change.too_late(&self.client.nodes, self.within.into()), self.within.into()))
-    }
-
-    /// Adds the node that the file lists with this id, and gives it its share, as [`balance`](Self::balance) does.
-    ///
-    /// # Errors
-    /// [`Failure`].
-    pub fn add_node(
-        &mut self,
-        node: NodeId,
-        tell: &mut dyn FnMut(usize),
-    ) -> Result<usize, Failure> {
-        let listed =
-            self.client.config.directory.node.members.iter().find(|it| it.id == node.number());
-        let Some((address, port)) =
-            listed.and_then(|it| Some((&it.address, self.client.endpoint_at(&it.address)?)))
-        else {
-            return refused(format!(
-                "the file has no [[member]] with the id {node}; give the file of the new node"
-            ));
-        };
-        self.change(MemberChange::add(NewMember::hybrid(node, address, &port.address, port.key)))?;
-        // The plan gives replicas only to a node that answers.
-        let until = self.after(self.within);
-        loop {
-            self.round();
-            let known = &self.client.nodes;
-            if known
-                .members(None)
-                .iter()
-                .any(|it| it.node == node.number() && known.has_confirmed(it))
-            {
-                return self.balance(tell);
-            } else if self.transport.now().mono >= until {
-                return self.late(&format!("node {node}"), "is added, but does not take part; start it with --join, and run the command again");
-            }
-            self.pause(PAUSE);
-        }
-    }
-
-    /// Moves all replicas of a node to others, and then removes it from the directory. The node need not run.
-    ///
-    /// # Errors
-    /// [`Failure`].
-    pub fn remove_node(
-        &mut self,
-        node: NodeId,
-        tell: &mut dyn FnMut(usize),
-    ) -> Result<usize, Failure> {
-        let (directory, nodes) = self.survey()?;
-        let is_member =
-            nodes.staying.iter().any(|it| directory.nodes.get(&it).is_some_and(|it| it.id == node));
-        let needed =
-            if directory.groups.is_empty() { LEAST } else { nodes.replication_factor.into() };
-        if is_member && nodes.staying.len() <= needed {
-            return refused(format!(
-                "fewer than {needed} nodes would stay; add another node first, or lower `replication_factor`, to {LEAST} at least"
-            ));
-        }
-        let moved = if is_member { self.move_replicas(Some(node), tell)? } else { 0 };
-        self.change(MemberChange::remove(node)).map(|()| moved)
-    }
-}
-
-/// The seats of a group, as its charter lists them. The directory has the addresses.
-fn seats(directory: &Directory, placement: &Placement) -> Result<Seats, Failure> {
-    let mut all = Seats::new();
-    for (slot, node) in (0..).map(Slot::new).zip(&placement.seats) {
-        let seat = directory
-            .nodes
-            .get(node)
-            .and_then(|it| Seat::new(NodeId::new(seat_id(slot)), *it.key.bytes(), ["", ""]));
-        seat.and_then(|it| all.push(it).ok()).ok_or_else(Failure::nonsense)?;
-    }
-    Ok(all)
 }

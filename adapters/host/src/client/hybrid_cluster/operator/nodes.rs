@@ -1,0 +1,154 @@
+//! How the operator adds, removes and replaces nodes.
+
+use super::moves::Aim;
+use super::{Operator, PAUSE, Transport, refused};
+use crate::client::group::of_call;
+use crate::client::members::{KnownMembers, MemberChange, NewMember, Step};
+use crate::client::session::Failure;
+use crate::config::hybrid_cluster::LEAST;
+use crate::group::hybrid_cluster::directory::DIRECTORY;
+use crate::service::Service;
+use quorate::client::broadcast::Kind;
+use quorate::codec::Codec;
+use quorate::id::NodeId;
+use quorate::time::Span;
+
+impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
+    /// Changes the members of the directory.
+    fn change(&mut self, mut change: MemberChange) -> Result<(), Failure> {
+        let until = self.after(self.within);
+        change.is_forced = self.is_forced;
+        while self.transport.now().mono < until {
+            self.round();
+            match change.next(&self.client.nodes)? {
+                Step::Done => return Ok(()),
+                Step::Wait => self.pause(KnownMembers::PAUSE.into()),
+                Step::Ask(address, number) => {
+                    let answer = self.question(&address, number);
+                    change.hear_figures(answer.as_deref());
+                    self.pause(if answer.is_some() { Span::ZERO } else { PAUSE });
+                }
+                Step::Send(asked) => {
+                    let (now, generation) = (self.transport.now(), self.client.nodes.generation());
+                    let ticket = self.client.ask(
+                        now,
+                        DIRECTORY,
+                        (Kind::Command, asked),
+                        until.since(now.mono),
+                    );
+                    match self.client.finish(self.transport, ticket) {
+                        Ok(it) => change.hear(generation, &it.answer)?,
+                        Err(failure @ Failure::Refused(_)) => return Err(failure),
+                        Err(_) => {}
+                    }
+                }
+            }
+        }
+        Err(of_call(change.too_late(&self.client.nodes, self.within.into()), self.within.into()))
+    }
+
+    /// Adds the node that the file lists with this id, and gives it its share, as [`balance`](Self::balance) does.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub fn add_node(
+        &mut self,
+        node: NodeId,
+        tell: &mut dyn FnMut(usize),
+    ) -> Result<usize, Failure> {
+        self.admit(node)?;
+        self.move_replicas(Aim { leaver: None, newcomer: Some(node) }, tell)
+    }
+
+    /// Adds the node `new`, which the file lists, gives it the replicas of `old`, and removes that one. So each replica moves once. The
+    /// old node need not run.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub fn replace_node(
+        &mut self,
+        old: NodeId,
+        new: NodeId,
+        tell: &mut dyn FnMut(usize),
+    ) -> Result<usize, Failure> {
+        let (directory, nodes) = self.survey()?;
+        let is_member = |node| directory.slots_of(Some(node)).shared(nodes.staying).len() == 1;
+        if old == new {
+            return refused(format!(
+                "node {old} cannot replace itself; give the new node an id above all others, and a new key"
+            ));
+        } else if !is_member(old) && !is_member(new) {
+            return refused(format!(
+                "node {old} is no member; `quorate cluster show` lists the nodes"
+            ));
+        }
+        self.admit(new)?;
+        self.dismiss(old, Some(new), tell)
+    }
+
+    /// Makes a node a member of the directory, and waits until it takes part.
+    fn admit(&mut self, node: NodeId) -> Result<(), Failure> {
+        let listed =
+            self.client.config.directory.node.members.iter().find(|it| it.id == node.number());
+        let Some((address, port)) =
+            listed.and_then(|it| Some((&it.address, self.client.endpoint_at(&it.address)?)))
+        else {
+            return refused(format!(
+                "the file has no [[member]] with the id {node}; give the file of the new node"
+            ));
+        };
+        self.change(MemberChange::add(NewMember::hybrid(node, address, &port.address, port.key)))?;
+        // The plan gives replicas only to a node that answers.
+        let until = self.after(self.within);
+        loop {
+            self.round();
+            let known = &self.client.nodes;
+            if known
+                .members(None)
+                .iter()
+                .any(|it| it.node == node.number() && known.has_confirmed(it))
+            {
+                return Ok(());
+            } else if self.transport.now().mono >= until {
+                return self.late(&format!("node {node}"), "is added, but does not take part; start it with --join, and run the command again");
+            }
+            self.pause(PAUSE);
+        }
+    }
+
+    /// Moves all replicas of a node to others, and then removes it from the directory. The node need not run.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    pub fn remove_node(
+        &mut self,
+        node: NodeId,
+        tell: &mut dyn FnMut(usize),
+    ) -> Result<usize, Failure> {
+        self.dismiss(node, None, tell)
+    }
+
+    fn dismiss(
+        &mut self,
+        node: NodeId,
+        newcomer: Option<NodeId>,
+        tell: &mut dyn FnMut(usize),
+    ) -> Result<usize, Failure> {
+        let (directory, nodes) = self.survey()?;
+        let is_member =
+            nodes.staying.iter().any(|it| directory.nodes.get(&it).is_some_and(|it| it.id == node));
+        let needed =
+            if directory.groups.is_empty() { LEAST } else { nodes.replication_factor.into() };
+        if is_member && nodes.staying.len() <= needed {
+            return refused(format!(
+                "fewer than {needed} nodes would stay; add another node first, or lower `replication_factor`, to {LEAST} at least"
+            ));
+        }
+        let moved = if is_member {
+            self.move_replicas(Aim { leaver: Some(node), newcomer }, tell)?
+        } else {
+            0
+        };
+        self.change(MemberChange::remove(node)).map(|()| moved)
+    }
+}
