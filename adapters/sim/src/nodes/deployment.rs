@@ -4,6 +4,7 @@
 use super::Kind;
 use super::application::{Guests, Replicas};
 use super::caller::{Callers, Client};
+use super::clock_steps::Untold;
 use super::counter::Counter;
 use super::coverage::Marks;
 use super::directory::Directory;
@@ -19,6 +20,7 @@ use super::tcp::{Connections, End, Packet};
 use crate::choices::Choices;
 use crate::swarm::oracle::Verdict;
 use crate::world::{Delay, Next, Timer, World};
+use quorate_host::sorted::SortedMap;
 use std::net::{IpAddr, SocketAddr};
 
 /// The number of the one timer of all clients that sign.
@@ -105,6 +107,8 @@ pub(super) struct Deployment {
     pub(super) is_exact: bool,
     /// How far all civil clocks were set forward, in microseconds.
     pub(super) forward: i64,
+    /// By the nodes' `group`, and by the number of the group on these nodes.
+    pub(super) untold: SortedMap<(usize, u64), Untold>,
     /// Whether leases may overlap, because a leader could not notice that all civil clocks were set forward, or two
     /// restored groups could not reach each other.
     pub(super) is_wild: bool,
@@ -138,6 +142,7 @@ impl Deployment {
             stepping: 0,
             is_exact: false,
             forward: 0,
+            untold: SortedMap::new(),
             is_wild: false,
             marks: Marks::default(),
         }

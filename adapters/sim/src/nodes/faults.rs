@@ -75,8 +75,8 @@ impl Kind {
 
     fn meets(self, fault: Fault) -> bool {
         match fault {
-            // The simulator can tell only of a Raft node whether it has noticed that.
-            Fault::SetClocksForward => self == Self::Raft,
+            // The simulator cannot tell which members among liars have noticed that.
+            Fault::SetClocksForward => !self.is_signed(),
             Fault::Move => self == Self::Raft,
             Fault::ChangeGroups => self == Self::Cluster,
             _ => true,
@@ -238,17 +238,5 @@ impl Deployment {
         self.run(SECOND / 10)?;
         (self.world.now, self.skipped) = (self.world.now + span, self.skipped + span);
         running.into_iter().try_for_each(|at| self.start(at))
-    }
-
-    fn set_clocks_forward(&mut self) {
-        let by = (SECOND * (1 + self.world.rng.below(7_200))) as i64;
-        self.forward += by;
-        for node in &mut self.nodes {
-            node.clocks.ahead += by;
-            let last = node.raft().map(|it| it.log().last());
-            node.process.iter_mut().for_each(|it| it.is_misled |= last == Some(it.first));
-        }
-        self.marks.hit(Mark::ClocksForward);
-        self.world.log(|| format!("all civil clocks are set forward by {} s", by / 1_000_000));
     }
 }

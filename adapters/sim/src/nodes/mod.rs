@@ -28,6 +28,7 @@ pub mod application;
 #[allow(dead_code, unused_imports, unreachable_pub, unfulfilled_lint_expectations)]
 mod application;
 mod caller;
+mod clock_steps;
 mod counter;
 pub mod coverage;
 mod damage;

@@ -47,8 +47,7 @@ pub(super) struct Process {
     /// Whether it was asked to stop, and whether its disk has been full or faulty.
     pub(super) must_stop: bool,
     pub(super) may_fail: bool,
-    /// Whether all civil clocks were set forward before it appended its first entry. It cannot notice that.
-    pub(super) is_misled: bool,
+    pub(super) has_stepped: bool,
     /// The last entry of its log when it started.
     pub(super) first: EntryId,
     has_fetched: bool,
@@ -130,7 +129,7 @@ impl Deployment {
             spins: 0,
             must_stop: false,
             may_fail,
-            is_misled: self.forward > 0,
+            has_stepped: false,
             has_fetched: false,
         });
         (node.ended, node.frozen_until) = (None, 0);
@@ -354,8 +353,8 @@ impl Deployment {
 
     /// Notes what the Raft member of a process has become.
     fn watch(&mut self, at: usize, process: &mut Process) {
+        self.watch_clock_steps(at, process);
         let Some(raft) = process.server.raft() else { return };
-        self.is_wild |= raft.leads() && process.is_misled;
         if raft.leads() && self.nodes[at].damage == Some(Damage::Restored) {
             self.restores.leaders.insert(at);
             self.is_wild |= self.restores.have_forked();
