@@ -512,6 +512,18 @@ fn a_failed_primary_is_replaced_and_no_command_is_lost() {
     group.assert_equal_states(&[0, 1, 2, 3]);
 }
 
+#[test]
+fn a_failed_primary_is_replaced_although_its_only_client_keeps_asking_anew() {
+    let mut group = Group::new();
+    group.disconnected = Members::only(Slot::new(0));
+    let pause = group.member(1).pbft().config().timeout.divided(2);
+    for number in 1..=8 {
+        group.send_request(&add(1, number, 1));
+        group.run_for(pause);
+    }
+    assert!(group.member(1).state().total > 0);
+}
+
 // The new primary must not choose a stamp inside a batch that it has not executed yet: members that
 // have executed the batch would reject every proposal of its view.
 #[test]

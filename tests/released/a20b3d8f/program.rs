@@ -107,7 +107,9 @@ fn assert_group(world: &mut World, group: u64, content: &Value, data: &Value) {
 /// The nodes run with the rules of the release, and then raise them to the newest. In a hybrid group that takes its council.
 fn goes_on(name: &str) -> (Stored, World) {
     let (stored, mut world) = unpack(name, open);
-    for (policy, rules) in [(Policy::Keep, RULES), (Policy::Raise, RulesNumber::NEWEST.number())] {
+    // The groups of a cluster need no later rules.
+    let newest = if name.contains("many") { RULES } else { RulesNumber::NEWEST.number() };
+    for (policy, rules) in [(Policy::Keep, RULES), (Policy::Raise, newest)] {
         world.rules = policy;
         world.start_all();
         for (group, content) in groups(&stored) {

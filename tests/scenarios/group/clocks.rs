@@ -332,3 +332,23 @@ fn a_member_whose_clock_was_ahead_can_lead_once_it_is_corrected() {
         assert!(world.groups[1].replica().state().table().lease(&name(scope)).is_some());
     }
 }
+
+#[test]
+fn a_member_that_has_missed_a_step_takes_the_time_of_two_others_and_not_of_one() {
+    for by in [600, 8_000, HOUR] {
+        let mut world = World::new(SMALL, custody);
+        grant_to_ann(&mut world, 600);
+        world.clocks_set_by = by;
+        let now = world.now();
+        world.groups[0] = world.groups[0].clone().with_time_held_back(now, Span::ZERO);
+        for from in [1, 1, 2] {
+            assert_eq!(world.groups[0].held_back(now), None);
+            let word = world.groups[usize::from(from)].held_back(now).unwrap();
+            world.step(0, Input::HeldBack { from: Slot::new(from), word });
+        }
+        assert!(
+            world.groups[0].replica().held_back(now).as_millis().abs_diff(by.unsigned_abs()) <= 2
+        );
+        assert_first_member_holds_back(&mut world);
+    }
+}

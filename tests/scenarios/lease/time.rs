@@ -4,11 +4,12 @@
 use quorate::id::{ClientId, Slot};
 use quorate::lease::{Command, Config, Name, Response, Table};
 use quorate::limits::BOARD;
-use quorate::replica::{Outcome, Replica, Request};
+use quorate::raft::Message;
+use quorate::replica::{Header, Outcome, Replica, Request};
 use quorate::time::Span;
-use quorate_sim::cluster::Cluster;
+use quorate_sim::cluster::{Cluster, Stimulus};
 use quorate_sim::raft::Setup as RaftSetup;
-use quorate_sim::replica::{Ask, Setup};
+use quorate_sim::replica::{Ask, Packet, Setup};
 
 const CLIENT: ClientId = ClientId::new(7);
 const HOUR: i64 = 3_600_000_000;
@@ -186,4 +187,110 @@ fn a_lease_from_a_leader_without_a_clock_is_not_granted_again_by_one_that_has_a_
         assert!(is_held(group.acquire("bob")));
         group.members.pass(Span::millis(20_000));
     }
+}
+
+/// From just above the guard time to a day, in microseconds.
+const STEPS: [i64; 7] = [600_000, 2_000_000, 8_000_000, 11_000_000, 60_000_000, HOUR, 24 * HOUR];
+
+/// Ann gets a lease, and then `trouble` sets the clocks by each step. Her lease must last its time, and end within twice that.
+#[track_caller]
+fn assert_lease_lasts(trouble: impl Fn(&mut Group, i64)) {
+    for step in STEPS {
+        let mut group = Group::new([Some(0); 3]);
+        let asked = group.members.now().mono;
+        assert!(is_granted(group.acquire("ann")));
+        trouble(&mut group, step);
+        while !is_granted(group.acquire("bob")) {
+            group.members.pass(Span::millis(100));
+            assert!(
+                group.members.now().mono.since(asked) < DURATION.times(2),
+                "after a step of {step} µs"
+            );
+        }
+        assert!(group.members.now().mono.since(asked) >= DURATION, "after a step of {step} µs");
+    }
+}
+
+/// Lets this member campaign at once, as in a leadership transfer.
+fn transfer(group: &mut Group, to: u8) {
+    let (from, raft) = (Slot::new(group.leader()), group.members.machine(group.leader()).raft());
+    let message = Message::Campaign { term: raft.term(), last: raft.log().last() };
+    let packet = Packet {
+        header: Header { message, early: false, bare: false },
+        entries: Vec::new(),
+        chunk: Vec::new(),
+    };
+    group.members.step(Slot::new(to), Stimulus::Packet(from, packet)).unwrap();
+    group.members.pass(Span::millis(200));
+    assert_eq!(group.leader(), to);
+}
+
+#[test]
+fn a_member_that_restarts_after_a_step_leads_with_the_groups_time() {
+    for has_new_entry in [false, true] {
+        assert_lease_lasts(|group, step| {
+            let other = (group.leader() + 1) % 3;
+            group.set([Some(step); 3]);
+            group.members.pass(Span::millis(200));
+            group.members.restart(other);
+            group.members.pass(Span::millis(400));
+            assert!(!has_new_entry || is_held(group.acquire("bob")));
+            transfer(group, other);
+        });
+    }
+}
+
+#[test]
+fn a_member_that_was_down_during_a_step_is_told_by_entries_or_by_a_snapshot() {
+    for entries in [0, 3 * BOARD.entries] {
+        assert_lease_lasts(|group, step| {
+            let other = (group.leader() + 1) % 3;
+            group.members.crash(Slot::new(other), 0);
+            group.set([Some(step); 3]);
+            group.members.pass(Span::millis(200));
+            (0..entries).for_each(|_| assert!(is_held(group.acquire("bob"))));
+            group.members.start(Slot::new(other));
+            group.members.pass(Span::millis(1_000));
+            transfer(group, other);
+        });
+    }
+}
+
+#[test]
+fn a_group_whose_members_all_restart_after_a_step_goes_on_from_its_log() {
+    assert_lease_lasts(|group, step| {
+        group.set([Some(step); 3]);
+        group.members.pass(Span::millis(200));
+        (0..3).for_each(|it| group.members.restart(it));
+        group.members.pass(Span::millis(1_000));
+    });
+}
+
+#[test]
+fn a_voter_tells_a_candidate_of_a_step_that_no_leader_has_seen() {
+    assert_lease_lasts(|group, step| {
+        let [leader, voter, third] = [0, 1, 2].map(|it| Slot::new((group.leader() + it) % 3));
+        // The voter lacks an entry, so only the former leader can win.
+        group.members.crash(voter, 0);
+        assert!(is_held(group.acquire("bob")));
+        group.members.crash(leader, 0);
+        group.members.crash(third, 0);
+        group.members.start(voter);
+        group.members.pass(Span::millis(500));
+        group.set([Some(step); 3]);
+        group.members.start(leader);
+        group.members.pass(Span::millis(1_500));
+        assert_eq!(group.leader(), leader.number());
+    });
+}
+
+#[test]
+fn without_a_step_a_lease_runs_out_while_all_members_are_down() {
+    let mut group = Group::new([Some(0); 3]);
+    assert!(is_granted(group.acquire("ann")));
+    (0..3).for_each(|it| group.members.crash(Slot::new(it), 0));
+    group.members.pass(DURATION);
+    (0..3).for_each(|it| group.members.start(Slot::new(it)));
+    group.members.pass(Span::millis(1_000));
+    assert!(is_granted(group.acquire("bob")));
 }

@@ -3,6 +3,7 @@
 mod cost;
 mod limits;
 mod log;
+mod restores;
 mod review;
 mod semantics;
 mod simulated;

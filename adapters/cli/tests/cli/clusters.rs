@@ -327,6 +327,8 @@ fn all_groups_of_a_cluster_are_saved_in_one_folder() {
     let mut group = Group::start(3, "std");
     begin_many(&mut group);
     group.ask("group create 2-5").done();
+    group.ask("group create 9").done();
+    group.ask("group remove 9").done();
     group.ask("lease acquire db --holder ann --for 1h --group 4").done();
     let saved = group.data(1).with_file_name("saved");
     let save = format!("backup {}/ --group 0", saved.display());
@@ -354,6 +356,7 @@ fn all_groups_of_a_cluster_are_saved_in_one_folder() {
     assert_eq!(group.ask("group list").done(), "1-2\n4-5\n");
     assert!(group.ask("lease list --group 4").done().contains("ann"));
     assert!(group.ask("group create 3").err.contains("was removed"));
+    assert!(group.ask("group create 9").err.contains("was removed"), "before the first backup");
     assert!(group.ask(&save).err.contains("may be of another cluster"));
 
     // No token is given twice, also by a group that is founded later on several nodes.

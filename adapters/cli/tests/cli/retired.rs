@@ -29,7 +29,7 @@ fn retire() -> Group {
 
 fn replace(times: u64) -> Group {
     let mut group = start("std", 600_000, false);
-    await_some("rules 6", || group.log(1).contains("the group has rules 6").then_some(()));
+    await_some("rules 7", || group.log(1).contains("the group has rules 7").then_some(()));
     leave_alone(&mut group, 1);
     anyway(&group, "data add visits 7");
     group.kill(1);

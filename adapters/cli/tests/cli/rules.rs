@@ -33,6 +33,13 @@ pub(crate) enum Kind {
     Cluster,
 }
 
+impl Kind {
+    /// Rules 7 change nothing in a cluster that tolerates only crashes.
+    fn newest(self) -> u8 {
+        if self == Self::Cluster { 6 } else { NEWEST }
+    }
+}
+
 /// Four nodes, each in its own process. Operators know the node at place `n` as `n + 1`, and in a council as `n`.
 pub(crate) struct Nodes {
     kind: Kind,
@@ -174,18 +181,18 @@ fn upgrade(kind: Kind) -> Nodes {
         nodes.acquire();
     }
     nodes.await_held_by_the_last();
-    nodes.await_all("knows_rules", |at| json!(if at < 3 { NEWEST } else { 1 }));
+    nodes.await_all("knows_rules", |at| json!(if at < 3 { kind.newest() } else { 1 }));
     nodes.restart(3, "");
     nodes.acquire();
-    nodes.await_all("rules", |_| json!(NEWEST));
-    let line = format!("the group has rules {NEWEST}");
+    nodes.await_all("rules", |_| json!(kind.newest()));
+    let line = format!("the group has rules {}", kind.newest());
     let log = || fs::read_to_string(nodes.path("0.log")).unwrap();
     await_some(&line, || log().contains(&line).then_some(()));
 
     (0..4).for_each(|at| nodes.kill(at));
     (0..4).for_each(|at| nodes.restart(at, KEEP));
     nodes.acquire();
-    nodes.await_all("rules", |_| json!(NEWEST));
+    nodes.await_all("rules", |_| json!(kind.newest()));
     nodes
 }
 
@@ -200,10 +207,10 @@ fn force(kind: Kind, forcing: usize) {
     nodes.acquire();
     nodes.await_all("rules", |_| json!(1));
     nodes.restart(2, FORCE);
-    nodes.await_all("rules", |_| json!(NEWEST));
+    nodes.await_all("rules", |_| json!(kind.newest()));
     nodes.restart(3, KEEP);
     nodes.acquire();
-    nodes.await_all("rules", |_| json!(NEWEST));
+    nodes.await_all("rules", |_| json!(kind.newest()));
 }
 
 #[test]
@@ -227,7 +234,7 @@ fn a_cluster_is_upgraded_and_its_new_groups_get_the_number() {
     nodes.ask("group create 2 --timeout 40s").done();
     await_some("the number in the new group", || {
         let out = nodes.ask("status --group 2 --timeout 2s").out;
-        out.ends_with(&format!("; rules {NEWEST}\n")).then_some(())
+        out.ends_with(&format!("; rules {}\n", Kind::Cluster.newest())).then_some(())
     });
 }
 
@@ -244,7 +251,7 @@ fn two_of_four_members_force_the_number_where_one_may_lie() {
 }
 
 #[test]
-fn a_client_cannot_raise_the_number() {
+fn a_client_can_neither_raise_the_number_nor_send_a_newer_command() {
     for kind in [Kind::Raft, Kind::Hybrid, Kind::Cluster] {
         let nodes = Nodes::start(kind);
         let (group, within) = (GroupId::new(1), Duration::from_secs(40));
@@ -253,6 +260,11 @@ fn a_client_cannot_raise_the_number() {
         let raise = Extended::Second(Command::RaiseRules { to: RulesNumber::NEWEST });
         let refused = client.command(raise).unwrap_err().to_string();
         assert!(refused.contains("only the members raise the rules number"), "{refused}");
+        let refused = client
+            .command(Extended::Second(Command::SetLimit { bytes: 7_654_321 }))
+            .unwrap_err()
+            .to_string();
+        assert!(refused.contains("needs newer rules"), "{refused}");
         nodes.await_all("rules", |_| json!(1));
     }
 }

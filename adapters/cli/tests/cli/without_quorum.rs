@@ -92,7 +92,7 @@ fn a_restarted_node_answers_from_the_state_that_it_had(runtime: &'static str) {
 /// In the second round the node's last changes are in the group's log, and no longer in its own records.
 fn a_node_that_was_killed_right_after_a_write_takes_changes_alone(runtime: &'static str) {
     let mut group = start(runtime, 600_000, false);
-    await_some("rules 6", || group.log(1).contains("the group has rules 6").then_some(()));
+    await_some("rules 7", || group.log(1).contains("the group has rules 7").then_some(()));
     for total in [12, 23] {
         group.ask("data add visits 1").done();
         (1..=3).for_each(|node| group.kill(node));

@@ -80,7 +80,7 @@ impl World {
                 it.pass(10);
             }
         }
-        assert_eq!(it.rules()[1], 6, "setup");
+        assert_eq!(it.rules()[1], 7, "setup");
         it
     }
 
@@ -242,7 +242,7 @@ fn a_lying_primary_that_splits_the_raise_is_replaced() {
     });
     let mut callers = world.callers();
     assert_eq!(world.call(&mut callers, Kind::Command, &[acquire(0)]), [true], "setup");
-    assert_eq!(world.rules(), [6, 6, 1, 1], "setup");
+    assert_eq!(world.rules(), [7, 7, 1, 1], "setup");
     // From now on nothing between correct parties is lost. The primary ignores all requests.
     world.loses = |from, to, it| {
         withheld(from, to, it)

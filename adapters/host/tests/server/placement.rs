@@ -253,3 +253,46 @@ fn an_idle_node_sends_no_more_in_a_larger_cluster_and_a_new_one_takes_only_its_s
     let others = Vec::from_iter(world.live().into_iter().filter(|it| world.suspended != Some(*it)));
     assert_eq!(others.into_iter().map(|id| world.leads(id)).sum::<u64>(), 96);
 }
+
+#[test]
+fn idle_groups_keep_their_leases_through_a_step_of_the_clocks_and_a_restart_of_all_nodes() {
+    let mut world = with_groups(THREE, 3);
+    world.serve(THREE, 3_000);
+    world.set_forward = 3_700_000;
+    world.serve(THREE, 1_000);
+    (1..=3).for_each(|id| world.restart(THREE, id));
+    world.serve(THREE, 3_000);
+    assert_kept(&mut world, 3);
+}
+
+#[test]
+fn a_replacement_that_gives_groups_up_is_refused_unless_it_is_forced() {
+    let mut world = with_groups(THREE, 12);
+    join(&mut world, THREE, [4, 5]);
+    let mut lost = nodes_of(&mut world, 1);
+    lost.pop();
+    lost.iter().for_each(|id| drop(world.crash(*id as u8)));
+    world.serve(THREE, 6_000);
+    let replies = world.submit_to_directory(Command::Replace(NodeId::new(lost[0])));
+    let names_it = |it: &_| matches!(it, ReplyBody::Rejected(why) if why.contains("group 1 ") || why.contains("groups 1,"));
+    assert!(replies.iter().any(names_it), "{replies:?}");
+    world.direct(Command::ForceReplace(NodeId::new(lost[0])));
+}
+
+#[test]
+fn a_lease_stays_while_a_hundred_nodes_are_replaced() {
+    let mut world = with_groups(THREE, 1);
+    for nth in 0..quorate_sim::__private::few_or_all(2, 100) {
+        let [old, through, new] = [nth, nth + 2, nth + 3].map(|it| (it % 50 + 1) as u8);
+        let kind = Of::Placed(Placed { founders: 0, seeds: 1 << through, ..Placed::of(3) });
+        world.start(kind, new, Computer::new(nth as u8 + 4));
+        world.serve(kind, 3_000);
+        assert_eq!(world.dismiss(old), Some(ReplyBody::Leaving), "{nth}");
+        for _ in 0..100 {
+            world.serve(kind, if world[old].stopped.is_none() { 200 } else { 0 });
+        }
+        assert_eq!(world[old].stopped, Some(Ok(())), "{nth}");
+        world.crash(old);
+        assert_kept(&mut world, 1);
+    }
+}

@@ -1,7 +1,7 @@
 //! One application in every kind of single group.
 
 use crate::group::LONG;
-use crate::shop::{Command, Shop, start};
+use crate::shop::{Command, Label, Shop, start};
 use crate::{council, hybrid, without_quorum};
 use quorate_host::config::settings::Settings;
 use quorate_host::signing::Keys;
@@ -234,6 +234,31 @@ async fn one_handle_signs_for_many_hybrid_groups() {
     );
     assert_eq!(second.propose(Command::Sell).await, Ok(4));
     becomes(&first, (3, 0, 0)).await;
+    for node in nodes {
+        node.shutdown().await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hash_map_in_a_command_loses_nothing_and_an_unreadable_command_is_refused() {
+    let (folder, mut nodes) = (tempfile::tempdir().unwrap(), Vec::new());
+    for config in hybrid::configs(folder.path()) {
+        nodes.push(start(ServerConfig::Hybrid(Box::new(config), Settings::default())).await);
+    }
+    let keys = Keys::load_or_create(&folder.path().join("client")).unwrap();
+    let group = nodes[0].group().within(LONG).signed_by(keys).unwrap();
+    assert_eq!(
+        group.propose(Command::ReturnAll((0..20).map(|it| (it, 1)).collect())).await,
+        Ok(20)
+    );
+    assert_eq!(group.propose(Command::Deliver(100)).await, Ok(120));
+    for is_critical in [false, true] {
+        let refusal = group.propose(Command::Attach(is_critical, Label::Number(1))).await;
+        assert!(
+            matches!(&refusal, Err(Failure::Refused(it)) if it.contains("serde cannot decode")),
+            "{refusal:?}"
+        );
+    }
     for node in nodes {
         node.shutdown().await.unwrap();
     }

@@ -3,6 +3,7 @@
 use quorate_tokio::application::{Counter, Hosted, Set};
 use quorate_tokio::{Application, Builder, Class, Node, Position, ServerConfig};
 use serde::{Deserialize, Serialize};
+use std::collections::HashMap;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Shop {
@@ -21,6 +22,17 @@ pub(crate) enum Command {
     Return(String),
     /// Changes nothing. The response is the length of the text.
     Measure(String),
+    /// Customers return so many items of each kind.
+    ReturnAll(HashMap<u8, u32>),
+    /// Changes nothing. The flag makes it critical.
+    Attach(bool, Label),
+}
+
+/// serde encodes it, and cannot decode it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum Label {
+    Number(u8),
 }
 
 impl Application for Shop {
@@ -37,6 +49,8 @@ impl Application for Shop {
             Command::Visit(count) => self.visits.add(at, *count),
             Command::Wish(item) => self.wishes.insert(at, item.clone()),
             Command::Return(_) => self.stock += 1,
+            Command::ReturnAll(all) => self.stock += all.values().sum::<u32>(),
+            Command::Attach(..) => {}
             Command::Measure(text) => return text.len() as u32,
         }
         self.stock
@@ -48,8 +62,11 @@ impl Application for Shop {
 
     fn class(command: &Command) -> Class {
         match command {
-            Command::Deliver(_) => Class::Critical,
-            Command::Sell | Command::Return(_) => Class::Normal,
+            Command::Deliver(_) | Command::Attach(true, _) => Class::Critical,
+            Command::Sell
+            | Command::Return(_)
+            | Command::ReturnAll(_)
+            | Command::Attach(false, _) => Class::Normal,
             Command::Visit(_) | Command::Wish(_) | Command::Measure(_) => Class::Mergeable,
         }
     }

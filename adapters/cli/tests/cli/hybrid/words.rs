@@ -89,3 +89,15 @@ fn leave_names_the_command_that_changes_the_members() {
     let line = nodes.ask("leave 14").failed(1);
     assert!(line.contains("quorate council members"), "{line}");
 }
+
+#[test]
+fn a_change_that_would_leave_no_running_quorum_is_refused() {
+    let mut nodes = Nodes::new(7, BYZANTINE, "both");
+    (11..=15).for_each(|id| nodes.start(id, ""));
+    nodes.decide("lease acquire db --holder ann --for 10m").done();
+    let line = nodes
+        .run("council members 11,12,13,14,16,17 --config 11.toml --key operator --timeout 40s")
+        .failed(1);
+    assert!(line.contains("group 1 would have no quorum") && line.contains("16, 17"), "{line}");
+    nodes.decide("lease acquire more --holder ann --for 10m").done();
+}

@@ -281,6 +281,39 @@ mod tests {
         }
     }
 
+    /// serde cannot decode it without a number.
+    #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+    struct Label {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        number: Option<u8>,
+    }
+
+    impl Application for Label {
+        type Command = Option<u8>;
+        type Response = Self;
+        type Query = ();
+        type Answer = ();
+
+        fn apply(&mut self, _: Position, number: &Option<u8>) -> Self {
+            self.number = *number;
+            self.clone()
+        }
+
+        fn answer(&self, (): &()) {}
+    }
+
+    #[test]
+    fn no_response_and_no_state_is_stored_that_cannot_be_read() {
+        let mut state = Hosted::<Label>::new(false);
+        for number in [None, Some(1)] {
+            let mut stored = Vec::new();
+            state.apply(in_log(1), &Command::Own(number)).encode(&mut stored).unwrap();
+            let is_lost = matches!(decode_all::<Response<Label>>(&stored).unwrap(), Response::Lost);
+            let has_failed = state.frozen().unwrap().snapshot(&mut stored).is_err();
+            assert_eq!([is_lost, has_failed, state.is_unreadable()], [number.is_none(); 3]);
+        }
+    }
+
     #[test]
     fn a_merge_that_leaves_the_digest_of_the_document_alone_does_not_make_replicas_differ() {
         let empty = Document::<(), Vec<u8>>::with_rules(RulesNumber::NEWEST);

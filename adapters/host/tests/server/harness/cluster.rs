@@ -38,19 +38,23 @@ impl World {
         self.start(kind, id, computer);
     }
 
-    /// Lets the leader of the directory do this.
-    #[track_caller]
-    pub(crate) fn direct(&mut self, command: Command) {
+    /// What the leader of the directory replies to a new session and to this command.
+    pub(crate) fn submit_to_directory(
+        &mut self,
+        command: Command,
+    ) -> [ReplyBody<directory::Response, ()>; 2] {
         let end = self.client(7_000 + u16::from(self.leader()));
         end.put(&open_and(DIRECTORY, self.millis(), command).concat());
         self.pass(1_000);
-        let mut replies = std::iter::repeat_with(|| {
-            end.take::<Reply<directory::Response, ()>>(Kind::Reply, DIRECTORY).body
-        });
-        let both = [replies.next(), replies.next()];
+        [(); 2].map(|()| end.take::<Reply<_, _>>(Kind::Reply, DIRECTORY).body)
+    }
+
+    /// Lets the leader of the directory do this.
+    #[track_caller]
+    pub(crate) fn direct(&mut self, command: Command) {
+        let both = self.submit_to_directory(command);
         assert!(
-            both.iter()
-                .any(|it| matches!(it, Some(ReplyBody::Done(directory::Response::Done { .. })))),
+            both.iter().any(|it| matches!(it, ReplyBody::Done(directory::Response::Done { .. }))),
             "{both:?}"
         );
     }

@@ -1,6 +1,7 @@
 //! Clusters whose nodes may lie: their groups are created, take all three kinds of command, and move.
 
 mod liar;
+mod life;
 mod load;
 mod review;
 mod rig;

@@ -235,7 +235,18 @@ impl Rig {
         file_of: u8,
         procedure: impl FnOnce(&mut Operator<'_, Both, Line<'_>>) -> T,
     ) -> T {
-        let (mut client, mut wires) = (self.client(OPERATOR, file_of), Wires::default());
+        self.operate_with(&self.config(file_of), procedure)
+    }
+
+    /// The same with any file.
+    pub(crate) fn operate_with<T>(
+        &mut self,
+        file: &Config,
+        procedure: impl FnOnce(&mut Operator<'_, Both, Line<'_>>) -> T,
+    ) -> T {
+        self.seed += 1;
+        let (mut client, mut wires) =
+            (Client::new(file, None, keys(OPERATOR), self.seed).unwrap(), Wires::default());
         procedure(&mut Operator::new(&mut client, &mut Line(&mut self.world, &mut wires), WITHIN))
     }
 

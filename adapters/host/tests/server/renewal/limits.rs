@@ -1,8 +1,8 @@
-//! Changes of the members at the same time, at the last slot, with old rules, and beside signed reads.
+//! Changes of the members at the same time, beyond the last slot, with old rules, and beside signed reads.
 
 use super::{
-    Client, State, add, adding, ask, change, config, founded, generation, ids, join, prepare,
-    present, remove, request, start,
+    Client, State, add, adding, addition, ask, change, config, founded, generation, ids, join,
+    prepare, present, remove, request, start, sum_in,
 };
 use crate::application::Seen;
 use crate::harness::computer::keys;
@@ -65,36 +65,52 @@ pub(super) fn late(id: u8) -> hybrid::Config {
     ))
 }
 
-#[test]
-#[ignore = "makes 56 changes of the members"]
-fn the_last_slot_works_and_one_more_node_is_refused() {
+/// Replaces the oldest member so many times, with a critical command after each. The file of a new node has only the founders.
+fn replace_members(count: usize) {
     let (mut world, mut known) = (founded(), KnownMembers::new(config(1)));
-    let mut run = |world: &mut World, mut change: MemberChange| {
-        while request(world, &mut known, &mut change)? {}
-        world.pass(1_500);
-        Ok::<_, String>(())
-    };
-    let of = |id| {
+    let ids = Vec::from_iter(
+        (1..=4).chain((10..).filter(|it| !(100..=104).contains(it))).take(4 + count),
+    );
+    let start = |world: &mut World, id: u8, through: u8, computer: Computer| {
         let mut settings = Settings::default();
         settings.keys = Some(keys(id + 100));
-        ServerConfig::Hybrid(Box::new(late(id)), settings)
+        let config = ServerConfig::Hybrid(Box::new(late(id)), settings);
+        let new = NewMember::of(&config).unwrap();
+        let builder = Builder::<State, _>::application(config)
+            .joining(&format!("127.0.0.1:{}", 7_000 + u16::from(through)));
+        world.add(id % 100, builder.open_on(&computer, world.now()).unwrap(), computer);
+        new
     };
-    let adding = |id| MemberChange::add(NewMember::of(&of(id)).unwrap());
-    let last = 5 + Members::MOST as u8;
-    for id in 10..last {
-        run(&mut world, adding(id)).unwrap();
-        run(&mut world, MemberChange::remove(NodeId::new(id.into()))).unwrap();
+    for (sum, nodes) in (1..).zip(ids.windows(5)) {
+        let (old, new) = (nodes[0], nodes[4]);
+        let added = start(&mut world, new, nodes[3], Computer::new(new));
+        for mut change in [MemberChange::add(added), MemberChange::remove(NodeId::new(old.into()))]
+        {
+            while request(&mut world, &mut known, &mut change).unwrap() {}
+            world.pass(1_500);
+        }
+        world.crash(old % 100);
+        let computer = world.crash(new % 100);
+        start(&mut world, new, nodes[3], computer);
+        // Every quorum needs the new node.
+        world.suspended = Some(nodes[1] % 100);
+        world.pass(1_000);
+        let mut client = Client::new(&mut world, &known.config().council, ClientId::new(11), 11);
+        client.begin(&world, &addition(1));
+        assert_eq!(sum_in(&client.finish(&mut world)), sum);
+        world.suspended = None;
     }
-    let (builder, computer) = (Builder::<State, _>::application(of(last)), Computer::new(last));
-    let opened = builder.joining("127.0.0.1:7001").open_on(&computer, world.now());
-    world.add(last, opened.unwrap(), computer);
-    run(&mut world, adding(last)).unwrap();
-    world.pass(3_000);
-    let said = run(&mut world, adding(last + 1)).unwrap_err();
-    assert!(said.contains("has had 32 members"), "{said}");
-    world.crash(4);
-    world.pass(2_000);
-    assert_eq!(add(&mut world, 1), 1);
+}
+
+#[test]
+fn more_members_are_replaced_than_there_are_seats() {
+    replace_members(quorate_sim::__private::few_or_all(2, Members::MOST));
+}
+
+#[test]
+#[ignore = "makes 200 changes of the members"]
+fn a_hundred_members_are_replaced() {
+    replace_members(100);
 }
 
 #[test]
