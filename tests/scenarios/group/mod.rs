@@ -3,6 +3,7 @@
 mod base;
 mod clients;
 mod clocks;
+mod council_sessions;
 mod epochs;
 mod fetching;
 mod leases;

@@ -69,27 +69,27 @@ fn the_deletions_of_the_node_count_and_those_of_the_lost_log_do_not() {
     }
 }
 
-fn name(text: &str) -> Name {
+pub(super) fn name(text: &str) -> Name {
     Name::new(text).unwrap()
 }
 
-fn add(counter: &str, amount: i64) -> data::Command {
+pub(super) fn add(counter: &str, amount: i64) -> data::Command {
     data::Command::Add { name: name(counter), amount }
 }
 
-fn write(place: &str, text: &str) -> data::Command {
+pub(super) fn write(place: &str, text: &str) -> data::Command {
     data::Command::Write { name: name(place), text: Text::new(text).unwrap() }
 }
 
 /// The state of a group. Each command takes a millisecond.
-struct Log {
-    data: Data,
+pub(super) struct Log {
+    pub(super) data: Data,
     applied: u64,
     actor: Actor,
 }
 
 impl Log {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         let actor = Actor::new(Slot::new(1), Index::ZERO);
         Self { data: Data::with_rules(RulesNumber::NEWEST), applied: 0, actor }
     }
@@ -99,7 +99,7 @@ impl Log {
         Stamp::at_millis(BEGINNING + self.applied)
     }
 
-    fn commit(&mut self, command: &data::Command) {
+    pub(super) fn commit(&mut self, command: &data::Command) {
         let stamp = self.stamp();
         let entry = EntryId::new(Term::new(1), Index::new(self.applied));
         let response = self.data.apply(Position { entry, stamp }, command);
@@ -107,7 +107,7 @@ impl Log {
     }
 
     /// The copy of a node that takes these commands without a quorum.
-    fn alone(&mut self, commands: &[data::Command]) -> Data {
+    pub(super) fn alone(&mut self, commands: &[data::Command]) -> Data {
         let mut copy = self.data.clone();
         for command in commands {
             let stamp = self.stamp();
@@ -116,13 +116,13 @@ impl Log {
         copy
     }
 
-    fn restore(&mut self, backup: Data) {
+    pub(super) fn restore(&mut self, backup: Data) {
         self.data = backup;
         self.data.group_begins(Index::new(self.applied));
     }
 
     /// What `quorate data merge` does.
-    fn merge(&mut self, node: &Data) {
+    pub(super) fn merge(&mut self, node: &Data) {
         let own = node.document().handed_in_to(self.data.document());
         let mut wanted = self.data.document().wanted().except(Actor::LOG);
         while let Some(part) = own.missing(&wanted, 8_192) {

@@ -18,12 +18,12 @@ use quorate_host::service::rules::Policy;
 use quorate_sim::__private::few_or_all;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-fn node(id: u8) -> NodeId {
+pub(super) fn node(id: u8) -> NodeId {
     NodeId::new(id.into())
 }
 
 /// Starts a node, which joins through another one unless it is a founder. The world knows it by the last two digits of its id.
-fn start(
+pub(super) fn start(
     rig: &mut Rig,
     (id, config): (u8, Config),
     through: Option<u8>,
@@ -154,7 +154,7 @@ fn a_replacement_that_names_no_member_changes_nothing() {
 }
 
 /// Ends the operator's program as soon as the directory has a move.
-struct Interrupted<'a>(Line<'a>);
+pub(super) struct Interrupted<'a>(pub(super) Line<'a>);
 
 impl Transport<Both> for Interrupted<'_> {
     fn now(&self) -> Now {

@@ -7,6 +7,7 @@ mod review;
 mod rig;
 mod rules;
 mod search;
+mod seats;
 
 use crate::harness::Computer;
 use quorate_host::client::session::Failure;
