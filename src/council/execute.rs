@@ -122,6 +122,9 @@ impl<S: StateMachine> Council<S> {
                 if let Some(digest) = self.pool.forget(request.client, request.sequence) {
                     // The list has room for a whole batch.
                     let _ = done.push(digest);
+                } else if let Some(heir) = self.pool.take_heir(request.client) {
+                    // The primary has served the older request, and may never have received this one.
+                    self.pbft.renew_timer(heir);
                 }
             }
         }

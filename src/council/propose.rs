@@ -71,13 +71,13 @@ impl<S: StateMachine> Council<S> {
             return Ok(());
         }
         match self.pool.admit(digest, request, (now.mono, self.executed)) {
+            Admitted::Heir(older) => {
+                self.pbft.pass_timer(older, digest);
+                self.step_pbft(now, pbft::Input::Request(digest), out)
+            }
             Admitted::New(replaced) => {
-                // Otherwise a client that asks anew before each timeout would keep a dead primary in place.
-                if let Some((older, _)) = replaced.filter(|it| it.1 == self.executed) {
-                    self.pbft.pass_timer(older, digest);
-                }
-                let forgotten = replaced.map(|it| it.0);
-                self.step_pbft(now, pbft::Input::Executed(forgotten.as_slice()), out)?;
+                let forgotten = replaced.as_slice();
+                self.step_pbft(now, pbft::Input::Executed(forgotten), out)?;
                 self.step_pbft(now, pbft::Input::Request(digest), out)
             }
             Admitted::Known => Ok(()),

@@ -42,6 +42,8 @@ pub(super) struct Waiting<C> {
     since: Instant,
     /// The last position that was executed then.
     executed: Index,
+    /// Whether it has the timer of an older request.
+    is_heir: bool,
     /// The newest view in which this member proposed it as primary.
     pub(super) proposed: Option<View>,
 }
@@ -54,9 +56,12 @@ pub(super) struct Pool<C> {
 
 /// The result of adding a request to the pool.
 pub(super) enum Admitted {
-    /// The request was added. It may have replaced an older one of the same client, which has this
-    /// digest and arrived after this position.
-    New(Option<(Digest, Index)>),
+    /// The request was added. It may have replaced an older one of the same client, whose digest
+    /// this is.
+    New(Option<Digest>),
+    /// It has replaced this one, since whose arrival nothing was executed. So it takes that timer over: otherwise a client that asks
+    /// anew before each timeout would keep a dead primary in place.
+    Heir(Digest),
     /// This request, or a newer one of the same client, is in the pool already.
     Known,
     /// The pool is full.
@@ -78,8 +83,6 @@ impl<C: Clone + PartialEq> Pool<C> {
         request: &Request<C>,
         (now, executed): (Instant, Index),
     ) -> Admitted {
-        let waiting =
-            Waiting { digest, request: request.clone(), since: now, executed, proposed: None };
         let known = self.waiting.iter().position(|it| it.request.client == request.client);
         let is_newer = |it: &Waiting<C>| it.request.sequence < request.sequence;
         if let Some(it) = known.and_then(|at| self.waiting.get_mut(at)).filter(|it| !is_newer(it)) {
@@ -91,12 +94,28 @@ impl<C: Clone + PartialEq> Pool<C> {
         }
         // A replaced request moves to the end of the queue. Otherwise a client that sends requests
         // faster than they are answered would always be first.
-        let replaced =
-            known.and_then(|at| self.waiting.remove(at)).map(|it| (it.digest, it.executed));
-        match self.waiting.push(waiting) {
-            Ok(()) => Admitted::New(replaced),
-            Err(_) => Admitted::Full,
+        let replaced = known.and_then(|at| self.waiting.remove(at));
+        let is_heir = replaced.as_ref().is_some_and(|it| it.executed == executed);
+        let waiting = Waiting {
+            digest,
+            request: request.clone(),
+            since: now,
+            executed,
+            is_heir,
+            proposed: None,
+        };
+        match (self.waiting.push(waiting), replaced.map(|it| it.digest)) {
+            (Ok(()), Some(older)) if is_heir => Admitted::Heir(older),
+            (Ok(()), older) => Admitted::New(older),
+            (Err(_), _) => Admitted::Full,
         }
+    }
+
+    /// The request of a client, if it has the timer of an older one. Each is returned once.
+    pub(super) fn take_heir(&mut self, client: ClientId) -> Option<Digest> {
+        let heir = self.waiting.iter_mut().find(|it| it.is_heir && it.request.client == client)?;
+        heir.is_heir = false;
+        Some(heir.digest)
     }
 
     /// Since when this member knows a request, if it waits.

@@ -373,7 +373,11 @@ fn a_request_is_executed_once_at_all_members_and_answered() {
 fn a_client_that_replaces_its_request_moves_to_the_end_of_the_queue() {
     let mut pool = Pool::new();
     for asked in [add(1, 1, 0), add(2, 1, 0), add(1, 2, 0), add(1, 1, 0), add(2, 1, 0)] {
-        let _ = pool.admit(name(&asked.client.number().to_le_bytes()), &asked, Instant::ORIGIN);
+        let _ = pool.admit(
+            name(&asked.client.number().to_le_bytes()),
+            &asked,
+            (Instant::ORIGIN, Index::ZERO),
+        );
     }
     let order: Vec<_> = pool.iter().map(|it| (it.request.client, it.request.sequence)).collect();
     assert_eq!(order, [(ClientId::new(2), 1), (ClientId::new(1), 2)]);

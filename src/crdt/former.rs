@@ -14,12 +14,21 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
     /// [except](super::Wanted::except) the changes of the log.
     #[must_use]
     pub fn handed_in_to(&self, group: &Self) -> Self {
-        let mut by_members = Tree::<Dot, (), VALUES>::new();
-        for (_, removed) in self.history.all().filter(|it| it.0.actor != Actor::LOG) {
-            let _ = by_members.insert(removed, ()); // The history has no more records.
+        let mut removers = Tree::<Dot, Dot, VALUES>::new();
+        for (by, removed) in self.history.all().filter(|(by, removed)| by > removed) {
+            if by.actor != Actor::LOG || removers.get(&removed).is_none() {
+                let _ = removers.insert(removed, by); // The history has no more records.
+            }
         }
-        let is_former = self.is_new
-            && (self.begun != group.begun || self.seen.of(Actor::LOG) > group.seen.of(Actor::LOG));
+        // The change of a member that has removed a value, or what the log has put in its place.
+        let member_behind = |dot: &Dot| {
+            core::iter::successors(removers.get(dot), |it| removers.get(it))
+                .find(|it| it.actor != Actor::LOG)
+                .copied()
+        };
+        let shared =
+            if self.begun == group.begun { group.seen.of(Actor::LOG) } else { group.begun };
+        let has_lost_log = self.is_new && self.seen.of(Actor::LOG) > shared;
         let mut copy = self.clone();
         for ((place, dot), value) in group.values.iter() {
             if !self.seen.has(*dot) || self.has_value(*dot) {
@@ -30,13 +39,15 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
             let stays = if successors.peek().is_some() {
                 successors.all(|it| it.actor == Actor::LOG && !group.has_value(it))
             } else {
-                is_former && by_members.get(dot).is_none()
+                has_lost_log && member_behind(dot).is_none()
             };
             // The former group may have gone on beside the restored one, so its timestamps can cover values that it never had.
             let is_unseen =
                 self.begun < group.begun && dot.actor == Actor::LOG && dot.stamp > group.begun;
             if stays || is_unseen {
                 copy.put(*dot, place.clone(), value.clone());
+            } else if let Some(by) = member_behind(dot).filter(|it| removers.get(dot) != Some(it)) {
+                copy.history.record(by, *dot);
             }
         }
         for (by, removed) in self.history.all() {

@@ -64,7 +64,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if S::MEASURES_TIME
             && Span::millis(word.wall.saturating_sub(wall)) <= self.replica.max_offset()
         {
-            let time = Stamp::at_millis(wall.max(word.wall).saturating_sub(word.by));
+            let time = Stamp::at_millis(wall.saturating_sub(word.by));
             // There is room for each slot that a member can have.
             let _ = self.words.insert(from, (word.epoch, time, now.mono));
         }

@@ -38,8 +38,8 @@
 //!
 //! Three cases are not covered. The first is a leader whose clock is off by more than `m`. (A leader
 //! without a clock takes the time from the stamps that it has received, and these must not be off
-//! by more than `m` either.) The second is a leader that started after the civil clocks were set
-//! forward and has received no entry since. The third is a holder whose process is paused between
+//! by more than `m` either.) The second is a leader that started after its civil clock was set
+//! forward, and that neither its log nor a vote has told so. The third is a holder whose process is paused between
 //! its check of the time and its use of the resource. To be safe in all cases, let the resource
 //! check the token with a [`Fence`].
 //!

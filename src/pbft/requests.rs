@@ -83,13 +83,20 @@ impl Requests {
 impl Pbft {
     /// Lets the timer of a request run on for the one that replaces it.
     pub(crate) fn pass_timer(&mut self, from: Digest, to: Digest) {
-        if self.requests.position(to).is_none() {
-            self.requests
-                .waiting
-                .iter_mut()
-                .filter(|it| it.request == from)
-                .for_each(|it| it.request = to);
+        if self.requests.position(to).is_some() {
+            return self.requests.forget(&[from]);
         }
+        self.requests
+            .waiting
+            .iter_mut()
+            .filter(|it| it.request == from)
+            .for_each(|it| it.request = to);
+    }
+
+    /// Gives a request a timer of its own.
+    pub(crate) fn renew_timer(&mut self, request: Digest) {
+        self.requests.forget(&[request]);
+        self.requests.watch(request, self.now);
     }
 
     /// Forwards requests whose timer has expired once, and leaves the view if one has expired

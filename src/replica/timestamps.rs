@@ -21,7 +21,7 @@
 //! - *A change of leaders:* every member knows the group's time from the entries that it has appended.
 //! - *A step while no member leads:* a member that has noticed it says so with its vote. A candidate that has restarted since goes on
 //!   from its last entry.
-//! - *A step that no member of the next quorum has seen or stored:* no monotonic clock contradicts it, so it counts as time that has passed.
+//! - *A step that neither the log nor a vote tells of:* a leader that has restarted since takes it for time that has passed.
 //! - *A suspended machine:* the host's monotonic clock must count that time.
 //! - *A leader without a civil clock:* it marks all its timestamps.
 //!
@@ -113,7 +113,7 @@ impl Timestamps {
 
     /// Follows the civil clock while that agrees with monotonic time. To be called in every step.
     pub(super) fn follow(&mut self, now: Now) {
-        let Some(time) = self.time(now) else { return };
+        let Some(time) = self.time(now).or(now.wall) else { return };
         if let Some(wall) = now.wall.filter(|it| self.agree(*it, time)) {
             self.known = Known::At(wall, now.mono);
         } else if matches!(self.known, Known::Stored(_)) {
@@ -267,9 +267,8 @@ impl<S: StateMachine> Replica<S> {
 
     /// A voter holds the time back. This candidate may have been down when the clocks were set, unless an entry has confirmed its time.
     pub(super) fn doubt_wall_clock(&mut self, now: Now) {
-        let (now, it) = (self.monotonic(now), &self.timestamps);
-        if it.has_marks && !it.is_confirmed && !it.is_held_back(now) && !self.measures_nothing() {
-            let last = self.last_stamp();
+        let (now, last, it) = (self.monotonic(now), self.last_stamp(), &self.timestamps);
+        if it.has_marks && !it.is_confirmed && !last.is_marked() && !self.measures_nothing() {
             self.clock.go_on_from(now, last);
             self.timestamps.go_on_from(now, last);
         }
@@ -280,8 +279,9 @@ impl<S: StateMachine> Replica<S> {
     pub(super) fn follow_civil_time(&mut self, now: Now) {
         if self.raft.leads() && !self.raft.has_liars() && self.measures_nothing() {
             self.timestamps.release();
+        } else {
+            self.timestamps.follow(now);
         }
-        self.timestamps.follow(now);
     }
 
     /// Whether the state measures no time, and no entry that waits could change that.

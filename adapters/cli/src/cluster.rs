@@ -181,6 +181,11 @@ pub(crate) fn run(command: &ClusterCommand) -> Verdict {
         }
         ClusterCommand::Show { ref signed, json } => return show_nodes(signed, json),
     };
+    if moved == 0 && matches!(command, ClusterCommand::Add { .. }) {
+        crate::output::tell(
+            "if another node is down, replicas move only when you remove it, or start it and run `quorate cluster balance`",
+        );
+    }
     show(&format!(
         "{what}; {moved} {} moved",
         if moved == 1 { "replica has" } else { "replicas have" }

@@ -2,4 +2,5 @@
 
 mod basics;
 mod custody;
+mod missed_steps;
 mod time;

@@ -12,18 +12,18 @@ use quorate_sim::raft::Setup as RaftSetup;
 use quorate_sim::replica::{Ask, Packet, Setup};
 
 const CLIENT: ClientId = ClientId::new(7);
-const HOUR: i64 = 3_600_000_000;
+pub(super) const HOUR: i64 = 3_600_000_000;
 const DURATION: Span = Span::secs(10);
 
 /// Three members with a lease table, and the number of the client's last command.
-struct Group {
-    members: Cluster<Replica<Table>>,
+pub(super) struct Group {
+    pub(super) members: Cluster<Replica<Table>>,
     sequence: u64,
 }
 
 impl Group {
     /// A group whose civil clocks are this many microseconds ahead, or missing.
-    fn new(ahead: [Option<i64>; 3]) -> Self {
+    pub(super) fn new(ahead: [Option<i64>; 3]) -> Self {
         let (clock, roster) = Default::default();
         let state = Table::new(Config::default(), BOARD);
         let setup = Setup { raft: RaftSetup { seed: 1, ..RaftSetup::of(3) }, clock, roster, state };
@@ -34,13 +34,13 @@ impl Group {
         group
     }
 
-    fn set(&mut self, ahead: [Option<i64>; 3]) {
+    pub(super) fn set(&mut self, ahead: [Option<i64>; 3]) {
         for (node, ahead) in self.members.nodes.iter_mut().zip(ahead) {
             node.wall_ahead_micros = ahead;
         }
     }
 
-    fn leader(&self) -> u8 {
+    pub(super) fn leader(&self) -> u8 {
         let living = self.members.living().into_iter().map(Slot::number);
         let leads = |slot: &u8| self.members.machine(*slot).raft().leads();
         let term = |slot: &u8| self.members.machine(*slot).raft().term();
@@ -61,7 +61,7 @@ impl Group {
         }
     }
 
-    fn acquire(&mut self, holder: &str) -> Response {
+    pub(super) fn acquire(&mut self, holder: &str) -> Response {
         let (scope, holder) = (Name::new("door").unwrap(), Name::new(holder).unwrap());
         self.command(Command::Acquire { scope, holder, duration: DURATION })
     }
@@ -85,11 +85,11 @@ impl Group {
     }
 }
 
-fn is_held(response: Response) -> bool {
+pub(super) fn is_held(response: Response) -> bool {
     matches!(response, Response::Held { .. })
 }
 
-fn is_granted(response: Response) -> bool {
+pub(super) fn is_granted(response: Response) -> bool {
     matches!(response, Response::Granted { .. })
 }
 
@@ -289,7 +289,7 @@ fn without_a_step_a_lease_runs_out_while_all_members_are_down() {
     let mut group = Group::new([Some(0); 3]);
     assert!(is_granted(group.acquire("ann")));
     (0..3).for_each(|it| group.members.crash(Slot::new(it), 0));
-    group.members.pass(DURATION);
+    group.members.pass(Span::secs(3_600));
     (0..3).for_each(|it| group.members.start(Slot::new(it)));
     group.members.pass(Span::millis(1_000));
     assert!(is_granted(group.acquire("bob")));

@@ -1,7 +1,7 @@
 //! The evidence files in a member's data folder.
 
 use super::platform::{Platform, read_file, replace_file};
-use crate::disk::{Disk as _, Error};
+use crate::disk::{Disk, Error};
 use crate::logging::{Level, Line};
 use crate::signing::Verifier;
 use crate::signing::evidence::{Evidence, MOST, MemberKeys};
@@ -36,9 +36,16 @@ pub(crate) fn write(
     evidence: &Evidence,
 ) -> Result<Option<String>, Error> {
     let disk = platform.open(&data.join(NAME))?;
-    let (name, names) = (evidence.file_name(), disk.list()?);
+    let (mut name, names, key) = (evidence.file_name(), disk.list()?, evidence.key.to_string());
+    // The slot may have had other owners.
+    let is_of_other = |name: &str| read(&disk, name).is_some_and(|it| it.key != evidence.key);
+    if names.contains(&name) && is_of_other(&name) {
+        name = name.replace(".json", &format!("-{key:.8}.json"));
+    }
     let about = format!("member{}-", evidence.by());
-    let known = names.iter().filter(|it| it.starts_with(&about) && it.ends_with(".json"));
+    let known = names
+        .iter()
+        .filter(|it| it.starts_with(&about) && it.ends_with(".json") && !is_of_other(it));
     if names.contains(&name) || known.count() >= FOR_EACH {
         return Ok(None);
     }
@@ -52,10 +59,14 @@ pub(crate) fn accused(platform: &impl Platform, data: &Path, verifier: &Verifier
     let disk = platform.has(&folder).unwrap_or(false).then(|| platform.open(&folder));
     let Some(Ok(disk)) = disk else { return Members::NONE };
     let keys = MemberKeys::new(verifier.scope().group, verifier.roll().clone());
-    let read = |name: String| {
-        let text = String::from_utf8(read_file(&disk, &name, MOST as u64).ok()?).ok()?;
-        Evidence::read(&text).ok().filter(|it| it.check(&keys).is_ok())
-    };
     let names = disk.list().into_iter().flatten().take(FOR_EACH.saturating_mul(Members::MOST));
-    names.filter_map(read).map(|it| it.by()).collect()
+    names
+        .filter_map(|it| read(&disk, &it))
+        .filter(|it| it.check(&keys).is_ok())
+        .map(|it| it.by())
+        .collect()
+}
+
+fn read(disk: &impl Disk, name: &str) -> Option<Evidence> {
+    Evidence::read(&String::from_utf8(read_file(disk, name, MOST as u64).ok()?).ok()?).ok()
 }

@@ -1,5 +1,7 @@
 //! The application of all tests here. Each further one would compile every kind of node again.
 
+#![allow(clippy::disallowed_types, reason = "users put hash maps into their commands")]
+
 use quorate_tokio::application::{Counter, Hosted, Set};
 use quorate_tokio::{Application, Builder, Class, Node, Position, ServerConfig};
 use serde::{Deserialize, Serialize};

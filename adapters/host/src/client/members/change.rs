@@ -90,6 +90,13 @@ fn refused<T>(why: impl Into<String>) -> Result<T, Failure> {
     Err(Failure::Refused(why.into()))
 }
 
+fn taken<T>(node: NodeId) -> Result<T, Failure> {
+    refused(format!(
+        "the group has had a node with an id as high as {node}, or lists other ids than this program; a new node needs an id above all \
+         that were ever members"
+    ))
+}
+
 impl MemberChange {
     /// Whether this is the key of the group's operator.
     #[must_use]
@@ -298,13 +305,7 @@ impl MemberChange {
         match answer {
             Answer::Noted => self.noted_in = Some(generation),
             Answer::Overtaken => {}
-            Answer::Taken => {
-                return refused(format!(
-                    "the group has had a node with an id as high as {}, or lists other ids than this program; a new node needs an id \
-                     above all that were ever members",
-                    self.node
-                ));
-            }
+            Answer::Taken => return taken(self.node),
             other => return refused(format!("the group refused the change: {other:?}")),
         }
         Ok(())
@@ -371,11 +372,8 @@ fn list(
             ));
         };
         slot.number()
-    } else if let Some(highest) = ids.iter().take(Members::MOST).max().filter(|_| !ids.is_sorted())
-    {
-        return refused(format!(
-            "the group has had a node with the id {highest}, so a new one needs a higher id than that"
-        ));
+    } else if !ids.is_sorted() || (ids.len() >= Members::MOST && was_member(config, node)) {
+        return taken(node);
     } else {
         ids.iter().filter(|it| **it < id).count() as u8
     };

@@ -233,6 +233,7 @@ impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Transcribed<'_, A> {
 }
 
 #[cfg(test)]
+#[allow(clippy::disallowed_types, reason = "their order is what is tested")]
 mod tests {
     use super::*;
     use std::collections::{HashMap, HashSet};

@@ -92,7 +92,7 @@ struct SignedBytes {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Evidence {
     place: Place,
-    key: PublicKey,
+    pub(crate) key: PublicKey,
     statements: [(Vec<u8>, Signature); 2],
 }
 

@@ -175,6 +175,7 @@ impl Transport<Both> for Interrupted<'_> {
 fn an_interrupted_move_that_would_stop_its_group_is_refused_and_can_be_cancelled() {
     let mut rig = Rig::with_groups(7, 4, 4);
     (1..=4).for_each(|number| assert!(rig.acquires(ANN, number)));
+    rig.world.pass(3_000); // The directory gets rules 7.
     join(&mut rig, 8, 1);
     let (mut client, mut wires) = (rig.client(OPERATOR, 8), Wires::default());
     let mut line = Interrupted(Line(&mut rig.world, &mut wires));

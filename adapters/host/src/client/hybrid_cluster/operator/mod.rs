@@ -136,7 +136,7 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
             self.pause(PAUSE);
         }
         refused(format!(
-            "this needs rules {needed}; `quorate status --group 0` shows which node holds them back"
+            "this needs rules {needed}; `quorate status --group 0` shows which node holds them back. If that one is lost or lies, restart the others with --force-rules"
         ))
     }
 

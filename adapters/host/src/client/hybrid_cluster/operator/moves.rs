@@ -18,6 +18,9 @@ use quorate::time::Span;
 /// How long a move waits for changes that a node has taken without a quorum. The node may lie about them.
 const MERGING: Span = Span::secs(3);
 
+/// In how many surveys a node must be silent before the shares are left as they are. The plan moves nothing in its groups.
+const SURVEYS: u32 = 3;
+
 /// The node that must give up its replicas, and the one that must get some.
 #[derive(Clone, Copy)]
 pub(super) struct Aim {
@@ -44,7 +47,7 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
         aim: Aim,
         tell: &mut dyn FnMut(usize),
     ) -> Result<usize, Failure> {
-        let (mut moved, mut stuck_at) = (0, None);
+        let (mut moved, mut stuck_at, mut surveys) = (0, None, 1..SURVEYS);
         loop {
             let (mut directory, nodes) = self.survey()?;
             let moves = match self.next_moves(&directory, nodes, aim) {
@@ -63,7 +66,13 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
                 self.begin_moves(&directory, nodes.answering, moves)?;
                 directory = self.directory()?;
             } else if moving(&directory).next().is_none() {
-                return Ok(moved);
+                if aim.leaver.is_some()
+                    || nodes.answering == nodes.staying
+                    || surveys.next().is_none()
+                {
+                    return Ok(moved);
+                }
+                continue;
             }
             moved += self.finish_moves(&directory, nodes.answering)?;
             stuck_at = None;
@@ -104,7 +113,7 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
             };
             directory.groups.iter().filter(has_one).map(|it| *it.0)
         };
-        let (mut left, mut moves) = (Vec::from_iter(on(leaving)), Vec::new());
+        let (left, mut moves) = (Vec::from_iter(on(leaving)), Vec::new());
         if let Some(pair) = leaving.iter().zip(new.iter()).next() {
             moves = hand_over(directory, nodes.answering, pair);
             if left.is_empty() {
@@ -113,16 +122,6 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
         }
         if moves.is_empty() {
             moves = plan(directory, nodes, &[]).1;
-        }
-        if moves.is_empty() && left.is_empty() && on(new).next().is_none() {
-            let if_all_answered =
-                plan(directory, Nodes { answering: nodes.staying, ..nodes }, &[]).1;
-            left.extend(
-                if_all_answered
-                    .iter()
-                    .filter(|it| it.to.is_some_and(|to| new.contains(to)))
-                    .map(|it| it.group),
-            );
         }
         if moves.is_empty() {
             self.stuck(&left, "cannot move, because too few nodes answer")?;

@@ -97,7 +97,17 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
                 "the file has no [[member]] with the id {node}; give the file of the new node"
             ));
         };
-        self.change(MemberChange::add(NewMember::hybrid(node, address, &port.address, port.key)))?;
+        let new = NewMember::hybrid(node, address, &port.address, port.key);
+        // The charter compares only the keys of present members, and the directory could not list this node.
+        if let Some(other) =
+            self.survey()?.0.nodes.values().find(|it| it.key == port.key && it.id != node)
+        {
+            return refused(format!(
+                "node {node} has the key of node {}; give it a new one, made by `quorate council key`",
+                other.id
+            ));
+        }
+        self.change(MemberChange::add(new))?;
         // The plan gives replicas only to a node that answers.
         let until = self.after(self.within);
         loop {

@@ -36,7 +36,7 @@ use serde::{Deserialize, Serialize};
 /// Why a node has stopped that must be started again: the members of its group have changed.
 pub const MEMBERS_CHANGED: &str = "the members of the group have changed; start the node again";
 /// The most earlier generations that one keeps, and the most that a program without rules 7 reads. A file whose members had all left before
-/// the first of them proves nothing.
+/// the first of them can check none of them.
 const EARLIER: usize = 256;
 const EARLIER_BEFORE_7: usize = 2 * Members::MOST;
 
