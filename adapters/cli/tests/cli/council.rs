@@ -243,16 +243,20 @@ fn members_show_their_status_and_metrics() {
     });
     let rows = await_some("all members to have the lease", || {
         let (code, rows) = status(folder, "--json");
-        let is_here = |row: &Value| row["figures"]["leases"] == 1 && row["lag"] == 0;
+        let is_here = |row: &Value| {
+            let (figures, has_primary) =
+                (&row["figures"], row["view"].is_u64() && row["primary"].is_u64());
+            has_primary
+                && figures["leases"] == 1
+                && row["lag"] == 0
+                && figures["sync_us_count"].as_u64() > Some(0)
+        };
         (code == Some(0) && rows.iter().all(is_here)).then_some(rows)
     });
     assert_eq!(rows.len(), 4);
-    assert!(rows.iter().all(|row| row["view"].is_u64() && row["primary"].is_u64()), "{rows:?}");
-    assert!(rows.iter().all(|row| row["figures"]["sync_us_count"].as_u64() > Some(0)), "{rows:?}");
 
-    assert_eq!(http(port, "/readyz").unwrap().0, 200);
-    let metrics = http(port, "/metrics").unwrap().1;
-    for line in [
+    await_some("a ready member", || (http(port, "/readyz").unwrap().0 == 200).then_some(()));
+    let lines = [
         "quorate_up 1\n",
         "quorate_has_primary 1\n",
         "quorate_leases 1\n",
@@ -260,9 +264,12 @@ fn members_show_their_status_and_metrics() {
         "quorate_refused_messages_total{reason=\"forged\"} 0\n",
         "quorate_sync_seconds_count ",
         "quorate_views_left_total{reason=\"suspected\"} ",
-    ] {
-        assert!(metrics.contains(line), "{line}: {metrics}");
-    }
+    ];
+    // On a slow machine the view changes now and then.
+    let metrics = await_some(&format!("the metrics {lines:?}"), || {
+        Some(http(port, "/metrics").unwrap().1)
+            .filter(|all| lines.iter().all(|it| all.contains(it)))
+    });
     assert!(!metrics.contains("A figure of a later version"), "{metrics}");
     let said = http(port, "/status").unwrap().1;
     assert!(said.contains("\"accuses\":[]") && said.contains("\"leases\":1"), "{said}");
@@ -270,7 +277,9 @@ fn members_show_their_status_and_metrics() {
     // Two of four members decide nothing.
     members.kill(2);
     members.kill(3);
-    let (code, rows) = status(folder, "--json");
+    let (code, rows) = await_some("an answer", || {
+        Some(status(folder, "--json")).filter(|it| it.1[1]["error"].is_null())
+    });
     assert_eq!(code, Some(4));
     assert!(rows[2]["error"].is_string() && rows[1]["error"].is_null(), "{rows:?}");
     members.kill(0);
