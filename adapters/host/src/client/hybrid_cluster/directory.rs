@@ -88,7 +88,13 @@ impl<S: Service<Command: Codec>> Client<S> {
             .next
             .filter(has_begun)
             .map_or((placement.generation, placement.members), |it| (next, it));
-        if lane.generation >= Some(generation) {
+        // The lane may have the members of a move that was cancelled.
+        let keys = members
+            .iter()
+            .filter_map(|it| Some((it, directory.nodes.get(&placement.node_at(it)?)?.key)));
+        if lane.generation > Some(generation)
+            || (lane.generation == Some(generation) && lane.has_members(keys))
+        {
             return Ok(None);
         }
         let site = Site::of(&self.config, directory, group, Slot::new(0));

@@ -60,6 +60,11 @@ impl Lane {
         self.current.map(|it| it.1)
     }
 
+    /// Whether the present council has just these members.
+    pub(super) fn has_members(&self, keys: impl Iterator<Item = (Slot, PublicKey)>) -> bool {
+        self.members.iter().map(|(slot, it)| (*slot, it.key)).eq(keys)
+    }
+
     /// Whether this is another council than the present one.
     pub(super) fn differs(&self, council: &Config) -> bool {
         self.caller.is_none()
