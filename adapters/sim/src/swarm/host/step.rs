@@ -39,6 +39,8 @@ impl<H: Hosted> SimulatedGroup<H> {
         self.said.most = machine.max_outputs();
         self.books.held_back = machine.held_back(now);
         let result = machine.step(now, input, &mut self.said);
+        // The vote that elects a leader can also tell it to hold the time back.
+        self.books.held_back = self.books.held_back.max(machine.held_back(now));
         self.counts.events += 1;
         // A correct clock differs from the simulated time by at most half the offset.
         self.is_wild |= machine.raft().leads()

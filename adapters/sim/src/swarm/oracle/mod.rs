@@ -29,7 +29,7 @@
 //! | C1 | a later entry has a later timestamp |
 //! | C2 | a timestamp is not behind the clock of the member that creates it |
 //! | C3 | a timestamp is at most the maximal offset ahead of the clock of the member that accepts it |
-//! | C5 | after a restart, a clock continues above all its earlier timestamps |
+//! | C5 | a clock falls only to the last timestamp of its log, and continues above that after a restart |
 //! | M3 | a slot is given only to an incarnation that is newer than all others of its node; a removed incarnation does not return |
 //! | M4 | members that applied the same entry have the same roster; every member of the configuration has a slot; a slot is reused only after all members know that it is free |
 //! | M6 | a member that all others know to be removed causes no new term and no change of leader; it can only pass on a term that another member has |

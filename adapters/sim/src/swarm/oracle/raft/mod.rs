@@ -249,7 +249,13 @@ impl<E: Clone + std::hash::Hash + std::fmt::Debug> RaftOracle<E> {
         let clock = machine.clock();
         let was = self.members[slot].clock;
         self.members[slot].clock = clock.or(was);
-        ensure(was <= clock, "C5", || format!("n{slot}'s clock fell from {was:?} to {clock:?}"))?;
+        // A member that is told the group's time forgets the timestamps of entries that were replaced.
+        let trail = &self.members[slot].trail;
+        let is_at_last_entry =
+            || clock.is_some() && clock == self.canon.stamp(trail.last(), trail.end());
+        ensure(was <= clock || is_at_last_entry(), "C5", || {
+            format!("n{slot}'s clock fell from {was:?} to {clock:?}")
+        })?;
         let limits = raft.config().limits;
         let held = after.last.index.above(after.floor.index);
         ensure(
