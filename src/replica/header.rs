@@ -25,7 +25,7 @@ pub struct Header {
     /// of its clock. With a vote: the sender [holds the group's time back](super::Replica::held_back).
     pub early: bool,
     /// The entries themselves are left out, and only Raft's message is sent, because the receivers are
-    /// witnesses.
+    /// witnesses. With an acknowledgement of a member that is no witness: it holds the group's time back.
     pub bare: bool,
 }
 

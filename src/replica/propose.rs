@@ -109,7 +109,8 @@ impl<S: StateMachine> Replica<S> {
         // Without a timestamp the command cannot be proposed. The next heartbeat tries again.
         let steady = self.timestamps.steady(now);
         let here = self.clock.clone().stamp(steady).ok()?;
-        let is_due = stamp < here || (steady.wall != now.wall && self.owes_mark(now));
+        let may_owe_mark = steady.wall != now.wall || self.timestamps.is_asked_to_mark();
+        let is_due = stamp < here || (may_owe_mark && self.owes_mark(now));
         let wait = if is_due { Span::ZERO } else { stamp.since(here).plus(Span::millis(1)) };
         Some(now.mono.after(wait).max(self.due_retry_at))
     }

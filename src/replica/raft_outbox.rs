@@ -83,7 +83,10 @@ impl<S: StateMachine, X: Outbox<Output> + ?Sized> Outbox<raft::Output> for RaftO
                 let bare = if brings_entries { to.shared(self.witnesses) } else { Members::NONE };
                 let to = to.minus(bare);
                 if !to.is_empty() {
-                    let header = Header { message, early, bare: false };
+                    let holds_back = S::MEASURES_TIME
+                        && matches!(message, raft::Message::Matched { .. })
+                        && self.timestamps.has_to_tell(self.now);
+                    let header = Header { message, early, bare: holds_back };
                     self.out.push(Output::Send { to, header });
                 }
                 if !bare.is_empty() {

@@ -21,7 +21,9 @@
 //! - *A change of leaders:* every member knows the group's time from the entries that it has appended.
 //! - *A step while no member leads:* a member that has noticed it says so with its vote. A candidate that has restarted since goes on
 //!   from its last entry.
-//! - *A step that neither the log nor a vote tells of:* a leader that has restarted since takes it for time that has passed.
+//! - *A step of a follower's clock alone:* the follower says so with each acknowledgement, and the leader marks its timestamps too.
+//! - *A step that no member has seen, because all were down:* only the wall clocks can say how long an outage was, so it counts as time
+//!   that has passed. The same holds if every member that has seen the step crashes before it has told another one.
 //! - *A suspended machine:* the host's monotonic clock must count that time.
 //! - *A leader without a civil clock:* it marks all its timestamps.
 //!
@@ -31,7 +33,7 @@
 use super::raft_outbox::Source;
 use super::{Output, Replica};
 use crate::hlc::{self, Clock, Stamp};
-use crate::id::{Index, Members};
+use crate::id::{Index, Members, Slot};
 use crate::machine::Outbox;
 use crate::quorum::Vote;
 use crate::raft;
@@ -55,6 +57,8 @@ pub(super) struct Timestamps {
     has_marks: bool,
     /// Whether an entry has agreed with this member's time since it started.
     is_confirmed: bool,
+    /// The followers of this leader that hold the time back. They need a mark to remember that.
+    held_back_by: Members,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -70,7 +74,8 @@ enum Known {
 impl Timestamps {
     pub(super) const fn new(max_offset: Span, measures_time: bool) -> Self {
         let known = if measures_time { Known::Stored(Stamp::ZERO) } else { Known::Nothing };
-        Self { max_offset, known, has_marks: measures_time, is_confirmed: false }
+        let (has_marks, held_back_by) = (measures_time, Members::NONE);
+        Self { max_offset, known, has_marks, is_confirmed: false, held_back_by }
     }
 
     /// A liar could set the group's time back with a mark, and forward again once a lease is granted.
@@ -89,6 +94,20 @@ impl Timestamps {
         self.has_marks && self.is_held_back(now)
     }
 
+    /// Takes a follower's word on whether it holds the time back.
+    #[inline]
+    pub(super) const fn hear(&mut self, follower: Slot, holds_back: bool) {
+        let others = self.held_back_by.without(follower);
+        self.held_back_by =
+            if holds_back && self.has_marks { others.with(follower) } else { others };
+    }
+
+    /// Whether a follower needs this leader's timestamps to be marked.
+    #[inline]
+    pub(super) const fn is_asked_to_mark(&self) -> bool {
+        !self.held_back_by.is_empty()
+    }
+
     /// Makes the timestamps of so many entries, and returns the first.
     #[inline]
     pub(super) fn make(
@@ -98,7 +117,8 @@ impl Timestamps {
         count: u64,
     ) -> Result<Stamp, hlc::Error> {
         let steady = self.steady(now);
-        if self.has_marks && (now.wall.is_none() || steady.wall != now.wall) {
+        let is_own_time = now.wall.is_none() || steady.wall != now.wall;
+        if self.has_marks && (is_own_time || self.is_asked_to_mark()) {
             return clock.marked_stamps(steady, count);
         }
         clock.stamps(steady, count)
@@ -256,11 +276,12 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// Whether this leader holds the time back for something that is measured, and its log does not say so yet.
+    /// Whether this leader or a follower holds the time back for something that is measured, and its log does not say so yet.
     pub(crate) fn owes_mark(&self, now: Now) -> bool {
         S::MEASURES_TIME
             && self.raft.leads()
-            && self.timestamps.has_to_tell(self.monotonic(now))
+            && (self.timestamps.is_asked_to_mark()
+                || self.timestamps.has_to_tell(self.monotonic(now)))
             && !self.clock.last().is_marked()
             && self.state.due().is_some()
     }
@@ -299,6 +320,7 @@ impl<S: StateMachine> Replica<S> {
     ) {
         if !self.raft.leads() {
             (self.refused_by, self.last_own_entry) = (Members::NONE, Index::ZERO);
+            self.timestamps.held_back_by = Members::NONE;
             return;
         }
         if self.refused_by.is_empty() {
