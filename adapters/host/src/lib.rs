@@ -122,6 +122,7 @@ pub mod wire;
 #[doc(hidden)]
 pub mod __private {
     pub use crate::group::running::{Prospect, check, named};
+    pub use crate::storage::unmerged::on_platform::merge_commands;
 }
 
 #[cfg(not(quorate_without_legacy))]

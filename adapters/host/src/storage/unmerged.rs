@@ -91,6 +91,27 @@ where
     })
 }
 
+pub(crate) mod on_platform {
+    use super::{Backup, Config, Error, Mergeable, OpenError, Service, StateLimits};
+    use super::{backup, divergence, parts};
+    use crate::storage::platform::Platform;
+
+    /// [`Unmerged::commands`](super::Unmerged::commands) for a Raft node whose data folder is on another platform, such as the simulator.
+    ///
+    /// # Errors
+    /// [`Error`] if the folder or the backup cannot be read.
+    pub fn merge_commands<S: Service + Mergeable>(
+        platform: &impl Platform,
+        config: &Config,
+        backup: &Backup,
+        state: S,
+    ) -> Result<Vec<S::Command>, Error> {
+        let own = divergence::open(platform, &config.node.data).map_err(OpenError::Aside)?.2;
+        let group = backup::replica_of(config, StateLimits::default(), backup, state)?;
+        Ok(own.iter().flat_map(|it| parts(group.state().document(), it)).map(S::merge).collect())
+    }
+}
+
 /// What a group lacks, and the commands that give it that.
 type Merge<C> = (Changes, Vec<C>);
 

@@ -1,9 +1,9 @@
 //! Chooses the kind of node that runs an application.
 
-use super::{Builder, cluster, hybrid, newcomer};
+use super::{Builder, cluster, hybrid};
 use crate::config::ServerConfig;
 use crate::service::application::{Application, Hosted};
-use crate::start::{self, StartError};
+use crate::start::StartError;
 use crate::storage::platform::Platform;
 
 impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
@@ -14,17 +14,10 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
         match config {
             ServerConfig::Raft(..) => Self::raft_application(config),
             ServerConfig::Hybrid(it, mut settings) => {
-                Self::renewing(move |mut choices, platform, now| {
+                Self::renewing(move |choices, platform, now| {
                     // The listeners keep their certificate, so all runs must have the same.
                     settings = it.complete(settings.clone()).map_err(StartError::Hybrid)?;
                     let files = ((*it).clone(), settings.clone());
-                    if let Some(member) = choices.member.take()
-                        && start::hybrid::newest_generation(platform, &it)
-                            .map_err(StartError::Hybrid)?
-                            .is_none()
-                    {
-                        return newcomer(choices, platform, now, files, member);
-                    }
                     settings.accept_copy = false;
                     hybrid(choices, platform, now, files, Hosted::new(true))
                 })

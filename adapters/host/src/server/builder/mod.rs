@@ -115,7 +115,7 @@ impl<S: Service, P: Platform> Builder<S, P> {
     /// its configuration whether the operator has added it. From then on this has no effect.
     ///
     /// The configuration lists the node itself, and the founders or the present members. The node trusts their keys, and not the
-    /// node that it asks. This is for an [application](Self::application), and for a [node with many such groups](Self::hybrid_cluster).
+    /// node that it asks. This is also for a [node with many such groups](Self::hybrid_cluster).
     #[must_use]
     pub fn joining(mut self, member: &str) -> Self {
         self.choices.member = Some(member.to_owned());
@@ -366,12 +366,20 @@ fn unusable(error: disk::Error) -> OpenError {
 }
 
 fn hybrid<S: Service<Command: Codec>, P: Platform>(
-    choices: Choices<S, P>,
+    mut choices: Choices<S, P>,
     platform: &P,
     now: Now,
     (config, settings): (config::hybrid::Config, Settings),
     state: S,
 ) -> Opened {
+    if let Some(member) = choices.member.take()
+        && start::hybrid::newest_generation(platform, &config)
+            .map_err(StartError::Hybrid)?
+            .is_none()
+    {
+        let settings = config.complete(settings).map_err(StartError::Hybrid)?;
+        return newcomer(choices, platform, now, (config, settings), member);
+    }
     choices.check(true, false)?;
     refuse_read_lease(&settings)?;
     let settings = config.complete(settings).map_err(StartError::Hybrid)?;
