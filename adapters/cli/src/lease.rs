@@ -93,7 +93,7 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
                         return Err(Failure::Usage(line));
                     };
                     let asker = Asker::new(identity);
-                    let members = members::council(&config, &asker, timeout)?;
+                    let members = members::present(&config, &asker, timeout)?.council;
                     asking::connect(&members, asker.identity(), &key, timeout)?
                 }
             };
@@ -155,7 +155,7 @@ impl LeaseClient {
             }
             if let Ok(Some(config)) = quorate_host::config::hybrid::Config::load(file) {
                 let asker = Asker::new(group.identity.clone());
-                let council = members::council(&config, &asker, group.timeout)?;
+                let council = members::present(&config, &asker, group.timeout)?.council;
                 let client = asking::connect(&council, asker.identity(), key, group.timeout)?;
                 let unsigned = Unsigned::new(&config, asker, group.timeout)?;
                 return Ok(Self::Hybrid(Box::new(client), Some(Box::new(unsigned))));

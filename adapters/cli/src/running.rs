@@ -9,9 +9,9 @@ use quorate_host::server::Builder;
 use quorate_host::service::Service;
 use quorate_host::start::StartError;
 use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use tokio::{runtime, select};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::{runtime, select, time};
 
 /// Why a node has ended without an error.
 #[derive(Clone, Copy)]
@@ -20,43 +20,49 @@ pub(crate) enum End {
     Signal,
     /// The node has left its group.
     Left,
+    /// Its time is over.
+    Late,
 }
 
-/// Runs a node. `started` is called once it listens, and what that returns lives until the node has ended.
+/// Runs a node, at most for `limit`. `started` is called once it listens, and what that returns lives until the node has ended.
 pub(crate) fn run<S: Service, T>(
     builder: Builder<S>,
-    on: Runtime,
+    (on, limit): (Runtime, Option<Duration>),
     started: impl FnOnce(SocketAddr, Monitor) -> T,
 ) -> Result<Result<End, Stopped>, StartError> {
     let signal = stop_signal().map_err(StartError::Threads)?;
+    let stopped = async move {
+        let Some(limit) = limit else {
+            signal.await;
+            return End::Signal;
+        };
+        time::timeout(limit, signal).await.map_or(End::Late, |()| End::Signal)
+    };
     let mut tokio = runtime::Builder::new_multi_thread();
     if on == Runtime::Tokio {
         let tokio = tokio.enable_all().build().map_err(StartError::Threads)?;
         let node = tokio.block_on(quorate_tokio::Node::run(builder))?;
         let _beside = started(node.address(), node.monitor());
         let ended = tokio.block_on(async {
-            select! {
-                () = signal => {}
+            let end = select! {
+                end = stopped => end,
                 ended = node.ended() => return ended.map(|()| End::Left),
-            }
-            node.shutdown().await.map(|()| End::Signal)
+            };
+            node.shutdown().await.map(|()| end)
         });
         // A probe of a disk that hangs, or a name that is not resolved, must not keep the process.
         tokio.shutdown_background();
         return Ok(ended);
     }
-    // This runtime only waits for a signal.
-    let signals = tokio.worker_threads(1).build().map_err(StartError::Threads)?;
+    // This runtime only waits for a signal, and for the limit.
+    let signals = tokio.worker_threads(1).enable_time().build().map_err(StartError::Threads)?;
     let node = quorate_std::Node::run(builder)?;
-    let (stop, got_signal) = (node.stopper(), Arc::new(AtomicBool::new(false)));
-    let signalled = Arc::clone(&got_signal);
+    let (stop, end) = (node.stopper(), Arc::new(OnceLock::new()));
+    let cause = Arc::clone(&end);
     signals.spawn(task(async move {
-        signal.await;
-        signalled.store(true, Ordering::SeqCst);
+        let _ = cause.set(stopped.await);
         stop.stop();
     }));
     let _beside = started(node.address(), node.monitor());
-    Ok(node
-        .wait()
-        .map(|()| if got_signal.load(Ordering::SeqCst) { End::Signal } else { End::Left }))
+    Ok(node.wait().map(|()| end.get().copied().unwrap_or(End::Left)))
 }

@@ -1,7 +1,7 @@
 //! `quorate serve`: a node of any kind that keeps leases.
 
 use crate::arguments::Runtime;
-use crate::council::{self, hybrid_liar};
+use crate::council::{asking::no_answer_from, hybrid_liar};
 use crate::recover::{self, in_folder, naming_folder};
 use crate::running::{self, End};
 use crate::supervised::Ended;
@@ -9,6 +9,7 @@ use crate::verdict::Failure;
 use crate::{http, join, log, merge};
 use quorate::id::GroupId;
 use quorate::lease::Custody;
+use quorate_host::__private::joining_through;
 use quorate_host::clock::Pulse;
 use quorate_host::config::settings::{self, Settings};
 use quorate_host::config::{self, Config, ServerConfig};
@@ -20,7 +21,7 @@ use quorate_host::server::Builder;
 use quorate_host::service::data::Beside;
 use quorate_host::service::rules::Policy;
 use quorate_host::service::{Service, lease};
-use quorate_host::start::StartError;
+use quorate_host::start::{StartError, hybrid::has_entered};
 use quorate_std::ask::Asker;
 use std::fmt::Display;
 use std::path::Path;
@@ -50,8 +51,15 @@ pub(crate) fn run(file: &Path, flags: Flags<'_>) -> Result<(), Ended> {
     let _http = node.answer_http()?;
     node.prepare()?;
     let end = loop {
+        let was_newcomer = node.is_newcomer();
         match node.run_once()? {
             Ok(end) => break end,
+            Err(Stopped(why)) if was_newcomer && why == hybrid::MEMBERS_CHANGED => {
+                log::info(format!(
+                    "node {} is a member of group {}",
+                    node.config.node.id, node.config.group.id
+                ));
+            }
             Err(stopped) => {
                 log::info(node.why_again(&stopped).ok_or_else(|| Ended::logged(stopped))?)
             }
@@ -61,6 +69,7 @@ pub(crate) fn run(file: &Path, flags: Flags<'_>) -> Result<(), Ended> {
     };
     let (id, group) = (node.config.node.id, node.config.group.id);
     let farewell = match (end, &node.kind) {
+        (End::Late, _) => return Err(node.not_admitted().into()),
         (End::Signal, _) | (_, Kind::Hybrid(_) | Kind::HybridCluster(_)) => {
             log::info(format!("{} has ended", node.name()));
             return Ok(());
@@ -140,18 +149,14 @@ impl<'a> Node<'a> {
             .map(Some)
     }
 
-    /// Does what comes before the first start. A node of a cluster joins while it runs.
+    /// Does what comes before the first start. Only a node of a single Raft group joins before it runs.
     fn prepare(&self) -> Result<(), Ended> {
         let (asker, Flags { join, timeout, .. }) =
             (Asker::new(self.settings.identity.clone()), self.flags);
-        match &self.kind {
-            Kind::Raft if !join.is_empty() => join::join(&self.config, &asker, join, timeout)?,
-            Kind::Hybrid(config) if !join.is_empty() => {
-                council::members::join(config, &asker, join, timeout)?
-            }
-            _ => {}
-        }
         if matches!(self.kind, Kind::Raft) {
+            if !join.is_empty() {
+                join::join(&self.config, &asker, join, timeout)?;
+            }
             recover::before_start(&self.config)?;
         }
         Ok(())
@@ -174,11 +179,10 @@ impl<'a> Node<'a> {
                     .lie_after
                     .map(|after| hybrid_liar::start(config, after))
                     .transpose()?;
-                self.run_built(
-                    Builder::hybrid(*config.clone(), settings, state)
-                        .mergeable()
-                        .lying_in_hybrid(liar),
-                )
+                let builder = Builder::hybrid(*config.clone(), settings, state)
+                    .mergeable()
+                    .lying_in_hybrid(liar);
+                self.run_built(joining_through(builder, self.flags.join))
             }
             Kind::HybridCluster(config) => {
                 let liar = self
@@ -208,9 +212,23 @@ impl<'a> Node<'a> {
     }
 
     fn run_built<S: Service>(&self, builder: Builder<S>) -> Result<Result<End, Stopped>, Ended> {
-        let started = |address, _| log::info(format!("{} listens on {address}", self.name()));
-        running::run(builder, self.flags.runtime, started)
+        let limit = self.is_newcomer().then_some(self.flags.timeout);
+        let does = if limit.is_some() { "waits to become a member, at" } else { "listens on" };
+        let started = |address, _| log::info(format!("{} {does} {address}", self.name()));
+        running::run(builder, (self.flags.runtime, limit), started)
             .map_err(|error| Ended::by(&error, self.not_started(&error)))
+    }
+
+    /// Whether this is a node of a single hybrid group that is still to be added. If its folder cannot be read, its start says so.
+    fn is_newcomer(&self) -> bool {
+        let Kind::Hybrid(config) = &self.kind else { return false };
+        !self.flags.join.is_empty() && has_entered(config).is_ok_and(|it| !it)
+    }
+
+    fn not_admitted(&self) -> Failure {
+        let line = "this node is no member yet; add it with `quorate council members`, and start it again or with a longer --timeout";
+        let asker = Asker::new(self.settings.identity.clone());
+        no_answer_from(self.flags.join.iter(), GroupId::new(self.config.group.id), &asker, line)
     }
 
     fn not_started(&self, error: &StartError) -> Failure {

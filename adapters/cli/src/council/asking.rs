@@ -126,7 +126,7 @@ pub(crate) fn no_answer(line: &str, mismatch: Option<String>) -> Failure {
 }
 
 /// The same for a request to these nodes.
-pub(super) fn no_answer_from<'a>(
+pub(crate) fn no_answer_from<'a>(
     addresses: impl Iterator<Item = &'a String>,
     group: GroupId,
     asker: &Asker,

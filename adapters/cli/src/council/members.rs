@@ -1,21 +1,15 @@
-//! The members of a group that tolerates lying members: who takes part, and how that changes.
+//! The members of a group that tolerates lying members: who takes part.
 
-use super::asking::{connect, failed, no_answer_from};
-use crate::log;
-use crate::output::{Waiting, show};
-use crate::supervised::Ended;
+use super::asking::{connect, no_answer_from};
+use crate::serve::State;
 use crate::threads::until_enough;
-use crate::verdict::{Failure, Verdict};
-use quorate::group::{Answer, Decree};
-use quorate::id::{GroupId, Members, Slot};
-use quorate::lease::Custody;
+use crate::verdict::Failure;
+use quorate::id::GroupId;
 use quorate::quorum;
-use quorate_host::__private::{Prospect, check};
-use quorate_host::config::council::Config as CouncilConfig;
+use quorate_host::__private::suits;
+use quorate_host::client::members::KnownMembers;
 use quorate_host::config::hybrid::Config;
-use quorate_host::group::council::{Answered, Asked};
-use quorate_host::group::hybrid::{Decided, Present, Rules, Search, StartError, present_council};
-use quorate_host::start::hybrid::{enter, has_entered};
+use quorate_host::group::hybrid::{Present, present_council};
 use quorate_host::wire::diagnostics;
 use quorate_std::ask::Asker;
 use quorate_std::council::client::Client;
@@ -24,19 +18,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// How long to wait for one node.
-const ONE: Duration = Duration::from_secs(2);
-/// How long a change of the members waits for nodes that are starting.
-const STARTING: Duration = Duration::from_secs(10);
+pub(super) const ONE: Duration = Duration::from_secs(2);
 /// The pause before the next question.
-const PAUSE: Duration = Duration::from_millis(250);
+pub(super) const PAUSE: Duration = Duration::from_millis(250);
 
-/// The configuration of the council as it is now, from what the nodes say. After a change of the members, all nodes start
+/// The configuration with the council as it is now, from what the nodes say. After a change of the members, all nodes start
 /// again at nearly the same time, so this waits.
-pub(crate) fn council(
-    config: &Config,
-    asker: &Asker,
-    within: Duration,
-) -> Result<CouncilConfig, Failure> {
+pub(crate) fn present(config: &Config, asker: &Asker, within: Duration) -> Result<Config, Failure> {
     let began = Instant::now();
     loop {
         match ask_all(config, asker) {
@@ -50,23 +38,41 @@ pub(crate) fn council(
     }
 }
 
-/// Asks each node once who the members are.
-fn ask_all(config: &Config, asker: &Asker) -> Result<CouncilConfig, Failure> {
+/// What a node has said about the members.
+struct Said {
+    address: String,
+    present: Present,
+    /// Whether the file has these members at their slots.
+    suits: bool,
+}
+
+/// Asks each node once who the members are. Fetches their proof only if the file does not have them at their slots.
+pub(super) fn ask_all(config: &Config, asker: &Asker) -> Result<Config, Failure> {
     let group = GroupId::new(config.node.group.id);
     let members = &config.node.members;
-    let asker = asker.clone();
+    let (own, file) = (asker.clone(), config.clone());
     let ask = move |address: String| {
-        Present::read(&asker.answer(&address, group, ONE, diagnostics::GENERATION).ok()??)
+        let answer = own.answer(&address, group, ONE, diagnostics::GENERATION).ok()??;
+        let present = Present::read(&answer)?;
+        Some(Said { address, present, suits: present.generation == 0 || suits(&answer, &file) })
     };
     // Then the other nodes are too few to be believed.
     let most = members.len().saturating_sub(quorum::liars(config.council.members.len()));
-    let do_most_agree = |answers: &[Present]| {
-        let said = |it: &Present| (it.generation, it.members);
+    let do_most_agree = |answers: &[Said]| {
+        let said = |it: &Said| (it.present.generation, it.present.members);
         let alike = |one| answers.iter().filter(|other| said(other) == said(one)).count();
         answers.last().is_some_and(|last| alike(last) >= most)
     };
     let answers = until_enough(members.iter().map(|it| it.address.clone()), ask, do_most_agree);
-    present_council(config, &answers).ok_or_else(|| {
+    let suitable = Vec::from_iter(answers.iter().filter(|it| it.suits).map(|it| it.present));
+    let by_file = present_council(config, &suitable).map(|council| {
+        let mut present = config.clone();
+        present.council = council;
+        present
+    });
+    let has_changed = answers.iter().any(|it| it.present.generation > 0);
+    let needs_proof = has_changed && (by_file.is_none() || suitable.len() < answers.len());
+    needs_proof.then(|| proved(config, asker, &answers)).flatten().or(by_file).ok_or_else(|| {
         Failure::NoAnswer(format!(
             "{} of {} nodes have answered who the members are, or the file lacks a member; more must answer the same \
              than may lie",
@@ -76,8 +82,26 @@ fn ask_all(config: &Config, asker: &Asker) -> Result<CouncilConfig, Failure> {
     })
 }
 
-fn members_of(council: &CouncilConfig) -> Members {
-    council.members.iter().map(|it| Slot::new(it.slot)).collect()
+/// The configuration with the newest members that those in the file have proved. It does not wait again for nodes without an answer.
+fn proved(config: &Config, asker: &Asker, answers: &[Said]) -> Option<Config> {
+    let is_silent = |address: &str| {
+        config.node.members.iter().any(|it| it.address == address)
+            && answers.iter().all(|it| it.address != address)
+    };
+    let mut known = KnownMembers::new(config.clone());
+    ask_round(&mut known, asker, &is_silent);
+    (known.generation() > 0 && known.is_confirmed()).then(|| known.config().clone())
+}
+
+/// Asks one node after the other, except for the silent ones.
+pub(super) fn ask_round(known: &mut KnownMembers, asker: &Asker, is_silent: &dyn Fn(&str) -> bool) {
+    let group = GroupId::new(known.config().node.group.id);
+    while let Some((address, number)) = known.question() {
+        let began = Instant::now();
+        let ask = || asker.answer(&address, group, ONE, number).ok().flatten();
+        let answer = if is_silent(&address) { None } else { ask() };
+        known.hear::<State>(answer, began.elapsed());
+    }
 }
 
 /// Refuses the file of a cluster whose nodes may lie, and names the commands for it.
@@ -105,123 +129,8 @@ pub(super) fn as_operator(
     key: &Path,
     timeout: Duration,
 ) -> Result<Client, Failure> {
-    let client = connect(&council(config, asker, timeout)?, asker.identity(), key, timeout)?;
+    let client =
+        connect(&present(config, asker, timeout)?.council, asker.identity(), key, timeout)?;
     client.may_command().map_err(Failure::Refused)?;
     Ok(client)
-}
-
-/// Waits until a quorum of the next members answers. A new node does not count, because it listens only once it is a member.
-fn await_quorum(config: &Config, asker: &Asker, next: Members, until: Instant) -> Verdict {
-    let (group, ids) = (GroupId::new(config.node.group.id), config.node.member_ids());
-    let node_at =
-        |slot: Slot| config.node.members.iter().find(|it| Some(&it.id) == ids.get(slot.position()));
-    let answers = |slot: &Slot| {
-        let answer = node_at(*slot)
-            .and_then(|it| asker.answer(&it.address, group, ONE, diagnostics::GENERATION).ok()?);
-        answer.is_some_and(|it| Present::read(&it).is_some())
-    };
-    loop {
-        let running = next.iter().filter(answers).collect();
-        let Err(why) = check([(group, Prospect::among_liars(next, running))]) else {
-            return Ok(());
-        };
-        if Instant::now() >= until {
-            let silent = Vec::from_iter(
-                next.minus(running).iter().filter_map(node_at).map(|it| it.id.to_string()),
-            );
-            return Err(Failure::Refused(format!(
-                "{why}, because the nodes {} take no part; start them or leave them out, and add one node at a time; --force \
-                 overrides this",
-                silent.join(", ")
-            )));
-        }
-        thread::sleep(PAUSE);
-    }
-}
-
-/// Changes the members, and waits until the new ones take part.
-pub(crate) fn change(
-    (ids, force): (&[u64], bool),
-    file: &Path,
-    asker: &Asker,
-    key: &Path,
-    timeout: Duration,
-) -> Verdict {
-    let config = load(file, "members")?;
-    let known = config.node.member_ids();
-    let slot = |id: &u64| {
-        let place = known.iter().position(|it| it == id).and_then(|it| u8::try_from(it).ok());
-        place.map(Slot::new).ok_or_else(|| {
-            let line = format!(
-                "{} lists no member {id}; add it to the files of all nodes",
-                file.display()
-            );
-            Failure::Usage(line)
-        })
-    };
-    let members: Members = ids.iter().map(slot).collect::<Result<_, _>>()?;
-    let began = Instant::now();
-    let _waiting = Waiting::show("waiting until the new members take part");
-    let mut client = as_operator(&config, asker, key, timeout)?;
-    if !force {
-        await_quorum(&config, asker, members, began + timeout.min(STARTING))?;
-    }
-    let asked = Asked::<_, ()>::Command(Decree::Change { members });
-    match client.ask::<Rules<Custody>>(&asked).map(|it| it.1) {
-        Ok(Answered::Done(Decided::Said(Answer::Noted))) => {}
-        Ok(Answered::Done(Decided::Said(Answer::TooManyNew))) => {
-            let line = "these members cannot take over: there must be at least four, and a quorum of them must be members \
-                        already; add or replace one node at a time";
-            return Err(Failure::Refused(line.to_owned()));
-        }
-        Ok(Answered::Done(Decided::Said(Answer::NotAllowed))) => {
-            let line = "only the operator may change the members; add `operator`, the public key, to [consensus_group]";
-            return Err(Failure::Refused(line.to_owned()));
-        }
-        Ok(_) => return Err(Failure::Refused("the answer is of another kind".to_owned())),
-        Err(failure) => return Err(failed(&client, &failure)),
-    }
-    while ask_all(&config, asker).map_or(true, |it| members_of(&it) != members) {
-        if began.elapsed() >= timeout {
-            let line = "the group has taken the request, but the new members do not take part yet";
-            return Err(Failure::NoAnswer(line.to_owned()));
-        }
-        thread::sleep(PAUSE);
-    }
-    let names: Vec<_> = ids.iter().map(u64::to_string).collect();
-    show(&format!("the members are {}", names.join(", ")))
-}
-
-/// Waits until the group has made a new node a member.
-pub(crate) fn join(
-    config: &Config,
-    asker: &Asker,
-    nodes: &[String],
-    timeout: Duration,
-) -> Result<(), Ended> {
-    let refused = |error: &StartError| Ended::by(error, Failure::Refused(error.to_string()));
-    if has_entered(config).map_err(|error| refused(&error))? {
-        return Ok(());
-    }
-    let group = GroupId::new(config.node.group.id);
-    let mut search = Search::new(config, None).among(nodes.to_vec());
-    let began = Instant::now();
-    let _waiting = Waiting::show("waiting until this node is a member");
-    loop {
-        let (address, number) = search.next();
-        let answer = asker.answer(address, group, ONE, number).ok().flatten();
-        if let Some(found) = search.hear::<Custody>(config, answer) {
-            enter(config, &found).map_err(|error| refused(&error))?;
-            log::info(format!("node {} is a member of group {group}", config.node.node.id));
-            return Ok(());
-        }
-        if began.elapsed() >= timeout {
-            let line = "this node is no member yet; add it with `quorate council members`, and start it again or with a \
-                        longer --timeout";
-            return Err(no_answer_from(nodes.iter(), group, asker, line).into());
-        }
-        if !search.is_fetching() {
-            thread::sleep(PAUSE);
-        }
-    }
 }

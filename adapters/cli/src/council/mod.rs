@@ -1,6 +1,7 @@
 //! `quorate council`: runs a member of a Byzantine group (PBFT), and makes keys.
 
 pub(crate) mod asking;
+mod change;
 mod clients;
 pub(crate) mod evidence;
 pub(crate) mod hybrid_liar;
@@ -78,16 +79,15 @@ pub(crate) enum Council {
         #[arg(long)]
         json: bool,
     },
-    /// Change the members of a group with `tolerates = "byzantine"`. The files of all nodes must list the new members.
+    /// Change the members of a group with `tolerates = "byzantine"`. Start new nodes with `quorate serve --join` first.
     Members {
-        /// The ids of all members from now on, separated by commas. A quorum of them must be members already, so add or
-        /// replace one node at a time.
+        /// The ids of all members from now on, separated by commas. A new node needs an id above all that were ever members.
         #[arg(value_name = "IDS", required = true, value_delimiter = ',')]
         ids: Vec<u64>,
         /// Change them although too few of those that stay answer. The group stops until a quorum of the new members runs.
         #[arg(long)]
         force: bool,
-        /// The configuration file of any node.
+        /// The configuration file of any node that lists the new members, such as a new node's own.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
         /// The private key file of the operator, made by `quorate council key`.
@@ -127,7 +127,7 @@ pub(crate) fn run(command: Council) -> ExitCode {
             status::run(&config, &key, &Asker::new(identity), timeout, json)
         }
         Council::Members { ids, force, config, key, identity, timeout } => {
-            members::change((&ids, force), &config, &Asker::new(identity), &key, timeout)
+            change::run((&ids, force), &config, &Asker::new(identity), &key, timeout)
         }
         Council::Client(change) => clients::run(change),
         Council::Key { file } => show_key(&file),
@@ -159,7 +159,7 @@ fn serve(
     let http = http.map(ForMember::listen).transpose()?;
     let builder = Builder::council(config.clone(), settings.clone(), leases::Leases::new())
         .lying_in_council(liar);
-    let ended = running::run(builder, runtime, |address, monitor| {
+    let ended = running::run(builder, (runtime, None), |address, monitor| {
         log::info(format!("member {me} of group {} listens on {address}", config.group));
         http.map(|http| http.start(&format!("member {me}"), settings.identity.as_ref(), monitor))
     });

@@ -56,7 +56,11 @@ pub(super) fn run(
 ) -> Verdict {
     members::refuse_cluster(file, "`quorate cluster show`, or `quorate status --group N`")?;
     let (config, ids) = match quorate_host::config::hybrid::Config::load(file) {
-        Ok(Some(config)) => (members::council(&config, asker, timeout)?, config.node.member_ids()),
+        Ok(Some(config)) => {
+            let present = members::present(&config, asker, timeout)?;
+            let ids = quorate_host::__private::ids(&present);
+            (present.council, ids)
+        }
         _ => (Config::load(file).map_err(|error| Failure::Usage(error.to_string()))?, Vec::new()),
     };
     let names = Names { ids };

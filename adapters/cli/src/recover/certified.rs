@@ -3,7 +3,7 @@
 use super::{read_backup, written};
 use crate::arguments::{Group, Signatures};
 use crate::council::asking::{connect, failed, in_cluster};
-use crate::council::members::council;
+use crate::council::members::present;
 use crate::output::show;
 use crate::serve::State;
 use crate::verdict::{Failure, Verdict};
@@ -56,7 +56,7 @@ fn state() -> State {
 }
 
 fn addresses(file: &hybrid::Config) -> Vec<String> {
-    file.node.members.iter().map(|it| it.address.clone()).collect()
+    file.node.members.iter().map(|it| it.address.clone()).filter(|it| !it.is_empty()).collect()
 }
 
 fn file_of(folder: &Path, group: GroupId) -> PathBuf {
@@ -95,10 +95,10 @@ pub(super) fn backup(
             File::Group(config) | File::Cluster(hybrid_cluster::Config { directory: config, .. }),
             _,
         ) => {
-            let mut client =
-                connect(&council(&config, &options.asker(), timeout)?, identity, key, timeout)?;
+            let present = present(&config, &options.asker(), timeout)?;
+            let mut client = connect(&present.council, identity, key, timeout)?;
             let (nodes, group, trust) =
-                (addresses(&config), GroupId::new(config.node.group.id), Trust::of_group(config));
+                (addresses(&present), GroupId::new(config.node.group.id), Trust::of_group(config));
             fetch((&mut client, options), (&nodes, group), |it| trust.check::<State>(group, it))
                 .map(Fetched::Group)
         }

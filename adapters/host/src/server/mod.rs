@@ -9,7 +9,7 @@
 //!
 //! `quorate-std`, `quorate-tokio` and the simulator are such runtimes. The example `own_runtime` of `quorate-std` is a complete one.
 
-mod builder;
+pub(crate) mod builder;
 mod connections;
 mod dialer;
 mod disks;

@@ -8,7 +8,7 @@ use std::fmt::Display;
 
 /// What to do about a node that has lost its data.
 pub(crate) const REPLACE: &str = "it needs a new id and a new key: empty its data folder, make the key with `quorate council key`, \
-    list the new node in the files of all nodes, start it with --join, and put it in the place of the old one with \
+    list it and the members in its file, start it with --join, and put it in the place of the old one with \
     `quorate council members`";
 
 /// Why such a node refuses a request to join or to leave.

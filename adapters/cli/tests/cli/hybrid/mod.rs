@@ -6,6 +6,7 @@ mod leases;
 mod lost_disk;
 mod nodes;
 mod reads;
+mod replacing;
 mod settings;
 mod speakers;
 mod without_quorum;

@@ -21,6 +21,8 @@ pub(super) struct Nodes {
     pub(super) addresses: BTreeMap<u64, [SocketAddr; 2]>,
     /// `std`, `tokio`, or `both` for every other node on each.
     runtime: &'static str,
+    /// The lines in `[consensus_group]`.
+    settings: String,
     running: BTreeMap<u64, Child>,
 }
 
@@ -29,27 +31,39 @@ impl Nodes {
     pub(super) fn new(count: usize, settings: &str, runtime: &'static str) -> Self {
         let free = free_addresses(2 * count);
         let addresses = (11..).zip(free.chunks(2).map(|it| [it[0], it[1]])).collect();
-        let folder = TempDir::new().unwrap();
-        let nodes = Self { folder, addresses, runtime, running: BTreeMap::new() };
+        let (folder, settings) = (TempDir::new().unwrap(), settings.to_owned());
+        let nodes = Self { folder, addresses, runtime, settings, running: BTreeMap::new() };
+        nodes.ids().into_iter().for_each(|id| nodes.write_file(id, &nodes.ids()));
+        nodes
+    }
+
+    /// Gives one more node its addresses, and returns its id.
+    pub(super) fn add(&mut self) -> u64 {
+        let (id, free) = (self.ids().last().unwrap() + 1, free_addresses(2));
+        self.addresses.insert(id, [free[0], free[1]]);
+        id
+    }
+
+    /// Writes the file of a node with these members, and makes the keys that are missing.
+    pub(super) fn write_file(&self, id: u64, members: &[u64]) {
         let key = |file: &str| {
-            fs::create_dir_all(nodes.path(file).parent().unwrap()).unwrap();
-            Keys::load_or_create(&nodes.path(file)).unwrap().public()
+            fs::create_dir_all(self.path(file).parent().unwrap()).unwrap();
+            Keys::load_or_create(&self.path(file)).unwrap().public()
         };
         let (operator, ann) = (key("operator"), key("ann"));
-        let mut group = format!(
-            "[consensus_group]\n{settings}\noperator = \"{operator}\"\n[[client]]\nid = 1\nkey = \"{ann}\"\nholder = \"ann\"\n"
+        let (listen, settings) = (self.addresses[&id][0], &self.settings);
+        let mut text = format!(
+            "[node]\nlisten = \"{listen}\"\ndata = \"data{id}\"\nid = {id}\n[consensus_group]\n{settings}\noperator = \"{operator}\"\n\
+             [[client]]\nid = 1\nkey = \"{ann}\"\nholder = \"ann\"\n"
         );
-        for (id, [address, council]) in &nodes.addresses {
-            let key = key(&format!("data{id}/council/key"));
+        for id in members {
+            let ([address, council], key) =
+                (self.addresses[id], key(&format!("data{id}/council/key")));
             let table =
                 format!("address = \"{address}\"\ncouncil = \"{council}\"\nkey = \"{key}\"");
-            writeln!(group, "[[member]]\nid = {id}\n{table}").unwrap();
+            writeln!(text, "[[member]]\nid = {id}\n{table}").unwrap();
         }
-        for (id, [address, _]) in &nodes.addresses {
-            let node = format!("[node]\nlisten = \"{address}\"\ndata = \"data{id}\"\nid = {id}\n");
-            fs::write(nodes.file(*id), node + &group).unwrap();
-        }
-        nodes
+        fs::write(self.file(id), text).unwrap();
     }
 
     /// Makes the nodes demand TLS. There is a client's certificate for each role, such as `keys/read.pem`.

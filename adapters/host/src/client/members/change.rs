@@ -29,6 +29,8 @@ pub struct MemberChange {
     node: NodeId,
     /// `None` if the node is removed.
     new: Option<NewMember>,
+    /// A member that leaves in the step that adds the node. The group then needs no larger quorum in between.
+    pub(super) replaces: Option<NodeId>,
     /// How many questions for the rules number were asked, the highest answer, and the number that the request needs.
     questions: usize,
     rules: Option<u8>,
@@ -119,6 +121,7 @@ impl MemberChange {
         Self {
             node,
             new: None,
+            replaces: None,
             questions: 0,
             rules: None,
             needs: None,
@@ -140,7 +143,8 @@ impl MemberChange {
         if let Some(ids) = known.other_ids().filter(|_| self.sent_in.is_none()) {
             let ids = Vec::from_iter(ids.iter().map(u64::to_string)).join(", ");
             return refused(format!(
-                "the members have the ids {ids}, and this program's configuration has others; correct it"
+                "the members have the ids {ids}, and this program's configuration has others; correct it, and keep the nodes that \
+                 were removed in it"
             ));
         }
         if !known.is_confirmed() || self.noted_in == Some(known.generation()) {
@@ -172,7 +176,9 @@ impl MemberChange {
                 return Ok(Step::Done);
             }
             (Some(Applicant::Hybrid { address, council, key, .. }), _) => {
-                present.with(list(&mut config, present, node, [address, council], key)?)
+                let staying = all.iter().filter(|it| Some(NodeId::new(it.node)) != self.replaces);
+                let staying: Members = staying.map(|it| Slot::new(it.slot)).collect();
+                staying.with(list(&mut config, present, node, [address, council], key)?)
             }
             (None, None) if self.sent_in.is_some() || was_member(&config, node) => {
                 return Ok(if known.is_settled() { Step::Done } else { Step::Wait });
@@ -220,7 +226,7 @@ impl MemberChange {
         (present, next): (Members, Members),
     ) -> Result<Option<Step>, Failure> {
         let (node, mut stay) = (self.node, known.members(None));
-        stay.retain(|it| it.node != node.number());
+        stay.retain(|it| next.contains(Slot::new(it.slot)));
         let may_fail = quorum::liars(next.len());
         let (running, silent): (Vec<_>, Vec<_>) =
             stay.into_iter().partition(|it| known.has_confirmed(it));
@@ -246,7 +252,7 @@ impl MemberChange {
                 Newcomer::Waits(id, has, _) => {
                     return refused(format!(
                         "node {id} with the key {has} waits at {address}, and not node {node} with the key {key}; add what \
-                         `NewMember::of` returns for its configuration"
+                         `NewMember::of` returns for its configuration, or give its file to the program"
                     ));
                 }
                 Newcomer::Unknown | Newcomer::Asked => {
@@ -265,7 +271,7 @@ impl MemberChange {
             self.newcomer = Newcomer::Asked;
         }
         let (with, advice) = match self.new {
-            Some(_) => ("with", "start those first, and a new node with `Node::join`"),
+            Some(_) => ("with", "start those first, and a new node with `Node::join` or --join"),
             None => ("without", "start or remove those first"),
         };
         self.lack = Some(format!(
@@ -302,6 +308,10 @@ impl MemberChange {
         else {
             return Err(Failure::nonsense());
         };
+        self.take(generation, answer)
+    }
+
+    pub(super) fn take(&mut self, generation: u32, answer: Answer) -> Result<(), Failure> {
         match answer {
             Answer::Noted => self.noted_in = Some(generation),
             Answer::Overtaken => {}

@@ -9,6 +9,7 @@
 mod change;
 mod known;
 mod new;
+pub(crate) mod program;
 
 pub use change::{MemberChange, Step};
 pub use known::KnownMembers;

@@ -78,7 +78,8 @@ pub(crate) fn overruled(file: &Config, seated: &Config) -> Vec<String> {
                 return None;
             }
             return Some(format!(
-                "the group does not list node {id}, so its [[member]] has no effect; delete it, or add the node with `add_member`"
+                "the group does not list node {id}, so its [[member]] has no effect; delete it, or add the node with `add_member` \
+                 or `quorate council members`"
             ));
         };
         let listed = seated.council.members.iter().find(|it| usize::from(it.slot) == place)?;

@@ -91,6 +91,8 @@ struct Choices<S: Service, P> {
     accepted: hybrid::AllAccepted,
     /// The address of a member, if the node is no founder.
     member: Option<String>,
+    /// The nodes of [`joining_through`].
+    through: Vec<String>,
     transfer_rate: Option<std::num::NonZeroU64>,
 }
 
@@ -132,6 +134,7 @@ impl<S: Service, P: Platform> Builder<S, P> {
             cluster_liar: None,
             accepted: hybrid::AllAccepted::new(),
             member: None,
+            through: Vec::new(),
             transfer_rate: None,
         };
         Self { open: Box::new(open), choices }
@@ -296,6 +299,7 @@ fn renewing<S: Service, P: Platform>(
         cluster_liar: None,
         accepted: hybrid::AllAccepted::new(),
         member: None,
+        through: Vec::new(),
         ..choices
     };
     let (mut server, listeners) = open(choices, platform, now)?;
@@ -469,6 +473,13 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
     )
 }
 
+/// [`Builder::joining`] through any of these nodes. A single hybrid node then also joins a group that takes its slots from its files.
+#[must_use]
+pub fn joining_through<S: Service>(mut builder: Builder<S>, nodes: &[String]) -> Builder<S> {
+    (builder.choices.member, builder.choices.through) = (nodes.first().cloned(), nodes.to_vec());
+    builder
+}
+
 fn newcomer<S: Service<Command: Codec>, P: Platform>(
     choices: Choices<S, P>,
     platform: &P,
@@ -497,6 +508,7 @@ fn newcomer<S: Service<Command: Codec>, P: Platform>(
     let contact =
         Contact { hybrid: Some(config.clone()), ..Contact::new(nodes, group, identity.cloned()) };
     let search = Search::beginning_at(&config, None, 0).of_newcomer(member);
+    let search = if choices.through.is_empty() { search } else { search.by_file(choices.through) };
     let left =
         Left::<S> { logger: choices.logger, liar: choices.hybrid_liar, accepted: choices.accepted };
     server(

@@ -37,7 +37,11 @@ impl MemberKeys {
     pub(super) fn slot_of(&self, evidence: &super::Evidence) -> Option<Slot> {
         let by_key =
             || self.roll.member_keys().into_iter().find(|it| it.1 == evidence.key).map(|it| it.0);
-        if self.is_cluster { by_key() } else { Some(evidence.by()) }
+        if self.is_cluster {
+            return by_key();
+        }
+        // A file of nodes need not list former members, so its order does not say which slot a node has.
+        by_key().filter(|_| !self.nodes.is_empty()).or(Some(evidence.by()))
     }
 
     pub(super) const fn group(&self) -> GroupId {

@@ -10,6 +10,8 @@ use quorate::quorum;
 
 /// How many bytes of a generation one answer contains.
 pub(super) const PART: usize = 64 << 10;
+/// How the word for [`Present::nodes_in`] begins.
+const NODES: &str = "nodes=";
 
 /// The configuration of the council as it is now, from what nodes have answered under [`diagnostics::GENERATION`]. None if fewer
 /// of them say the same than one correct node needs.
@@ -54,6 +56,20 @@ impl Present {
             Some((Slot::new(slot.parse().ok()?), id.parse().ok()?))
         })
     }
+
+    /// Whether a configuration has the members of the same answer at their slots. It is taken to, if the answer names no ids.
+    pub(crate) fn suits(answer: &str, config: &Config) -> bool {
+        let (named, ids) = (Vec::from_iter(Self::ids_in(answer)), config.ids());
+        let has =
+            |slot: Slot| ids.get(slot.position()).is_some_and(|id| named.contains(&(slot, *id)));
+        named.is_empty() || Self::read(answer).is_some_and(|it| it.members.iter().all(has))
+    }
+
+    /// The ids for which the node that gives the same answer has a slot, also those of no member. Older programs name none.
+    pub(crate) fn nodes_in(answer: &str) -> Option<impl Iterator<Item = u64>> {
+        let ids = answer.split(' ').find_map(|it| it.strip_prefix(NODES))?;
+        Some(ids.split(',').filter_map(|it| it.parse().ok()))
+    }
 }
 
 /// What a node answers to others that ask for the generation: first its number and length, then its parts.
@@ -61,7 +77,7 @@ pub(crate) struct Answers {
     number: u32,
     members: Members,
     bytes: Vec<u8>,
-    /// The words for [`Present::ids_in`].
+    /// The words for [`Present::ids_in`] and [`Present::nodes_in`].
     ids: Vec<String>,
 }
 
@@ -69,8 +85,9 @@ impl Answers {
     /// `nodes` has the id at each slot.
     pub(crate) fn new(generation: &Generation, nodes: &[u64]) -> Self {
         let word = |slot: Slot| Some(format!("{}:{}", slot.number(), nodes.get(slot.position())?));
-        let (bytes, ids) =
-            (generation.to_bytes(), generation.members.iter().filter_map(word).collect());
+        let all = format!("{NODES}{}", Vec::from_iter(nodes.iter().map(u64::to_string)).join(","));
+        let ids = generation.members.iter().filter_map(word).chain([all]).collect();
+        let bytes = generation.to_bytes();
         Self { number: generation.number, members: generation.members, bytes, ids }
     }
 

@@ -50,6 +50,10 @@ enum Seeker {
     Node,
     /// Its file may lack members, so only the charter can say which slot it has.
     Newcomer,
+    /// A newcomer that also enters a group whose charter lists no nodes, if its file [suits](Present::suits) the node that is asked.
+    ByFile {
+        suits: bool,
+    },
     /// It takes every newer generation that is proved.
     Client,
 }
@@ -101,6 +105,12 @@ impl Search {
         Self { at: 0, seeker: Seeker::Newcomer, ..self }
     }
 
+    /// The same search of a newcomer, which also asks these nodes, and may have its slot from its file.
+    pub(crate) fn by_file(mut self, addresses: Vec<String>) -> Self {
+        self.ask_also(addresses);
+        Self { at: 0, seeker: Seeker::ByFile { suits: false }, ..self }
+    }
+
     /// At the end of a round: goes on with those of these nodes that it has not asked, as far as there is room.
     pub(crate) fn ask_also(&mut self, addresses: Vec<String>) {
         let asked = self.nodes.len();
@@ -143,6 +153,9 @@ impl Search {
         config: &Config,
         answer: Option<String>,
     ) -> Option<Generation> {
+        if let (Seeker::ByFile { suits }, 0) = (&mut self.seeker, self.parts) {
+            *suits = answer.as_deref().is_some_and(|it| Present::suits(it, config));
+        }
         let has_more = answer.is_some_and(|it| self.take(&it));
         if has_more && self.bytes.len() < self.length {
             return None;
@@ -161,8 +174,12 @@ impl Search {
         let found = found.proved::<S>(config, self.known)?;
         match self.seeker {
             Seeker::Client => return Some(found),
-            Seeker::Newcomer if found.rules::<S>()?.charter().seats().is_empty() => return None,
-            Seeker::Node | Seeker::Newcomer => {}
+            Seeker::Newcomer | Seeker::ByFile { suits: false }
+                if found.rules::<S>()?.charter().seats().is_empty() =>
+            {
+                return None;
+            }
+            Seeker::Node | Seeker::Newcomer | Seeker::ByFile { .. } => {}
         }
         // If the file lacks a member, the node says so when it starts.
         let next = found.config::<S>(config).ok();

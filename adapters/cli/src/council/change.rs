@@ -1,0 +1,300 @@
+//! `quorate council members`: the operator names the members of a group with Raft and PBFT.
+//!
+//! From rules 4 on, each step is a [`MemberChange`], which lists the nodes in the group's state. Below, one decree names the slots, and
+//! each node finds the others in its own file.
+
+use super::asking::{client_of, connect, failed};
+use super::members::{ONE, PAUSE, ask_all, ask_round, load, present};
+use crate::output::{Waiting, show};
+use crate::threads::{at_once, boxed};
+use crate::verdict::{Failure, Verdict};
+use quorate::group::{Answer, Decree, OPERATOR};
+use quorate::id::{GroupId, Members, NodeId, Slot};
+use quorate::lease::{Custody, custody};
+use quorate::quorum;
+use quorate_host::__private::{self as host, Prospect, WAITING, check};
+use quorate_host::client::members::{KnownMembers, MemberChange, NewMember, Step};
+use quorate_host::config::hybrid::Config;
+use quorate_host::group::council::{Answered, Asked, Permit};
+use quorate_host::group::hybrid::{Decided, Present, Rules};
+use quorate_host::wire::diagnostics::{FIGURES, GENERATION};
+use quorate_std::ask::Asker;
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+/// How long a change of the members waits for nodes that are starting.
+const STARTING: Duration = Duration::from_secs(10);
+/// How long a step waits for the council's answer. That council may have ended, and the step may be sent again.
+const ATTEMPT: Duration = Duration::from_secs(5);
+/// The rules with which a group lists its nodes.
+const LISTING: u8 = 4;
+
+const NO_OPERATOR: &str = "only the operator may change the members; add `operator`, the public key, to [consensus_group]";
+const TOO_MANY_NEW: &str = "these members cannot take over: there must be at least four, and a quorum of them must be members already; \
+    add or replace one node at a time";
+
+/// Changes the members, and waits until the new ones take part.
+pub(super) fn run(
+    (ids, force): (&[u64], bool),
+    path: &Path,
+    asker: &Asker,
+    key: &Path,
+    timeout: Duration,
+) -> Verdict {
+    let (file, began) = (load(path, "members")?, Instant::now());
+    let _waiting = Waiting::show("waiting until the new members take part");
+    let present = present(&file, asker, timeout);
+    let members = present.as_ref().map(members_of).unwrap_or_default();
+    let (wanted, listed) = (BTreeSet::from_iter(ids.iter().copied()), file.node.member_ids());
+    if let Some(id) = wanted.difference(&members).find(|it| !listed.contains(it)) {
+        let advice = "give the file of the new node";
+        return Err(Failure::Usage(format!("{} lists no member {id}; {advice}", path.display())));
+    }
+    let present = present?;
+    let (file, present) = (&file, &present);
+    Change { file, present, members, wanted, force, asker, key, began, timeout }.make()?;
+    show(&format!("the members are {}", names(ids)))
+}
+
+fn names<'a>(ids: impl IntoIterator<Item = &'a u64>) -> String {
+    Vec::from_iter(ids.into_iter().map(u64::to_string)).join(", ")
+}
+
+fn members_of(config: &Config) -> BTreeSet<u64> {
+    let ids = host::ids(config);
+    config.council.members.iter().filter_map(|it| ids.get(usize::from(it.slot)).copied()).collect()
+}
+
+/// The places of some nodes among all.
+fn places(all: impl IntoIterator<Item = u64>, is_meant: impl Fn(&u64) -> bool) -> Members {
+    (0..=u8::MAX).zip(all).filter(|it| is_meant(&it.1)).map(|it| Slot::new(it.0)).collect()
+}
+
+/// One run of the command.
+struct Change<'a> {
+    file: &'a Config,
+    /// The configuration and the members before the change.
+    present: &'a Config,
+    members: BTreeSet<u64>,
+    wanted: BTreeSet<u64>,
+    force: bool,
+    asker: &'a Asker,
+    key: &'a Path,
+    began: Instant,
+    timeout: Duration,
+}
+
+/// What the nodes have said before the change.
+struct Survey {
+    /// The nodes that count for a quorum.
+    running: BTreeSet<u64>,
+    /// Whether the change goes by the files. `None` if too few members have answered.
+    is_by_files: Option<bool>,
+}
+
+/// What a member has said.
+struct Said {
+    /// Whether the group can list its nodes.
+    can_list: bool,
+    /// Whether its file lacks a new node, so that it could not follow a change by the files.
+    lacks: bool,
+}
+
+impl Change<'_> {
+    fn make(&self) -> Verdict {
+        let (council, identity) = (&self.present.council, self.asker.identity());
+        let (_, client) = client_of(council, self.key)?;
+        Permit::check_commands(identity, council.group, client).map_err(Failure::Refused)?;
+        if client != OPERATOR {
+            return Err(Failure::Refused(NO_OPERATOR.to_owned()));
+        }
+        if !(4..=Members::MOST).contains(&self.wanted.len()) {
+            let line = "these members cannot take over: there must be at least four, and at most";
+            return Err(Failure::Refused(format!("{line} {}", Members::MOST)));
+        }
+        let survey = self.await_quorum()?;
+        if survey.is_by_files == Some(true) {
+            return self.by_files();
+        }
+        // Until the first change the files say who the members are. After it, only the proof has all seats.
+        let is_first = self.present.council.group == self.file.council.group;
+        let mut known = KnownMembers::new(if is_first { self.present } else { self.file }.clone());
+        self.steps(&survey.running)?.into_iter().try_for_each(|it| self.take_step(it, &mut known))
+    }
+
+    const fn group(&self) -> GroupId {
+        GroupId::new(self.file.node.group.id)
+    }
+
+    fn ask(&self, node: u64, number: u64) -> Option<Option<String>> {
+        let mut nodes = self.present.node.members.iter().chain(&self.file.node.members);
+        let node = nodes.find(|it| it.id == node && !it.address.is_empty())?;
+        self.asker.answer(&node.address, self.group(), ONE, number).ok()
+    }
+
+    fn ask_member(&self, node: u64) -> Option<Said> {
+        let answer = self.ask(node, GENERATION)?.filter(|it| Present::read(it).is_some())?;
+        let figures = self.ask(node, FIGURES)?.unwrap_or_default();
+        let rules = figures.lines().find_map(|it| it.strip_prefix("rules ")?.parse().ok());
+        let lacks = self.wanted.difference(&self.members).any(|it| host::file_lacks(&answer, *it));
+        Some(Said { can_list: rules >= Some(LISTING), lacks })
+    }
+
+    /// Asks all nodes that the change concerns. It believes what more members say than may lie.
+    fn survey(&self) -> Survey {
+        let members = Vec::from_iter(self.members.iter().copied());
+        let said = at_once(members.len(), |at| self.ask_member(members[at]));
+        let said = Vec::from_iter(members.iter().zip(said).filter_map(|it| Some((*it.0, it.1??))));
+        let is_believed = |claim: fn(&Said) -> bool| {
+            said.iter().filter(|it| claim(&it.1)).count() > quorum::liars(members.len())
+        };
+        let is_by_files = if is_believed(|it| it.can_list) || is_believed(|it| it.lacks) {
+            Some(false)
+        } else {
+            is_believed(|it| !it.can_list && !it.lacks).then_some(true)
+        };
+        // A change by the files does not check that a new node would believe it.
+        let new = self.wanted.difference(&self.members).copied();
+        let waits =
+            |it: &u64| is_by_files != Some(true) && self.ask(*it, WAITING).flatten().is_some();
+        Survey {
+            running: said.iter().map(|it| it.0).chain(new.filter(waits)).collect(),
+            is_by_files,
+        }
+    }
+
+    /// Waits until a quorum of the wanted members answers. So a change that must be refused takes no step.
+    fn await_quorum(&self) -> Result<Survey, Failure> {
+        let next = Members::first(self.wanted.len());
+        loop {
+            let survey = self.survey();
+            let is_late = self.began.elapsed() >= self.timeout.min(STARTING);
+            let running = places(self.wanted.iter().copied(), |it| survey.running.contains(it));
+            let checked = check([(self.group(), Prospect::among_liars(next, running))]);
+            match checked.err().filter(|_| !self.force) {
+                None if is_late || survey.is_by_files.is_some() => return Ok(survey),
+                Some(why) if is_late => {
+                    return Err(Failure::Refused(format!(
+                        "{why}, because the nodes {} take no part; start them or leave them out, and add one node at a time; \
+                         --force overrides this",
+                        names(self.wanted.difference(&survey.running))
+                    )));
+                }
+                _ => thread::sleep(PAUSE),
+            }
+        }
+    }
+
+    /// The additions, and then the removals. Members that do not answer leave first, each with an addition if there is one.
+    fn steps(&self, running: &BTreeSet<u64>) -> Result<Vec<MemberChange>, Failure> {
+        let (up, lost): (Vec<u64>, Vec<u64>) =
+            self.members.difference(&self.wanted).partition(|it| running.contains(*it));
+        let (mut up, mut lost) =
+            (up.into_iter().map(NodeId::new), lost.into_iter().map(NodeId::new));
+        let (mut steps, mut size) = (Vec::new(), self.members.len());
+        for id in self.wanted.difference(&self.members) {
+            if size >= Members::MOST {
+                steps.extend(lost.next().or_else(|| up.next()).map(MemberChange::remove));
+                size -= 1;
+            }
+            let leaver = lost.next();
+            size += usize::from(leaver.is_none());
+            steps.push(host::replacing(MemberChange::add(self.new_member(*id)?), leaver));
+        }
+        steps.extend(lost.chain(up).map(MemberChange::remove));
+        Ok(steps)
+    }
+
+    fn new_member(&self, id: u64) -> Result<NewMember, Failure> {
+        let Config { node, council, .. } = self.file;
+        let find = || {
+            let slot = node.member_ids().iter().position(|it| *it == id)?;
+            let table = council.members.iter().find(|it| usize::from(it.slot) == slot)?;
+            let address = &node.members.iter().find(|it| it.id == id)?.address;
+            Some(NewMember::hybrid(
+                NodeId::new(id),
+                address,
+                &table.address,
+                table.key.parse().ok()?,
+            ))
+        };
+        find().ok_or_else(|| {
+            Failure::Usage(format!("node {id} has `removed = true`; give a new node a new id"))
+        })
+    }
+
+    fn take_step(&self, step: MemberChange, known: &mut KnownMembers) -> Verdict {
+        let mut step = host::forced(step, self.force);
+        loop {
+            ask_round(known, self.asker, &|_| false);
+            let next = step.next(known)?;
+            let left = self.timeout.saturating_sub(self.began.elapsed());
+            match next {
+                Step::Done => return Ok(()),
+                _ if left.is_zero() => return Err(step.too_late(known, self.timeout).into()),
+                Step::Wait => {}
+                Step::Ask(address, number) => {
+                    let answer = self.asker.answer(&address, self.group(), ONE, number);
+                    step.hear_figures(answer.ok().flatten().as_deref());
+                }
+                Step::Send(bytes) => {
+                    let asked = host::asked_in(&bytes).ok_or_else(of_another_kind)?;
+                    match self.send(known.config(), &asked, left.min(ATTEMPT)) {
+                        Ok(answer) => host::hear(&mut step, known.generation(), answer)?,
+                        Err(Failure::NoAnswer(_)) => {}
+                        Err(failure) => return Err(failure),
+                    }
+                }
+            }
+            thread::sleep(PAUSE);
+        }
+    }
+
+    fn send(
+        &self,
+        config: &Config,
+        asked: &Asked<Decree<custody::Command>, ()>,
+        within: Duration,
+    ) -> Result<Answer, Failure> {
+        let mut client = connect(&config.council, self.asker.identity(), self.key, within)?;
+        let answer = client.ask::<Rules<Custody>>(asked).map_err(|it| failed(&client, &it));
+        // To close the client takes seconds if a member is silent.
+        drop(thread::Builder::new().spawn(boxed(move || drop(client))));
+        match answer?.1 {
+            Answered::Done(Decided::Said(Answer::TooManyNew)) => {
+                Err(Failure::Refused(TOO_MANY_NEW.to_owned()))
+            }
+            Answered::Done(Decided::Said(Answer::NotAllowed)) => {
+                Err(Failure::Refused(NO_OPERATOR.to_owned()))
+            }
+            Answered::Done(Decided::Said(answer)) => Ok(answer),
+            _ => Err(of_another_kind()),
+        }
+    }
+
+    /// Names the slots of the wanted members in one decree.
+    fn by_files(&self) -> Verdict {
+        let members = places(host::ids(self.present), |it| self.wanted.contains(it));
+        let asked = Asked::Command(Decree::Change { members });
+        if members.len() != self.wanted.len()
+            || self.send(self.present, &asked, self.timeout)? != Answer::Noted
+        {
+            return Err(of_another_kind());
+        }
+        while !ask_all(self.file, self.asker).is_ok_and(|it| members_of(&it) == self.wanted) {
+            if self.began.elapsed() >= self.timeout {
+                let line =
+                    "the group has taken the request, but the new members do not take part yet";
+                return Err(Failure::NoAnswer(line.to_owned()));
+            }
+            thread::sleep(PAUSE);
+        }
+        Ok(())
+    }
+}
+
+fn of_another_kind() -> Failure {
+    Failure::Refused("the answer is of another kind".to_owned())
+}

@@ -1,0 +1,59 @@
+//! What the `quorate` program needs to change the members of a hybrid group, and to follow the changes.
+
+use super::MemberChange;
+use crate::client::session::Failure;
+use crate::config::hybrid::Config;
+use crate::group::council::Asked;
+use crate::group::hybrid::Present;
+use quorate::group::Answer;
+use quorate::id::NodeId;
+use serde::de::DeserializeOwned;
+
+/// The number of the request that only a node answers which waits to be added.
+pub const WAITING: u64 = crate::wire::diagnostics::WAITING;
+
+/// The id of the node at each slot.
+#[must_use]
+pub fn ids(config: &Config) -> Vec<u64> {
+    config.ids()
+}
+
+/// Whether the configuration gives the members the slots that they have in this answer about the generation.
+#[must_use]
+pub fn suits(answer: &str, config: &Config) -> bool {
+    Present::suits(answer, config)
+}
+
+/// Whether a member says in such an answer that it has no slot for this node. Older programs do not say.
+#[must_use]
+pub fn file_lacks(answer: &str, node: u64) -> bool {
+    Present::nodes_in(answer).is_some_and(|mut all| all.all(|it| it != node))
+}
+
+/// The same change, which may leave the group without a quorum that runs if `is_forced`.
+#[must_use]
+pub const fn forced(mut change: MemberChange, is_forced: bool) -> MemberChange {
+    change.is_forced = is_forced;
+    change
+}
+
+/// The same addition, which removes this member in the same step.
+#[must_use]
+pub const fn replacing(mut change: MemberChange, lost: Option<NodeId>) -> MemberChange {
+    change.replaces = lost;
+    change
+}
+
+/// The request in [`Step::Send`](super::Step::Send), for a client that encodes it itself.
+#[must_use]
+pub fn asked_in<C: DeserializeOwned>(bytes: &[u8]) -> Option<Asked<C, ()>> {
+    postcard::from_bytes(bytes).ok()
+}
+
+/// [`MemberChange::hear`] for such a client.
+///
+/// # Errors
+/// The same.
+pub fn hear(change: &mut MemberChange, generation: u32, answer: Answer) -> Result<(), Failure> {
+    change.take(generation, answer)
+}
