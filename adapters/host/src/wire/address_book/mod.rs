@@ -160,7 +160,9 @@ impl Book {
         let mut page = self.page_for_others(&roster, self.page.as_of, belong);
         self.expected.retain(|_, entry| entry.since > page.as_of);
         for (slot, entry) in &self.expected {
-            page.members.entry(*slot).or_insert_with(|| entry.clone());
+            if page.members.get(slot).is_none_or(|it| it.leaves && it.since < entry.since) {
+                page.members.insert(*slot, entry.clone());
+            }
         }
         for entry in page.members.values_mut() {
             if let Some(given) = self.given.get(&entry.node) {
@@ -179,8 +181,10 @@ impl Book {
 
     /// The slot of a member that joined with an entry that this node's log lacks. Such a member may lead, and
     /// then only it can send that entry. `is_proved` says that the member belongs to this node's group.
+    ///
+    /// The former owner of the slot may still count here, because a restart forgets that its removal was committed.
     pub(crate) fn newer_member(&self, slot: Slot, since: Index, is_proved: bool) -> Option<Slot> {
-        let is_free = self.entry(slot).is_none_or(|entry| self.has_left(slot, entry));
+        let is_free = self.entry(slot).is_none_or(|entry| entry.leaves && entry.since < since);
         (is_proved && is_free && slot != self.slot && since > self.page.as_of).then_some(slot)
     }
 

@@ -90,6 +90,15 @@ fn an_incarnation_that_is_being_replaced_is_accepted_until_it_has_left() {
 }
 
 #[test]
+fn the_next_owner_of_a_slot_is_accepted_before_the_removal_of_the_last_one_is_applied() {
+    let (mut book, slot, since) = (book(), Slot::new(3), Index::new(35));
+    assert_eq!(book.newer_member(slot, since, true), None, "node 4 stays");
+    book.page.members.get_mut(&slot).into_iter().for_each(|old| old.leaves = true);
+    assert_eq!(book.newer_member(slot, since, true), Some(slot));
+    assert_eq!(book.newer_member(slot, since, false), None, "it may be of another group");
+}
+
+#[test]
 fn a_connection_meant_for_another_node_or_incarnation_is_refused() {
     let (book, from) = (book(), member_id(2, 10));
     let other = Err(Welcome::NotThatNode { life: member_id(1, 10) });
