@@ -177,7 +177,10 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 let input = Input::Admit { life: id, address, founder: None, replaces };
                 self.change(now, input, (connection, number, WaitsFor::Join(id)), io);
             }
-            Ask::Leave { node } if self.is_unregistered(node) => {
+            // A node that has just joined has an empty roster, so only the leader can tell.
+            Ask::Leave { node }
+                if self.core.replica().raft().leads() && self.is_unregistered(node) =>
+            {
                 let body = self.register_absent(now, node, io);
                 self.reply(connection, number, body, io);
             }
