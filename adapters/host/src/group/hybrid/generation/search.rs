@@ -31,6 +31,8 @@ pub struct Search {
     hurries: usize,
     /// The newest generation that is known.
     known: Option<u32>,
+    /// For a node without one: the newest generation of which it is proved to be no member. It does not fetch that one again.
+    outside: Option<u32>,
     seeker: Seeker,
     /// The node that is asked, how many parts it has sent, and these parts.
     at: usize,
@@ -77,6 +79,7 @@ impl Search {
             said,
             hurries: 0,
             known,
+            outside: None,
             seeker: Seeker::Node,
             at,
             parts: 0,
@@ -184,6 +187,11 @@ impl Search {
         // If the file lacks a member, the node says so when it starts.
         let next = found.config::<S>(config).ok();
         if !found.members.contains(next.as_ref().unwrap_or(config).council.me) {
+            if self.known.is_none() {
+                // The node that a newcomer asks may leave before it is added.
+                next.iter().for_each(|it| self.meet(it));
+                self.outside = Some(found.number);
+            }
             self.passed = Some(Box::new(found));
             return None;
         }
@@ -241,7 +249,8 @@ impl Search {
                 self.said.insert(*slot, present.generation);
             }
             (self.parts, self.length) = (1, present.length);
-            let is_newer = self.known.is_none_or(|known| present.generation > known);
+            let is_newer =
+                self.known.or(self.outside).is_none_or(|known| present.generation > known);
             // The node from which this one has its proof may have left earlier generations out.
             let may_repair = matches!(self.seeker, Seeker::Node)
                 && present.generation > 1
