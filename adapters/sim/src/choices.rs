@@ -55,6 +55,19 @@ impl Choices {
         ((u128::from(share) * u128::from(bound)) >> 64) as u64
     }
 
+    /// A number from `least` to `most` on a logarithmic scale: each doubling is about as likely as the next.
+    pub(crate) fn scaled(&mut self, least: u64, most: u64) -> u64 {
+        let (least, most) = (least.max(1), most.max(least).max(1));
+        loop {
+            let from = least << self.below(u64::from((most / least).ilog2()) + 1);
+            let drawn = from + self.below(from);
+            // Fewer numbers are left of the last doubling, so it is less likely. Bytes get no second choice.
+            if drawn <= most || most == least || self.is_steered() {
+                return drawn.min(most);
+            }
+        }
+    }
+
     /// One of these.
     pub(crate) fn pick<T: Copy, const N: usize>(&mut self, of: [T; N]) -> T {
         of[self.below(N as u64) as usize]

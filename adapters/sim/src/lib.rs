@@ -76,8 +76,7 @@ pub mod history;
 #[cfg(feature = "swarm")]
 pub mod hybrid;
 #[cfg(feature = "swarm")]
-#[doc(hidden)]
-pub mod mutation;
+mod mutation;
 #[cfg(feature = "swarm")]
 pub mod nodes;
 #[cfg(feature = "swarm")]

@@ -28,7 +28,7 @@ fn simulation<A: Application<Command = Command, Query = String>>() -> Simulation
 
 /// The seeds of the correct applications. `SEEDS=100..900` chooses others.
 fn seeds() -> Range<u64> {
-    let Ok(text) = std::env::var("SEEDS") else { return 0..few_or_all(2, 8) };
+    let Ok(text) = std::env::var("SEEDS") else { return 0..few_or_all(2, 10) };
     let (from, to) = text.split_once("..").unwrap();
     from.parse().unwrap()..to.parse().unwrap()
 }
@@ -72,6 +72,12 @@ fn the_shop_passes_in_a_council() {
 #[test]
 fn the_shop_passes_in_nodes_with_many_groups() {
     assert!(correct(Kind::Cluster).by_raft > 0);
+}
+
+#[test]
+fn the_shop_passes_in_nodes_with_many_groups_that_may_lie() {
+    let it = correct(Kind::HybridCluster);
+    assert_reached(it.by_raft > 0 && it.by_pbft > 0 && it.without_quorum > 0 && it.lies > 0, &it);
 }
 
 #[test]

@@ -1,8 +1,21 @@
-//! Whole nodes whose clients read by the leader's lease, and nodes with a database.
+//! Whole nodes: over a lifetime, with clients that read by the leader's lease, and with a database.
 #![cfg(feature = "swarm")]
 
 use quorate_sim::__private::few_or_all;
-use quorate_sim::nodes::{run_with_database, run_with_read_lease};
+use quorate_sim::nodes::coverage::ServerMark;
+use quorate_sim::nodes::{Kind, run_lifetime, run_with_database, run_with_read_lease};
+
+/// `.ci/run` runs whole lifetimes with the optimised program.
+#[test]
+fn a_lease_is_renewed_while_all_founders_of_each_kind_are_replaced() {
+    for kind in Kind::REPLACEABLE {
+        let report = run_lifetime(2, *kind, Some(4), false);
+        assert!(report.violation.is_none(), "{kind}: {:?}", report.violation);
+        let counts =
+            [ServerMark::Succeeded, ServerMark::Renewed].map(|it| report.marks.count_of(it));
+        assert!(counts.iter().all(|it| *it >= 4), "{kind}: {counts:?}");
+    }
+}
 
 #[test]
 fn reads_by_lease_are_linearizable() {

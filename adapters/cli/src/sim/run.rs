@@ -54,9 +54,15 @@ pub(crate) struct Run {
     /// With --machine group: how many members the group begins with, 4 to 10 [default: each seed chooses 4 to 7].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(4..=10))]
     pub(super) members: Option<u8>,
-    /// With --machine node: the kind of the nodes, which is raft, hybrid, council or cluster [default: the seeds take them in turn].
+    /// With --machine node: the kind of the nodes, which is raft, hybrid, council, cluster or hybrid-cluster [default: the seeds take them in turn].
     #[arg(long, value_parser = kind)]
     pub(super) kind: Option<Kind>,
+    /// With --machine node: run a long life, in which nodes are replaced until no founder is left.
+    #[arg(long)]
+    pub(super) lifetime: bool,
+    /// With --lifetime: replace so many nodes, in the smallest group that tolerates a fault [default: each seed chooses 12 to 40].
+    #[arg(long, value_name = "N", requires = "lifetime", value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    pub(super) replacements: Option<u32>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
@@ -130,7 +136,7 @@ impl Machine {
 }
 
 fn kind(name: &str) -> Result<Kind, &'static str> {
-    Kind::named(name).ok_or("write raft, hybrid, council or cluster")
+    Kind::named(name).ok_or("write raft, hybrid, council, cluster or hybrid-cluster")
 }
 
 pub(super) fn range(text: &str) -> Result<(u64, u64), String> {
@@ -171,6 +177,9 @@ impl Run {
         if self.kind.is_some() && self.machine != Machine::Node {
             return Some("--kind");
         }
+        if self.lifetime && self.machine != Machine::Node {
+            return Some("--lifetime");
+        }
         let asked = match self.machine {
             Machine::Raft | Machine::Replica => vec![("--liars", self.liars.is_some())],
             Machine::Pbft
@@ -193,6 +202,13 @@ impl Run {
         if let Some(flag) = self.unsupported() {
             let (machine, advice) = (self.machine.name(), "leave it out");
             let line = format!("{flag} cannot be used with --machine {machine}; {advice}");
+            return conclude(Err(Failure::Usage(line)));
+        }
+        if let Some(kind) = self.kind.filter(|it| self.lifetime && !Kind::REPLACEABLE.contains(it))
+        {
+            let line = format!(
+                "--lifetime replaces nodes, and a {kind} has fixed members; choose another --kind"
+            );
             return conclude(Err(Failure::Usage(line)));
         }
         let Some(machine) = self.machine.of() else {

@@ -133,6 +133,11 @@ impl Report for byzantine::Report {
 /// Runs the seeds of a machine, several at a time. The last line that it prints is the result.
 pub(super) fn run(asked: &Run) -> ExitCode {
     match asked.machine {
+        Machine::Node if asked.lifetime => run_with(asked, |seed, story| {
+            let kinds = nodes::Kind::REPLACEABLE;
+            let kind = asked.kind.unwrap_or(kinds[(seed % kinds.len() as u64) as usize]);
+            nodes::run_lifetime(seed, kind, asked.replacements, story)
+        }),
         Machine::Node => run_with(asked, |seed, story| {
             nodes::run_kind(seed, asked.kind.unwrap_or(nodes::Kind::of(seed)), story)
         }),
@@ -187,6 +192,9 @@ fn tell_failure(asked: &Run, seed: u64, oracle: &str, what: &str, story: &str) {
     let flag = asked.liars.map_or(String::new(), |liars| format!(" --liars {liars}"));
     let flag = flag + &asked.members.map_or(String::new(), |it| format!(" --members {it}"));
     let flag = flag + &asked.kind.map_or(String::new(), |it| format!(" --kind {it}"));
+    let flag = flag + if asked.lifetime { " --lifetime" } else { "" };
+    let flag =
+        flag + &asked.replacements.map_or(String::new(), |it| format!(" --replacements {it}"));
     let end = seed + 1;
     let replay = format!("quorate sim run --machine {machine} --seeds {seed}..{end}{flag}");
     report!("sim: failed seed={seed} oracle={oracle} replay: {replay}");

@@ -17,11 +17,19 @@ fn the_last_line_of_seeds_without_a_violation_says_so() {
 #[test]
 fn whole_nodes_of_each_kind_run_alike_in_two_processes() {
     let last = |run: &str| quorate(run).done().lines().last().unwrap_or_default().to_owned();
-    let all = last("sim run --machine node --seeds 0..4");
-    assert!(all.ends_with(" raft=1 hybrid=1 council=1 cluster=1"), "{all}");
-    assert_eq!(all, last("sim run --machine node --seeds 0..4 --jobs 1"));
+    let all = last("sim run --machine node --seeds 0..5");
+    assert!(all.ends_with(" raft=1 hybrid=1 council=1 cluster=1 hybrid-cluster=1"), "{all}");
+    assert_eq!(all, last("sim run --machine node --seeds 0..5 --jobs 1"));
     let one = last("sim run --machine node --kind cluster --seeds 0..1");
-    assert!(one.ends_with(" raft=0 hybrid=0 council=0 cluster=1"), "{one}");
+    assert!(one.ends_with(" raft=0 hybrid=0 council=0 cluster=1 hybrid-cluster=0"), "{one}");
+}
+
+#[test]
+fn a_lifetime_needs_a_kind_whose_nodes_can_be_replaced() {
+    let run = "sim run --machine node --lifetime --replacements 3 --seeds 0..1 --kind";
+    let report = quorate(&format!("{run} raft")).done();
+    assert!(report.contains("nodes that were replaced by one with another id"), "{report}");
+    assert!(quorate(&format!("{run} council")).failed(2).contains("fixed members"));
 }
 
 #[test]
@@ -39,6 +47,7 @@ fn an_option_without_effect_on_the_machine_is_refused() {
         ("--machine pbft --events 5", "--events"),
         ("--liars 2", "--liars"),
         ("--kind raft", "--kind"),
+        ("--lifetime", "--lifetime"),
     ] {
         let line = quorate(&format!("sim run --seeds 0..1 {flags}")).failed(2);
         assert!(line.starts_with(&format!("{named} cannot be used with ")), "{line}");

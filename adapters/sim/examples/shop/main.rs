@@ -15,7 +15,7 @@ fn simulation() -> Simulation<Shop> {
 
 fn main() {
     // The body of a `#[test]`.
-    println!("{}", simulation().run(0..8).unwrap());
+    println!("{}", simulation().run(0..10).unwrap());
 
     // The body of a target for cargo-fuzz: `fuzz_target!(|bytes: &[u8]| simulation().fuzz(bytes));`
     simulation().fuzz(b"A fuzzer chooses the kind of the nodes, each command and each fault with bytes like these.");

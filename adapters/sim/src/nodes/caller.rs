@@ -1,5 +1,6 @@
 //! The clients of leases and registers: their requests, and the guarantees that they see.
 
+use super::Kind;
 use super::coverage::Mark;
 use super::deployment::Deployment;
 use super::lines::Who;
@@ -25,7 +26,7 @@ pub(super) struct Client {
     /// Which clients use the same leases and registers.
     pub(super) history: usize,
     group: GroupId,
-    /// The places of the nodes, in the order of their numbers.
+    /// The places of the nodes.
     nodes: Vec<usize>,
     pub(super) process: Process,
     /// How many requests have ended with a known outcome.
@@ -48,11 +49,17 @@ impl Default for Callers {
 }
 
 impl Callers {
-    pub(super) fn add(&mut self, history: usize, group: GroupId, nodes: Vec<usize>, seed: u64) {
+    pub(super) fn add(
+        &mut self,
+        history: usize,
+        group: GroupId,
+        nodes: Vec<usize>,
+        (timeout, seed): (Span, u64),
+    ) {
         let number = self.all.len() as u32;
         let margin = holder::Config::beside(LEASES.guard, hlc::Config::default().max_offset);
         let count = nodes.len() as u8;
-        let process = Process::new(number, count, seed, margin, Span::millis(300));
+        let process = Process::new(number, count, seed, margin, timeout);
         self.all.push(Client { history, group, nodes, process, answered: 0 });
     }
 
@@ -72,7 +79,10 @@ impl Deployment {
             2 => Call::Append(key, value),
             3 => Call::Cas(key, value),
             4 | 5 => Call::Read(key),
-            6 | 7 => Call::Acquire(key % 2, 1_000 + value % 5_000),
+            6 | 7 => {
+                let sixth = self.settings.longest_lease() / 6_000;
+                Call::Acquire(key % 2, sixth + value % (5 * sixth))
+            }
             8 => Call::Ask(key % 2),
             _ => Call::Release,
         };
@@ -94,10 +104,23 @@ impl Deployment {
     }
 
     pub(super) fn reply(&mut self, caller: usize, at: usize, reply: Reply) -> Verdict {
-        let client = &mut self.callers.all[caller];
+        let nodes = &self.callers.all[caller].nodes;
+        let leader = match &reply.body {
+            // A group of a hybrid cluster has ids of its own.
+            ReplyBody::NotLeader { leader: Some((_, address)) }
+                if self.settings.kind == Kind::HybridCluster =>
+            {
+                self.place_of(address)
+            }
+            ReplyBody::NotLeader { leader: Some((id, _)) } => {
+                nodes.iter().position(|it| self.nodes[*it].id == id.number())
+            }
+            _ => None,
+        };
         let (place, number) =
-            (client.nodes.iter().position(|it| *it == at), read_lease::unmarked(reply.number));
-        let Some((place, reply)) = place.zip(translate(reply)) else { return Ok(()) };
+            (nodes.iter().position(|it| *it == at), read_lease::unmarked(reply.number));
+        let Some((place, reply)) = place.zip(translate(reply, leader)) else { return Ok(()) };
+        let client = &mut self.callers.all[caller];
         let came = client.process.hear(self.world.now, place as u8, number, reply);
         self.came(caller, came)
     }
@@ -165,7 +188,7 @@ impl Deployment {
 }
 
 /// The reply for the client's machine. `None` if it fits no request of a client.
-fn translate(reply: Reply) -> Option<client::Reply<Answer>> {
+fn translate(reply: Reply, leader: Option<usize>) -> Option<client::Reply<Answer>> {
     Some(match reply.body {
         ReplyBody::Opened => client::Reply::Opened,
         ReplyBody::Done(First(state::Response::Vault(response))) => {
@@ -176,8 +199,8 @@ fn translate(reply: Reply) -> Option<client::Reply<Answer>> {
         }
         ReplyBody::Superseded => client::Reply::Superseded,
         ReplyBody::NoSession => client::Reply::NoSession,
-        ReplyBody::NotLeader { leader } => {
-            client::Reply::NotLeader { leader: leader.map(|(id, _)| id.number() as u8 - 1) }
+        ReplyBody::NotLeader { .. } => {
+            client::Reply::NotLeader { leader: leader.map(|it| it as u8) }
         }
         ReplyBody::Busy(_) => client::Reply::Busy,
         ReplyBody::Rejected(_) => client::Reply::Rejected,

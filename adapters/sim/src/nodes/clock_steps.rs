@@ -5,7 +5,6 @@
 use super::Kind;
 use super::coverage::Mark;
 use super::deployment::Deployment;
-use super::directory::USED;
 use super::node::Damage;
 use super::runtime::Process;
 use quorate::id::{GroupId, Index};
@@ -13,8 +12,7 @@ use quorate_host::sorted::SortedMap;
 
 /// The shortest step, in microseconds. Shorter ones may go unnoticed, and the errors of the clocks use up the guard time.
 const SHORTEST: u64 = 600_000;
-/// So often it is doubled at most, which makes almost a day.
-const DOUBLINGS: u64 = 17;
+const LONGEST: u64 = 86_400_000_000;
 
 /// The steps that a group's log may lack.
 #[derive(Default)]
@@ -24,20 +22,23 @@ pub(super) struct Untold {
 }
 
 impl Deployment {
-    /// The numbers of the groups that have leases, on each node.
-    fn groups_with_leases(&self) -> std::ops::RangeInclusive<u64> {
-        1..=if self.settings.kind == Kind::Cluster { USED } else { 1 }
+    /// Sets all wall clocks forward by so many microseconds.
+    pub(super) fn step_clocks(&mut self, by: u64) {
+        self.forward += by as i64;
+        self.nodes.iter_mut().for_each(|it| it.clocks.ahead += by as i64);
+        self.marks.hit(Mark::ClocksForward);
+        self.world.log(|| format!("all civil clocks are set forward by {} ms", by / 1_000));
     }
 
+    /// The same at any moment, also while all members are down.
     pub(super) fn set_clocks_forward(&mut self) {
-        let drawn = self.world.rng.below(100 * DOUBLINGS);
-        let by = ((SHORTEST << (drawn / 100)) * (100 + drawn % 100) / 100) as i64;
-        self.forward += by;
+        let by = self.world.rng.scaled(SHORTEST, LONGEST);
+        self.step_clocks(by);
         // A process reads its clocks in its first step.
         let running =
             self.nodes.iter().filter_map(|it| it.process.as_ref().filter(|it| it.has_stepped));
         let witnesses = SortedMap::from_iter(running.map(|it| (it.number, None)));
-        for number in self.groups_with_leases() {
+        for number in 1..=self.settings.used {
             for node in &self.nodes {
                 let untold = self
                     .untold
@@ -46,9 +47,6 @@ impl Deployment {
                 untold.witnesses.values_mut().for_each(|it| *it = None);
             }
         }
-        self.nodes.iter_mut().for_each(|it| it.clocks.ahead += by);
-        self.marks.hit(Mark::ClocksForward);
-        self.world.log(|| format!("all civil clocks are set forward by {} ms", by / 1_000));
     }
 
     /// Call this after each step of a process.
@@ -56,7 +54,7 @@ impl Deployment {
         process.has_stepped = true;
         // A backup may be from before the step.
         self.is_wild |= self.forward > 0 && self.nodes[at].damage == Some(Damage::Restored);
-        for number in self.groups_with_leases() {
+        for number in 1..=self.settings.used {
             let (key, server) = ((self.nodes[at].group, number), &process.server);
             let Some(untold) = self.untold.get_mut(&key) else { continue };
             let raft = if self.settings.kind == Kind::Cluster {

@@ -57,7 +57,7 @@ impl Deployment {
             return;
         }
         let at = self.any_counting_node();
-        let Some(raft) = self.nodes[at].raft() else { return };
+        let Some(raft) = self.nodes[at].raft_in(GROUP) else { return };
         if self.world.rng.below(if raft.leader().is_none() { 12 } else { 60 }) > 0 {
             return;
         }
@@ -91,7 +91,7 @@ impl Deployment {
                     format!("{} has taken change {nth} (alone: {is_alone})", self_name(at))
                 });
                 self.marks.note_times(ServerMark::ChangedAlone, is_alone.into());
-                if !is_alone || self.nodes[at].damage.is_none() {
+                if !is_alone || self.nodes[at].damage.is_none() && !self.nodes[at].is_leaving {
                     self.counter.answered.insert(nth, is_alone.then_some(at));
                 }
             }

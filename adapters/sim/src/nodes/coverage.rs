@@ -57,6 +57,16 @@ situations! {
         Restored = "nodes on which a backup was restored",
         GaveWay = "restored nodes that gave way to another one",
         Forked = "runs in which restored nodes that could not reach each other both led",
+        Renewed = "renewals of leases that can migrate",
+        Succeeded = "nodes that were replaced by one with another id",
+        Died = "nodes that were dead before they were replaced",
+        Interrupted = "commands of the operator that were interrupted or failed during faults",
+        Abandoned = "new nodes that were switched off while they were being added",
+        WrongNodeLeft = "nodes that were removed instead of a dead one",
+        WrongNodeStayed = "such removals that were refused or did not end",
+        RulesHeld = "commands that were refused because the rules were held back",
+        RulesRaised = "times at which the operator had to raise the rules",
+        Merged = "parts that a restored group has merged from former data folders",
     }
 }
 
@@ -76,8 +86,10 @@ impl Marks {
         self.0[Mark::ALL.len() + mark as usize]
     }
 
-    /// One line for each situation.
+    /// One line for each situation. Those of a lifetime are left out unless one was run.
     pub fn lines(&self) -> String {
-        coverage_lines(&[Mark::WORDS, ServerMark::WORDS], &self.0, &[])
+        let of_life = Mark::ALL.len() + ServerMark::Succeeded as usize..self.0.len();
+        let never = Vec::from_iter(of_life.filter(|_| self.count_of(ServerMark::Succeeded) == 0));
+        coverage_lines(&[Mark::WORDS, ServerMark::WORDS], &self.0, &never)
     }
 }

@@ -38,7 +38,7 @@ impl Deployment {
             Kind::Raft if self.tolerates_damage(at) => {}
             // The simulator cannot see when all groups have taken in a replacement, so there is one in a run.
             Kind::Cluster if is_whole && self.directory.replaced.is_none() => {}
-            Kind::Hybrid | Kind::Council => return self.try_copy(at),
+            Kind::Hybrid | Kind::Council | Kind::HybridCluster => return self.try_copy(at),
             _ => return Ok(()),
         }
         // Only a member that runs and knows what this node acknowledged can refuse an older copy that the platform does not notice.

@@ -2,8 +2,7 @@
 //!
 //! Each commit writes the whole state into a new file, in two writes. A loss of power may keep any part of the files that were not synced.
 
-use super::files::File;
-use super::liar::Liar;
+use super::files::{File, Flags};
 use super::platform::{Computer, locked};
 use super::state::{Found, Query};
 use crate::disk::SimDisk;
@@ -184,8 +183,7 @@ pub(super) fn open(
     file: &File,
     computer: &Computer,
     now: Now,
-    _: bool,
-    _: Option<&Liar>,
+    _: Flags<'_>,
 ) -> Result<(Server, Vec<Listener>), String> {
     let (all, platform) = (computer.databases.clone().unwrap_or_default(), computer.clone());
     let builder = match file.clone() {
@@ -199,7 +197,7 @@ pub(super) fn open(
                 Simulated::open(platform.open(folder)?, all.in_group(group.number() as usize))
             })
         }
-        File::Hybrid(_) | File::Council(_) => {
+        File::Hybrid(_) | File::Council(_) | File::HybridCluster(_) => {
             return Err("a node among liars has no database".to_owned());
         }
     };

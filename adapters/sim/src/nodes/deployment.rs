@@ -5,23 +5,30 @@ use super::Kind;
 use super::application::{Guests, Replicas};
 use super::caller::{Callers, Client};
 use super::clock_steps::Untold;
+use super::console::Console;
 use super::counter::Counter;
 use super::coverage::Marks;
 use super::directory::Directory;
 use super::files::{File, Opener};
 use super::liar::Liar;
+use super::lifetime::Life;
 use super::lines::Lines;
 use super::node::Node;
+use super::notes::Notebook;
 use super::operator::Operator;
-use super::platform::name_of;
 use super::restores::Restores;
-use super::signed::Signers;
+use super::settings::Settings;
+use super::signers::Signers;
 use super::tcp::{Connections, End, Packet};
+use super::tenants::Tenants;
 use crate::choices::Choices;
 use crate::swarm::oracle::Verdict;
 use crate::world::{Delay, Next, Timer, World};
-use quorate_host::sorted::SortedMap;
-use std::net::{IpAddr, SocketAddr};
+use quorate::id::GroupId;
+use quorate_host::group::hybrid_cluster;
+use quorate_host::service::rules::Policy;
+use quorate_host::sorted::{SortedMap, SortedSet};
+use std::net::IpAddr;
 
 /// The number of the one timer of all clients that sign.
 const SIGNERS: usize = usize::MAX;
@@ -38,44 +45,6 @@ pub(super) enum Due {
     Result(u64, Box<quorate_host::server::Input>),
 }
 
-/// What a seed chooses for a whole run.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Settings {
-    pub(super) kind: Kind,
-    /// About how many microseconds a packet takes, a job, and a process until it takes a step.
-    pub(super) network: u64,
-    pub(super) disk: u64,
-    pub(super) step: u64,
-    /// How many bytes a connection holds in each direction.
-    pub(super) window: usize,
-    /// Whether nodes take changes without a quorum.
-    pub(super) merges: bool,
-    /// Whether configuration files name machines, so that nodes must resolve the names.
-    pub(super) has_names: bool,
-    /// Whether clients reach nodes that are cut off.
-    pub(super) has_near_clients: bool,
-}
-
-impl Settings {
-    fn draw(kind: Kind, rng: &mut Choices) -> Self {
-        Self {
-            kind,
-            network: 100 + rng.below(20_000),
-            disk: 50 + rng.below(10_000),
-            step: [0, 100, 2_000][rng.below(3) as usize],
-            window: [1 << 10, 8 << 10, 256 << 10][rng.below(3) as usize],
-            merges: matches!(kind, Kind::Raft | Kind::Hybrid) && rng.below(2) == 0,
-            has_names: rng.below(4) == 0,
-            has_near_clients: rng.below(2) == 0,
-        }
-    }
-
-    /// How a configuration file gives the address of a member.
-    pub(super) fn written(self, address: SocketAddr) -> String {
-        if self.has_names { name_of(address) } else { address.to_string() }
-    }
-}
-
 pub(super) struct Deployment {
     /// TCP hides lost and repeated packets, so only the splits of its network count. Its queue also numbers processes, jobs and connections.
     pub(super) world: World<IpAddr, Due>,
@@ -87,7 +56,18 @@ pub(super) struct Deployment {
     pub(super) lines: Lines,
     pub(super) callers: Callers,
     pub(super) signers: Signers,
+    pub(super) notebook: Notebook,
+    pub(super) tenants: Tenants,
     pub(super) counter: Counter,
+    pub(super) console: Console,
+    /// Set in a [lifetime](super::lifetime).
+    pub(super) life: Option<Life>,
+    /// The flag about the rules number with which nodes are started.
+    pub(super) rules: Policy,
+    /// Each version of a hybrid cluster's directory that a correct node has had.
+    pub(super) directories: SortedMap<u64, hybrid_cluster::directory::Directory>,
+    /// The ids of all nodes that lie or have lied.
+    pub(super) liars: SortedSet<u64>,
     pub(super) operator: Operator,
     pub(super) directory: Directory,
     pub(super) restores: Restores,
@@ -128,7 +108,14 @@ impl Deployment {
             lines: Lines::new(),
             callers: Callers::default(),
             signers: Signers::default(),
+            notebook: Notebook::default(),
+            tenants: Tenants::default(),
             counter: Counter::default(),
+            console: Console::default(),
+            life: None,
+            rules: Policy::Raise,
+            directories: SortedMap::new(),
+            liars: SortedSet::new(),
             operator: Operator::default(),
             directory: Directory::default(),
             restores: Restores::default(),
@@ -158,6 +145,21 @@ impl Deployment {
         self.world.rng.below(self.nodes.len() as u64) as usize
     }
 
+    /// The places of the nodes that are not switched off for good.
+    pub(super) fn members(&self) -> Vec<usize> {
+        (0..self.nodes.len()).filter(|at| !self.nodes[*at].is_gone).collect()
+    }
+
+    pub(super) fn any_member(&mut self) -> usize {
+        let all = self.members();
+        all[self.world.rng.below(all.len() as u64) as usize]
+    }
+
+    /// Any group that has clients.
+    pub(super) fn any_group(&mut self) -> GroupId {
+        GroupId::new(1 + self.world.rng.below(self.settings.used))
+    }
+
     /// The node with this process.
     pub(super) fn node_of(&self, process: u64) -> Option<usize> {
         let runs = |node: &Node| node.process.as_ref().is_some_and(|it| it.number == process);
@@ -166,8 +168,14 @@ impl Deployment {
 
     /// Runs everything that happens until then.
     pub(super) fn run(&mut self, span: u64) -> Verdict {
-        let end = self.world.now + span;
-        while let Some(next) = self.world.advance(end, self.first_timer()) {
+        self.run_until(self.world.now + span, &|_| false)
+    }
+
+    /// Runs everything that happens until this time, or until the condition holds.
+    pub(super) fn run_until(&mut self, end: u64, is_done: &dyn Fn(&Self) -> bool) -> Verdict {
+        while !is_done(self)
+            && let Some(next) = self.world.advance(end, self.first_timer())
+        {
             match next {
                 Next::Event(Due::Packet(end, packet)) => self.deliver(end, packet)?,
                 Next::Event(Due::Job { process, job }) => self.run_job(process, job),
@@ -206,13 +214,25 @@ impl Deployment {
         self.sign_at_random(is_eager)
     }
 
+    /// The groups that have clients, and the directory of a cluster.
+    pub(super) fn all_groups(&self) -> Vec<GroupId> {
+        self.settings
+            .groups()
+            .chain(self.settings.kind.is_cluster().then_some(GroupId::ZERO))
+            .collect()
+    }
+
     /// Writes the state of all Raft members into the event log.
     pub(super) fn log_nodes(&mut self) {
-        for at in 0..self.nodes.len() {
-            let Some(raft) = self.nodes[at].raft() else { continue };
+        let groups = self.all_groups();
+        for (at, group) in
+            (0..self.nodes.len()).flat_map(|at| groups.iter().map(move |it| (at, *it)))
+        {
+            let Some(raft) = self.nodes[at].raft_in(group) else { continue };
             let line = format!(
-                "{} is {} of term {}, last {:?}, commit {:?}, {:?}",
+                "{} is {} in group {group}: {} of term {}, last {:?}, commit {:?}, {:?}",
                 self_name(at),
+                raft.config().me,
                 raft.role(),
                 raft.term().number(),
                 raft.log().last(),

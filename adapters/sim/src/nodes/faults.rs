@@ -4,6 +4,7 @@ use super::Kind;
 use super::coverage::{Mark, ServerMark};
 use super::deployment::{Deployment, self_name};
 use super::files::GROUP;
+use super::node::Damage;
 use crate::swarm::oracle::Verdict;
 use crate::world::SECOND;
 
@@ -67,7 +68,7 @@ impl Kind {
     const fn span(self) -> u64 {
         match self {
             Self::Raft => 40 * SECOND,
-            Self::Hybrid => 10 * SECOND,
+            Self::Hybrid | Self::HybridCluster => 10 * SECOND,
             Self::Council => 15 * SECOND,
             Self::Cluster => 25 * SECOND,
         }
@@ -75,7 +76,7 @@ impl Kind {
 
     fn meets(self, fault: Fault) -> bool {
         match fault {
-            // The simulator cannot tell which members among liars have noticed that.
+            // The simulator cannot tell which members among liars have noticed that. A lifetime gives them the time.
             Fault::SetClocksForward => !self.is_signed(),
             Fault::Move => self == Self::Raft,
             Fault::ChangeGroups => self == Self::Cluster,
@@ -126,7 +127,7 @@ impl Deployment {
     }
 
     /// Sometimes puts right what is wrong with a node.
-    fn repair(&mut self, at: usize) -> Verdict {
+    pub(super) fn repair(&mut self, at: usize) -> Verdict {
         let node = &self.nodes[at];
         match self.world.rng.below(60) {
             0 if node.is_misconfigured => self.correct(at),
@@ -217,7 +218,8 @@ impl Deployment {
     /// A machine loses power while its node recovers.
     fn lose_power_at_start(&mut self, at: usize) {
         let data = self.nodes[at].data.clone();
-        if self.nodes[at].process.is_none() && !self.operator.works_on(at) {
+        let is_new = self.nodes[at].damage == Some(Damage::New);
+        if self.nodes[at].process.is_none() && !self.operator.works_on(at) && !is_new {
             data.lose_power_during(self.world.rng.generator());
             if self.open(at).is_err() {
                 self.marks.note(ServerMark::StartInterrupted);
@@ -228,7 +230,7 @@ impl Deployment {
     }
 
     /// All machines lose power for so long.
-    fn outage(&mut self, span: u64) -> Verdict {
+    pub(super) fn outage(&mut self, span: u64) -> Verdict {
         let all = 0..self.nodes.len();
         let running = Vec::from_iter(all.filter(|at| self.nodes[*at].process.is_some()));
         running.iter().for_each(|at| self.stop(*at, true));

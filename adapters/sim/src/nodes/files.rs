@@ -1,29 +1,63 @@
 //! The configuration file of each kind of node, and the server that it describes.
 
 use super::Kind;
-use super::liar::Liar;
+use super::liar::{Command, Liar};
 use super::platform::{Computer, DATA, keys_of};
-use super::signed::{CLIENT_KEYS, SIGNED};
+use super::signers::{CLIENT_KEYS, SIGNED};
 use super::state;
 use quorate::id::GroupId;
 use quorate::time::Now;
 use quorate_host::config::settings::Settings;
-use quorate_host::config::{Config, GroupConfig, Member, NodeConfig, cluster, council, hybrid};
+use quorate_host::config::{Config, GroupConfig, Member, NodeConfig, ServerConfig};
+use quorate_host::config::{cluster, council, hybrid, hybrid_cluster};
 use quorate_host::server::{Builder, Listener, Server};
+use quorate_host::service::Service;
+use quorate_host::service::rules::Policy;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::path::Path;
 
 /// The number of all single groups. Groups that were set up apart often have the same one.
 pub(super) const GROUP: GroupId = GroupId::new(1);
-/// The election timeout of Raft, in milliseconds.
-const ELECTION_MS: u64 = 200;
-/// The request timeout of PBFT, in milliseconds.
-const REQUEST_MS: u64 = 1_000;
 
-/// Recovers a node with one type of state. Its arguments are those of [`File::open`].
+/// Recovers a node with one type of state.
 pub(super) type Opener =
-    fn(&File, &Computer, Now, bool, Option<&Liar>) -> Result<(Server, Vec<Listener>), String>;
+    fn(&File, &Computer, Now, Flags<'_>) -> Result<(Server, Vec<Listener>), String>;
+
+/// How a node is started.
+#[derive(Clone, Copy)]
+pub(super) struct Flags<'a> {
+    pub(super) merges: bool,
+    pub(super) rules: Policy,
+    pub(super) join: Option<&'a str>,
+    /// The liar of the run, and whether this node is the one that lies. In a single group the liar overhears all members.
+    pub(super) liar: Option<&'a Liar>,
+    pub(super) lies: bool,
+}
+
+impl Flags<'_> {
+    /// Lets a node among liars lie and join as the flags say.
+    pub(super) fn applied_to<S: Service<Command: Command>>(
+        self,
+        builder: Builder<S, Computer>,
+        computer: &Computer,
+    ) -> Builder<S, Computer> {
+        let Self { liar, lies, .. } = self;
+        let builder = match computer.kind {
+            Kind::Hybrid => builder.lying_in_hybrid(liar.map(|it| it.in_hybrid(lies))),
+            Kind::Council => {
+                builder.lying_in_council(liar.map(|it| it.in_council::<S::Command>(lies)))
+            }
+            Kind::HybridCluster => {
+                let liar = liar.filter(|_| lies);
+                builder
+                    .lying_in_all_groups(liar.map(|it| it.in_cluster::<S::Command>(computer.node)))
+            }
+            Kind::Raft | Kind::Cluster => return builder,
+        };
+        self.join.into_iter().fold(builder, Builder::joining)
+    }
+}
 
 /// Settings with reads by lease. The monotonic clocks of simulated nodes are exact, so the lease is as long as it can be.
 pub(super) fn with_read_lease() -> Settings {
@@ -39,6 +73,7 @@ pub(super) enum File {
     Hybrid(Box<hybrid::Config>),
     Council(council::Config),
     Cluster(cluster::Config),
+    HybridCluster(Box<hybrid_cluster::Config>),
 }
 
 impl Kind {
@@ -49,18 +84,20 @@ impl Kind {
 
     /// The port with signatures of the node that has this address.
     pub(super) const fn signed_port(self, address: SocketAddr) -> SocketAddr {
-        SocketAddr::new(address.ip(), self.port() + matches!(self, Self::Hybrid) as u16)
+        SocketAddr::new(address.ip(), self.port() + self.is_hybrid() as u16)
     }
 }
 
 impl File {
-    /// The file of a founder. `written` gives the text for the address of another node.
+    /// The file of a node that lists these members.
     pub(super) fn new(
-        kind: Kind,
+        settings: super::Settings,
         (id, address): (u64, SocketAddr),
         members: &[(u64, SocketAddr)],
-        written: impl Fn(SocketAddr) -> String,
+        names_factor: bool,
     ) -> Self {
+        let (kind, written) = (settings.kind, |it| settings.written(it));
+        let (election, request) = (settings.election / 1_000, settings.request / 1_000);
         if kind == Kind::Raft {
             let member = |it: &(u64, SocketAddr)| Member { id: it.0, address: written(it.1) };
             let (listen, data) = (address.to_string(), DATA.into());
@@ -70,7 +107,7 @@ impl File {
                 group: GroupConfig {
                     id: GROUP.number(),
                     replication_factor: None,
-                    heartbeat_timeout_ms: Some(ELECTION_MS),
+                    heartbeat_timeout_ms: Some(election),
                     evict_after_ms: None,
                 },
             });
@@ -81,19 +118,25 @@ impl File {
         };
         // A folder of its own for the same reason as the port.
         let mut text = format!("[node]\n{}\nlisten = '{address}'\ndata = '{kind}'\n", named(id));
+        let operator = keys_of(CLIENT_KEYS).public();
         let _ = match kind {
-            Kind::Council => {
-                writeln!(text, "[group]\nrequest_timeout_ms = {REQUEST_MS}\nwindow = 16")
+            Kind::Council => writeln!(text, "[group]\nrequest_timeout_ms = {request}\nwindow = 16"),
+            Kind::Cluster => {
+                writeln!(text, "[groups]\n[consensus_group]\nelection_timeout_ms = {election}")
             }
-            Kind::Hybrid => writeln!(
+            _ => writeln!(
                 text,
-                "[consensus_group]\ntolerates = 'byzantine'\nheartbeat_timeout_ms = {ELECTION_MS}\nrequest_timeout_ms = {REQUEST_MS}"
+                "{}[consensus_group]\ntolerates = 'byzantine'\nelection_timeout_ms = {election}\nrequest_timeout_ms = {request}\n\
+                 operator = '{operator}'",
+                if kind.is_cluster() { "[groups]\n" } else { "" }
             ),
-            _ => writeln!(text, "[groups]\nelection_timeout_ms = {ELECTION_MS}"),
         };
+        if kind.is_cluster() && names_factor {
+            let _ = writeln!(text, "replication_factor = {}", settings.replicas);
+        }
         for &(id, address) in members {
             let _ = writeln!(text, "[[member]]\n{}\naddress = '{}'", named(id), written(address));
-            if kind == Kind::Hybrid {
+            if kind.is_hybrid() {
                 let _ = writeln!(text, "council = '{}'", kind.signed_port(address));
             }
             if kind.is_signed() {
@@ -111,6 +154,10 @@ impl File {
                 let config = hybrid::Config::parse(name, &text, folder).expect(sound);
                 Self::Hybrid(Box::new(config.expect(sound)))
             }
+            Kind::HybridCluster => {
+                let config = hybrid_cluster::Config::parse(name, &text, folder).expect(sound);
+                Self::HybridCluster(Box::new(config.expect(sound)))
+            }
             _ => Self::Cluster(
                 cluster::Config::parse(name, &text, folder).expect(sound).expect(sound),
             ),
@@ -122,12 +169,28 @@ impl File {
         if let Self::Raft(config) = self { Some(config) } else { None }
     }
 
-    /// The part about PBFT.
+    /// The part about PBFT, if the node has a single council.
     pub(super) fn council(&self) -> Option<&council::Config> {
         match self {
             Self::Hybrid(config) => Some(&config.council),
             Self::Council(config) => Some(config),
-            Self::Raft(_) | Self::Cluster(_) => None,
+            Self::Raft(_) | Self::Cluster(_) | Self::HybridCluster(_) => None,
+        }
+    }
+
+    /// The configuration of the node, with these settings and its flags.
+    pub(super) fn with(&self, mut settings: Settings, flags: Flags<'_>) -> ServerConfig {
+        settings.rules = flags.rules;
+        match self.clone() {
+            Self::Raft(it) => ServerConfig::Raft(it, settings),
+            Self::Hybrid(it) => ServerConfig::Hybrid(it, settings),
+            Self::Council(it) => ServerConfig::Council(it, settings),
+            Self::HybridCluster(it) => ServerConfig::HybridCluster(it, settings),
+            Self::Cluster(mut it) => {
+                (it.rules, it.join) =
+                    (flags.rules, flags.join.into_iter().map(str::to_owned).collect());
+                ServerConfig::Cluster(it)
+            }
         }
     }
 
@@ -136,10 +199,9 @@ impl File {
         &self,
         computer: &Computer,
         now: Now,
-        merges: bool,
-        liar: Option<&Liar>,
+        flags: Flags<'_>,
     ) -> Result<(Server, Vec<Listener>), String> {
-        self.open_with(Settings::default(), computer, now, merges, liar)
+        open(self.with(Settings::default(), flags), computer, now, flags)
     }
 
     /// Recovers a Raft node that has reads by lease.
@@ -147,30 +209,28 @@ impl File {
         &self,
         computer: &Computer,
         now: Now,
-        merges: bool,
-        liar: Option<&Liar>,
+        flags: Flags<'_>,
     ) -> Result<(Server, Vec<Listener>), String> {
-        self.open_with(with_read_lease(), computer, now, merges, liar)
+        open(self.with(with_read_lease(), flags), computer, now, flags)
     }
+}
 
-    fn open_with(
-        &self,
-        settings: Settings,
-        computer: &Computer,
-        now: Now,
-        merges: bool,
-        liar: Option<&Liar>,
-    ) -> Result<(Server, Vec<Listener>), String> {
-        let slot = quorate::id::Slot::new(computer.node as u8 - 1);
-        let builder = match self.clone() {
-            Self::Raft(config) => Builder::raft(config, settings, state::empty()),
-            Self::Hybrid(config) => Builder::hybrid(*config, settings, state::empty())
-                .lying_in_hybrid(liar.map(|it| it.in_hybrid(slot))),
-            Self::Council(config) => Builder::council(config, settings, state::empty())
-                .lying_in_council(liar.map(|it| it.in_council::<state::AnyCommand>(slot))),
-            Self::Cluster(config) => Builder::cluster(config, state::empty),
-        };
-        let builder = if merges { builder.mergeable() } else { builder };
-        builder.open_on(computer, now).map_err(|error| error.to_string())
-    }
+fn open(
+    config: ServerConfig,
+    computer: &Computer,
+    now: Now,
+    flags: Flags<'_>,
+) -> Result<(Server, Vec<Listener>), String> {
+    let builder = match config {
+        ServerConfig::Raft(it, settings) => Builder::raft(it, settings, state::empty()),
+        ServerConfig::Hybrid(it, settings) => Builder::hybrid(*it, settings, state::empty()),
+        ServerConfig::Council(it, settings) => Builder::council(it, settings, state::empty()),
+        ServerConfig::Cluster(it) => Builder::cluster(it, state::empty),
+        ServerConfig::HybridCluster(it, settings) => {
+            Builder::hybrid_cluster(*it, settings, state::empty)
+        }
+        _ => return Err("the simulator does not know this kind of node".to_owned()),
+    };
+    let builder = if flags.merges { builder.mergeable() } else { builder };
+    flags.applied_to(builder, computer).open_on(computer, now).map_err(|error| error.to_string())
 }

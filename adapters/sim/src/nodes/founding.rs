@@ -3,14 +3,13 @@
 use super::Kind;
 use super::coverage::Mark;
 use super::deployment::{Deployment, self_name};
-use super::directory::USED;
 use super::files::{File, GROUP};
-use super::liar::Liar;
+use super::liar::{Command, Liar};
 use super::node::Node;
-use super::signed::SIGNED;
-use super::state::AnyCommand;
-use crate::swarm::oracle::Verdict;
+use super::state::{AnyCommand, State};
+use crate::swarm::oracle::{Verdict, ensure};
 use quorate::id::GroupId;
+use quorate::time::Span;
 use quorate_host::config::Member;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -26,52 +25,84 @@ impl Deployment {
         let settings = self.settings;
         let members: Vec<_> = (1..=size).map(|id| (id, self.new_address())).collect();
         for &(id, address) in &members {
-            let file = File::new(settings.kind, (id, address), &members, |it| settings.written(it));
+            let file = File::new(settings, (id, address), &members, true);
             self.nodes.push(Node::new(group, id, address, file));
         }
+    }
+
+    /// Adds the clients of a group or a cluster, whose nodes have the places from `first` on.
+    pub(super) fn add_clients(&mut self, group: usize, first: usize) {
+        let clients = match self.settings.kind {
+            Kind::Raft => vec![(group, GROUP); 3 - group],
+            Kind::Hybrid => vec![(group, GROUP); 2],
+            Kind::Council => Vec::new(),
+            Kind::Cluster | Kind::HybridCluster => self
+                .settings
+                .groups()
+                .chain([GROUP])
+                .map(|it| (it.number() as usize - 1, it))
+                .collect(),
+        };
+        let timeout = Span::micros(self.settings.election * 3 / 2);
+        for (history, id) in clients {
+            let nodes = (first..self.nodes.len()).collect();
+            self.callers.add(history, id, nodes, (timeout, self.world.rng.draw()));
+        }
+        self.add_signers::<State>(first);
+    }
+
+    /// Lets a founder lie from its next start on.
+    pub(super) fn make_liar(&mut self, at: usize) {
+        self.make_liar_with::<AnyCommand>(at);
+    }
+
+    /// The same in groups whose commands have the type `C`.
+    pub(super) fn make_liar_with<C: Command>(&mut self, at: usize) {
+        let (seed, node) = (self.world.rng.draw(), &mut self.nodes[at]);
+        let liar = self.liar.get_or_insert_with(|| Liar::new(seed));
+        node.file.council().into_iter().for_each(|it| liar.found::<C>(it));
+        node.lies = true;
+        self.liars.insert(node.id);
+        self.world.log(|| format!("{} lies", self_name(at)));
+    }
+
+    /// Creates the groups of a cluster. Only the operator of a hybrid cluster waits for that, so its nodes must run.
+    pub(super) fn create_groups(&mut self) -> Verdict {
+        let last = GroupId::new(self.settings.used);
+        match self.nodes[0].file.clone() {
+            File::Cluster(_) => {
+                self.settings.groups().for_each(|it| self.directory.create(it.number()))
+            }
+            File::HybridCluster(file) => {
+                let until = self.world.now + self.settings.patience();
+                self.console.is_quiet = true;
+                while let Err(failure) =
+                    self.operate_cluster(&file, &|it| it.create(GROUP, last).map(drop))?
+                {
+                    ensure(self.world.now < until, "N6", || {
+                        format!("no group is created: {failure}")
+                    })?;
+                }
+                self.console.is_quiet = false;
+            }
+            _ => {}
+        }
+        Ok(())
     }
 
     /// Creates the groups and their clients, and starts most of the nodes.
     pub(super) fn set_up(&mut self) -> Verdict {
         let settings = self.settings;
-        self.world.log(|| format!("{settings:?}"));
-        let usual = 3 + 2 * u64::from(self.world.rng.below(4) == 0);
-        let sizes = match settings.kind {
-            // Two groups that were set up apart.
-            Kind::Raft => vec![usual, 1 + self.world.rng.below(3)],
-            Kind::Hybrid | Kind::Council => vec![4],
-            Kind::Cluster => vec![usual],
-        };
-        for (group, size) in sizes.into_iter().enumerate() {
+        // Two Raft groups that were set up apart.
+        let second = (settings.kind == Kind::Raft).then(|| 1 + self.world.rng.below(3));
+        for (group, size) in [settings.nodes.into()].into_iter().chain(second).enumerate() {
             let first = self.nodes.len();
             self.add_group(group, size);
-            let clients = match settings.kind {
-                Kind::Raft => vec![(group, GROUP); 3 - group],
-                Kind::Hybrid => vec![(group, GROUP); 2],
-                Kind::Council => Vec::new(),
-                Kind::Cluster => {
-                    (1..=USED).for_each(|it| self.directory.create(it));
-                    (1..=USED).chain([1]).map(|it| (it as usize - 1, GroupId::new(it))).collect()
-                }
-            };
-            for (history, id) in clients {
-                self.callers.add(
-                    history,
-                    id,
-                    (first..self.nodes.len()).collect(),
-                    self.world.rng.draw(),
-                );
-            }
+            self.add_clients(group, first);
         }
-        let at = self.any_node();
-        if let Some(config) = self.nodes[at].file.council() {
-            (0..SIGNED).for_each(|_| self.signers.add(config, self.world.rng.draw()));
-            self.liar = (self.world.rng.below(2) == 0)
-                .then(|| Liar::new::<AnyCommand>(config, self.world.rng.draw()));
-        }
-        if self.liar.is_some() {
-            self.nodes[at].lies = true;
-            self.world.log(|| format!("{} lies", self_name(at)));
+        if settings.kind.is_signed() && self.world.rng.below(2) == 0 {
+            let at = self.any_node();
+            self.make_liar(at);
         }
         for at in 0..self.nodes.len() {
             if self.world.rng.below(6) == 0 {
@@ -83,7 +114,7 @@ impl Deployment {
             let pause = self.world.rng.below(300_000);
             self.run(pause)?;
         }
-        Ok(())
+        self.create_groups()
     }
 
     /// Removes a member from the configuration file of a founder that has not started yet.

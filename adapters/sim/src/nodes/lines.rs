@@ -5,6 +5,8 @@ use super::deployment::{Deployment, self_name};
 use super::tcp::{End, Owner};
 use crate::swarm::oracle::{Verdict, Violation};
 use quorate::id::GroupId;
+use quorate_host::client::hybrid_cluster::Endpoint;
+use quorate_host::signing::Hello;
 use quorate_host::sorted::SortedMap;
 use quorate_host::wire::frame::{self, HEAD, Kind};
 use quorate_host::wire::introduction::FirstFrame;
@@ -37,6 +39,9 @@ pub(super) enum Who {
     Inquirer,
     /// The operator of a cluster.
     Directory,
+    /// The operator's [terminal](super::console): on the port for clients, and on the signed port of a hybrid cluster.
+    Console,
+    Clerk,
     /// A client that reads nothing. On a port with signatures it also sends nothing.
     SlowReader,
     /// One of a crowd that connects and says nothing.
@@ -44,6 +49,10 @@ pub(super) enum Who {
 }
 
 impl Who {
+    const fn signs(self) -> bool {
+        matches!(self, Self::Signer(_) | Self::Clerk)
+    }
+
     const fn reads(self) -> bool {
         !matches!(self, Self::SlowReader | Self::Stranger(_))
     }
@@ -55,8 +64,11 @@ pub(super) struct Line {
     at: usize,
     group: GroupId,
     opened: u64,
-    /// Whether the node's first frame has arrived.
+    /// Whether the node's first frame has arrived, and whether a client that signs has answered it.
     is_greeted: bool,
+    has_signed: bool,
+    /// The node as the client of a hybrid cluster knows it.
+    pub(super) endpoint: Option<Endpoint>,
     unsent: Vec<u8>,
     unread: Vec<u8>,
 }
@@ -65,17 +77,19 @@ pub(super) struct Line {
 pub(super) type Lines = SortedMap<u64, Line>;
 
 /// A frame from a node.
-pub(super) struct Heard<'a> {
+pub(super) struct Heard {
     /// The place of the node.
     pub(super) at: usize,
-    frame: &'a [u8],
-    kind: Kind,
+    pub(super) endpoint: Option<Endpoint>,
+    pub(super) kind: Kind,
+    line: u64,
+    frame: Vec<u8>,
     group: GroupId,
 }
 
-impl Heard<'_> {
+impl Heard {
     pub(super) fn value<T: DeserializeOwned>(&self) -> Result<T, Violation> {
-        frame::value_of(self.frame, self.kind, self.group).map_err(|it| garbled(self.at, &it))
+        frame::value_of(&self.frame, self.kind, self.group).map_err(|it| garbled(self.at, &it))
     }
 }
 
@@ -93,22 +107,20 @@ impl Deployment {
     pub(super) fn line(&mut self, who: Who, at: usize, group: GroupId) -> u64 {
         if let Some((&number, line)) = self.lines.iter().find(|it| (it.1.who, it.1.at) == (who, at))
         {
-            if line.is_greeted
-                || !matches!(who, Who::Signer(_))
-                || self.world.now < line.opened + PATIENCE
-            {
+            if line.is_greeted || !who.signs() || self.world.now < line.opened + PATIENCE {
                 return number;
             }
             self.hang_up(number);
         }
         let (address, kind) = (self.nodes[at].address, self.settings.kind);
         let is_signed = match who {
-            Who::Signer(_) => true,
+            Who::Signer(_) | Who::Clerk => true,
             Who::Stranger(nth) => nth % 2 == 0,
             _ => kind == super::Kind::Council,
         };
         let to = if is_signed { kind.signed_port(address) } else { address };
-        let is_near = self.settings.has_near_clients || matches!(who, Who::Counter | Who::Guest);
+        let is_near = self.settings.has_near_clients
+            || matches!(who, Who::Counter | Who::Guest | Who::Console);
         let window = if who == Who::SlowReader { SLOW.0 } else { self.settings.window };
         let ends = (if is_near { to.ip() } else { OFFICE }, to);
         let number = self.dial(Owner::Line, ends, Some(at), window).connection;
@@ -116,8 +128,10 @@ impl Deployment {
         let is_silent = is_signed || matches!(who, Who::Stranger(_));
         let unsent = if is_silent { Vec::new() } else { encoded(Kind::Hello, group, &first) };
         let (opened, unread) = (self.world.now, Vec::new());
-        self.lines
-            .insert(number, Line { who, at, group, opened, is_greeted: false, unsent, unread });
+        let (is_greeted, has_signed, endpoint) = Default::default();
+        let line =
+            Line { who, at, group, opened, is_greeted, has_signed, endpoint, unsent, unread };
+        self.lines.insert(number, line);
         number
     }
 
@@ -135,7 +149,7 @@ impl Deployment {
     }
 
     fn write_line(&mut self, number: u64) -> io::Result<()> {
-        let may_write = |it: &&mut Line| it.is_greeted || !matches!(it.who, Who::Signer(_));
+        let may_write = |it: &&mut Line| it.has_signed || !it.who.signs();
         let Some(line) = self.lines.get_mut(&number).filter(may_write) else { return Ok(()) };
         let mut unsent = std::mem::take(&mut line.unsent);
         let written = self.with_socket(End::dialing(number), |socket| {
@@ -161,6 +175,21 @@ impl Deployment {
         Vec::from_iter(own).into_iter().for_each(|it| self.hang_up(it));
     }
 
+    /// Closes all connections to the machine at this place.
+    pub(super) fn hang_up_at(&mut self, at: usize) {
+        let own = self.lines.iter().filter(|it| it.1.at == at).map(|it| *it.0);
+        Vec::from_iter(own).into_iter().for_each(|it| self.hang_up(it));
+    }
+
+    /// Answers the nonce of a node. The requests that have waited follow.
+    pub(super) fn greet(&mut self, nonce: &Heard, hello: &Hello) {
+        let Some(line) = self.lines.get_mut(&nonce.line) else { return };
+        line.unsent.splice(..0, encoded(Kind::Hello, nonce.group, hello));
+        line.has_signed = true;
+        // The next packet tells of a failure.
+        let _ = self.write_line(nonce.line);
+    }
+
     /// Reads and writes on a connection that is ready.
     pub(super) fn serve_line(&mut self, number: u64) -> Verdict {
         let Some(&Line { who, at, group, .. }) = self.lines.get(&number) else { return Ok(()) };
@@ -177,39 +206,46 @@ impl Deployment {
             // A node with many groups that has no room answers before it knows the group.
             let is_for_none = !line.is_greeted && head.ends_with(&[0; 8]);
             let group = if is_for_none { GroupId::ZERO } else { group };
-            let length = frame::read_head(head, kind, group).map_err(|it| garbled(at, &it))?;
+            let length = match frame::read_head(head, kind, group) {
+                Ok(length) => length,
+                // The number of a council changes with its members.
+                Err(_) if !line.is_greeted && who.signs() && self.life.is_some() => {
+                    self.hang_up(number);
+                    break;
+                }
+                Err(error) => return Err(garbled(at, &error)),
+            };
             if line.unread.len() < length {
                 break;
             }
             line.is_greeted = true;
             let frame = Vec::from_iter(line.unread.drain(..length));
-            self.hear((number, who), &Heard { at, frame: &frame, kind, group })?;
+            let endpoint = line.endpoint.clone();
+            self.hear(who, Heard { at, endpoint, kind, line: number, frame, group })?;
         }
         if self.lines.contains_key(&number) && (!is_open || self.write_line(number).is_err()) {
             self.hang_up(number);
             match who {
                 Who::Client(caller) => self.unreachable(caller, at)?,
                 Who::Operator | Who::Inquirer => self.operator.hear_nothing(),
+                Who::Console => self.console.has_lost_line = true,
                 _ => {}
             }
         }
         Ok(())
     }
 
-    fn hear(&mut self, (number, who): (u64, Who), heard: &Heard<'_>) -> Verdict {
+    fn hear(&mut self, who: Who, heard: Heard) -> Verdict {
         match (who, heard.kind) {
-            (Who::Signer(signer), Kind::Hello) => {
-                let hello = self.signers.hello(signer, heard.at, heard.value()?);
-                let hello = encoded(Kind::Hello, heard.group, &hello);
-                self.lines.entry(number).and_modify(|it| drop(it.unsent.splice(..0, hello)));
-            }
+            (Who::Signer(signer), _) => self.signer_hears(signer, &heard)?,
+            (Who::Clerk, _) => self.console.inbox.push_back(heard),
             (Who::Inquirer, _) if heard.value() == Ok(Welcome::Full) => {}
             (Who::Inquirer, _) => self.inquired(heard.at, heard.value()?),
             (_, Kind::Hello) => heard.value::<Welcome>().map(drop)?,
             (Who::Client(caller), _) => self.reply(caller, heard.at, heard.value()?)?,
-            (Who::Signer(signer), _) => self.signed_reply(signer, heard.at, heard.value()?)?,
+            (Who::Console, _) => self.console.inbox.push_back(heard),
             (Who::Counter, _) => self.counted(heard.at, heard.value()?)?,
-            (Who::Guest, _) => self.guest_hears(heard)?,
+            (Who::Guest, _) => self.guest_hears(&heard)?,
             (Who::Operator, _) => self.operator.hear(heard.value()?),
             (Who::Directory, _) => self.directory_reply(heard.value()?)?,
             (Who::SlowReader | Who::Stranger(_), _) => {}

@@ -15,8 +15,9 @@
 //! | N7 | signed requests take effect in one order that fits their answers, and only a liar is accused |
 //! | N8 | a change that was answered without a quorum is merged, once |
 //! | N9 | of several restored nodes exactly one goes on; if they reach each other, no other one ever leads |
+//! | N10 | a group refuses to remove a node that is no member, and a command that its rules do not know |
 //!
-//! A lying leader can forge normal commands, so N1, N2, N3 and N8 hold only in runs without a liar. At most one node of a group has a
+//! A lying leader can forge normal commands, so with a liar N1 holds only for critical commands, and N2, N3 and N8 do not hold. At most one node of a group has a
 //! damaged data folder at a time. `docs/simulator.md` lists the faults.
 //!
 //! [`application`] runs your own state in these nodes.
@@ -29,6 +30,7 @@ pub mod application;
 mod application;
 mod caller;
 mod clock_steps;
+mod console;
 mod counter;
 pub mod coverage;
 mod damage;
@@ -39,16 +41,22 @@ mod faults;
 mod files;
 mod founding;
 mod liar;
+mod lifetime;
 mod lines;
 mod node;
+mod notes;
 mod operator;
 mod platform;
 mod recovery;
 mod restores;
 mod runtime;
-mod signed;
+mod settings;
+mod signers;
 mod state;
 mod tcp;
+mod tenants;
+#[cfg(test)]
+mod tests;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `coverage`")]
@@ -58,6 +66,7 @@ use crate::swarm::oracle::{Verdict, Violation};
 use crate::world::World;
 use coverage::{Mark, Marks};
 use deployment::Deployment;
+use settings::Settings;
 use std::fmt;
 
 /// The kind of the nodes in a run.
@@ -72,11 +81,14 @@ pub enum Kind {
     Council,
     /// Nodes with many groups.
     Cluster,
+    /// Nodes with many groups, each with Raft and PBFT.
+    HybridCluster,
 }
 
 impl Kind {
     /// All kinds.
-    pub const ALL: &[Self] = &[Self::Raft, Self::Hybrid, Self::Council, Self::Cluster];
+    pub const ALL: &[Self] =
+        &[Self::Raft, Self::Hybrid, Self::Council, Self::Cluster, Self::HybridCluster];
 
     /// The kind that [`run`] chooses for a seed. Seeds take the kinds in turn.
     #[must_use]
@@ -91,7 +103,15 @@ impl Kind {
     }
 
     const fn is_signed(self) -> bool {
-        matches!(self, Self::Hybrid | Self::Council)
+        matches!(self, Self::Hybrid | Self::Council | Self::HybridCluster)
+    }
+
+    const fn is_hybrid(self) -> bool {
+        matches!(self, Self::Hybrid | Self::HybridCluster)
+    }
+
+    const fn is_cluster(self) -> bool {
+        matches!(self, Self::Cluster | Self::HybridCluster)
     }
 }
 
@@ -102,6 +122,7 @@ impl fmt::Display for Kind {
             Self::Hybrid => "hybrid",
             Self::Council => "council",
             Self::Cluster => "cluster",
+            Self::HybridCluster => "hybrid-cluster",
         })
     }
 }
@@ -140,6 +161,23 @@ pub fn run_kind(seed: u64, kind: Kind, with_log: bool) -> Report {
     report(seed, Deployment::new(seed, kind, with_log))
 }
 
+/// Runs the long life of a group or a cluster, whose nodes are replaced until no founder is left. The seed draws the timeouts, the
+/// delays and the size of each fault on a logarithmic scale.
+///
+/// Without a number of `replacements`, the seed chooses 12 to 40. With one, a group has the fewest nodes that tolerate a fault. A kind
+/// that is not [replaceable](Kind::REPLACEABLE) has the run of [`run_kind`].
+#[must_use]
+pub fn run_lifetime(seed: u64, kind: Kind, replacements: Option<u32>, with_log: bool) -> Report {
+    let mut deployment = Deployment::new(seed, kind, with_log);
+    if !Kind::REPLACEABLE.contains(&kind) {
+        return report(seed, deployment);
+    }
+    deployment.settings =
+        Settings::of_life(kind, replacements.is_some(), &mut deployment.world.rng);
+    let replacements = replacements.unwrap_or_else(|| deployment.world.rng.scaled(12, 40) as u32);
+    report_of(seed, deployment, &|it| it.live_through(replacements))
+}
+
 /// Runs a seed with Raft nodes whose clients read by the leader's lease. The nodes send more messages, so the run differs from that of
 /// [`run_kind`].
 #[must_use]
@@ -166,8 +204,22 @@ pub fn run_with_database(seed: u64, with_log: bool) -> Report {
     report(seed, deployment)
 }
 
-fn report(seed: u64, mut deployment: Deployment) -> Report {
-    let (kind, violation) = (deployment.settings.kind, phases(&mut deployment).err());
+fn report(seed: u64, deployment: Deployment) -> Report {
+    report_of(seed, deployment, &phases)
+}
+
+fn report_of(
+    seed: u64,
+    mut deployment: Deployment,
+    run: &dyn Fn(&mut Deployment) -> Verdict,
+) -> Report {
+    let settings = deployment.settings;
+    deployment.world.log(|| format!("{settings:?}"));
+    let (kind, violation) = (settings.kind, run(&mut deployment).err());
+    match violation {
+        None => deployment.marks.hit(Mark::Healed),
+        Some(_) => deployment.log_nodes(),
+    }
     let Deployment { world, skipped, marks, .. } = deployment;
     let World { now, events, hash, event_log: story, .. } = world;
     Report { seed, kind, events, hash, span: now - skipped, marks, violation, story }
@@ -186,6 +238,5 @@ fn phases(deployment: &mut Deployment) -> Verdict {
         deployment.inject_faults(4)?;
         deployment.require_progress()?;
     }
-    deployment.marks.hit(Mark::Healed);
     Ok(())
 }

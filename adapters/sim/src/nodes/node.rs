@@ -5,7 +5,7 @@ use super::platform::DataFolder;
 use super::runtime::Process;
 use super::state::State;
 use crate::world::Clocks;
-use quorate::id::Index;
+use quorate::id::{GroupId, Index};
 use quorate::membership::roster::MemberId;
 use quorate::raft::Raft;
 use quorate::replica::Replica;
@@ -24,6 +24,8 @@ pub(super) enum Damage {
     Restored,
     /// It is empty or of a group that was lost, and another node was restored.
     OfLostGroup,
+    /// It is that of a Raft node that has not joined yet, so the node does not start.
+    New,
 }
 
 /// A node, whether it runs or not.
@@ -57,6 +59,10 @@ pub(super) struct Node {
     /// Whether its configuration file names other founders than those of the others.
     pub(super) is_misconfigured: bool,
     pub(super) lies: bool,
+    /// The address that it gets with `--join`.
+    pub(super) join: Option<String>,
+    /// Whether the operator has tried to remove it. Then it may end.
+    pub(super) is_leaving: bool,
 }
 
 impl Node {
@@ -83,12 +89,24 @@ impl Node {
             is_gone: false,
             is_misconfigured: false,
             lies: false,
+            join: None,
+            is_leaving: false,
         }
     }
 
     /// The Raft member of a node that runs. In a cluster it is that of the directory.
     pub(super) fn raft(&self) -> Option<&Raft> {
         self.process.as_ref()?.server.raft()
+    }
+
+    /// Its Raft member in this group. A node with a single group has no other.
+    pub(super) fn raft_in(&self, group: GroupId) -> Option<&Raft> {
+        match self.file {
+            File::Cluster(_) | File::HybridCluster(_) => {
+                self.process.as_ref()?.server.raft_in(group)
+            }
+            _ => self.raft(),
+        }
     }
 
     /// The replica of a Raft node that runs.

@@ -1,5 +1,5 @@
-//! The operator: replaces nodes whose data folder is damaged, with the requests of `quorate replace`, and lets nodes join a
-//! restored group.
+//! The operator: replaces nodes whose data folder is damaged, with the requests of `quorate replace`, and lets nodes join and
+//! leave a group that tolerates only crashes.
 
 use super::Kind;
 use super::coverage::Mark;
@@ -10,7 +10,7 @@ use super::node::{Damage, Node};
 use super::platform::{DATA, DataFolder, resolved};
 use crate::disk::SimDisk;
 use crate::swarm::oracle::Verdict;
-use quorate::id::Incarnation;
+use quorate::id::{GroupId, Incarnation, NodeId};
 use quorate_host::client::admin::{self, AdminRequest, Next};
 use quorate_host::client::join::Joining;
 use quorate_host::client::session::Failure;
@@ -21,9 +21,6 @@ use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
 use std::path::Path;
 use std::time::Duration;
 
-/// How long the operator lets a request run.
-const PATIENCE: Duration = Duration::from_secs(20);
-
 /// What the operator is doing.
 #[derive(Default)]
 pub(super) struct Operator {
@@ -32,11 +29,13 @@ pub(super) struct Operator {
     answer: Option<Option<Reply<(), ()>>>,
     /// The request that is sent once the node has said who it is.
     next: Option<Ask<(), ()>>,
+    /// Why the last task has failed, if it has.
+    pub(super) failure: Option<Failure>,
 }
 
 struct Task {
-    /// The node that is replaced.
-    at: usize,
+    /// The node that is replaced or added. `None` if one is told to leave.
+    at: Option<usize>,
     began: u64,
     request: AdminRequest,
     /// When the request was sent, if its answer is awaited.
@@ -48,7 +47,11 @@ struct Task {
 impl Operator {
     /// Whether it replaces this node.
     pub(super) fn works_on(&self, at: usize) -> bool {
-        self.task.as_ref().is_some_and(|task| task.at == at)
+        self.task.as_ref().is_some_and(|task| task.at == Some(at))
+    }
+
+    pub(super) const fn is_busy(&self) -> bool {
+        self.task.is_some()
     }
 
     pub(super) fn hear(&mut self, reply: Reply<(), ()>) {
@@ -66,7 +69,7 @@ impl Deployment {
         self.operator.task.is_some() || self.directory.is_busy()
     }
 
-    /// Begins to replace a node. Its data folder is moved away first.
+    /// Begins to replace a node. Its data folder is moved away first, unless the node is new and joins.
     pub(super) fn replace(&mut self, at: usize) {
         self.stop(at, false);
         self.world.log(|| format!("the operator replaces {}", self_name(at)));
@@ -77,21 +80,49 @@ impl Deployment {
                 self.switch_off(other);
             }
         }
-        self.nodes[at].data = DataFolder::default();
+        if self.nodes[at].damage != Some(Damage::New) {
+            self.nodes[at].data = DataFolder::default();
+        }
         if self.settings.kind == Kind::Cluster {
             return self.replace_in_directory(at);
         }
-        let began = self.world.now;
-        let request = admin::members(&self.addresses_beside(at), PATIENCE);
-        self.operator.answer = None;
-        self.operator.task = Some(Task { at, began, request, sent: None, joining: None });
+        let request = admin::members(&self.addresses_beside(Some(at)), self.patience());
+        self.begin_task(Some(at), request);
+    }
+
+    /// Begins `quorate leave`.
+    pub(super) fn dismiss(&mut self, node: NodeId) {
+        self.begin_task(None, admin::leave(&self.addresses_beside(None), node, self.patience()));
+    }
+
+    fn begin_task(&mut self, at: Option<usize>, request: AdminRequest) {
+        let task = Task { at, began: self.world.now, request, sent: None, joining: None };
+        self.operator = Operator { task: Some(task), ..Operator::default() };
+    }
+
+    /// Kills the operator's command.
+    pub(super) fn abandon_task(&mut self) {
+        self.operator.task = None;
+        self.hang_up_all(Who::Operator);
+        self.hang_up_all(Who::Inquirer);
+    }
+
+    /// How long the operator lets a request run.
+    fn patience(&self) -> Duration {
+        Duration::from_micros(self.settings.patience() / 9)
+    }
+
+    /// The group of the operator's requests.
+    pub(super) fn own_group(&self) -> GroupId {
+        if self.settings.kind.is_cluster() { GroupId::ZERO } else { GROUP }
     }
 
     /// The addresses that the operator gives to the command.
-    fn addresses_beside(&self, at: usize) -> Vec<String> {
-        let group = self.nodes[at].group;
+    fn addresses_beside(&self, at: Option<usize>) -> Vec<String> {
+        let group = at.map_or(0, |at| self.nodes[at].group);
         let others = self.nodes.iter().enumerate().filter(|(other, node)| {
-            *other != at && node.group == group && !node.is_copy && node.damage.is_none()
+            let is_sound = !node.is_copy && !node.is_gone && node.damage.is_none();
+            Some(*other) != at && node.group == group && is_sound
         });
         others.map(|(_, node)| node.address.to_string()).collect()
     }
@@ -118,7 +149,8 @@ impl Deployment {
         match task.request.next(elapsed(task.began, self.world.now)) {
             Next::Wait(_) => self.operator.task = Some(task),
             Next::Ask { address, ask, .. } => {
-                let is_change = task.request.is_change();
+                // The node of a cluster answers no inquiry.
+                let is_change = task.request.is_change() && self.settings.kind != Kind::Cluster;
                 task.sent = Some(self.world.now);
                 self.operator.task = Some(task);
                 match self.nodes.iter().position(|it| Some(it.address) == resolved(&address)) {
@@ -127,15 +159,16 @@ impl Deployment {
                         self.operator.next = Some(ask);
                         self.line(Who::Inquirer, at, GROUP);
                     }
-                    Some(at) => self.ask(Who::Operator, at, GROUP, &Request { number: 1, ask }),
+                    Some(at) => {
+                        self.ask(Who::Operator, at, self.own_group(), &Request { number: 1, ask })
+                    }
                 }
             }
             Next::Done(Ok(answer)) => self.answered(task, answer)?,
             Next::Done(Err(failure)) => {
-                self.world.log(|| {
-                    format!("the operator has not replaced {}: {failure}", self_name(task.at))
-                });
+                self.world.log(|| format!("the operator's command fails: {failure}"));
                 self.marks.hit(Mark::NotReplaced);
+                self.operator.failure = Some(failure);
             }
         }
         Ok(())
@@ -146,7 +179,9 @@ impl Deployment {
         self.hang_up_all(Who::Inquirer);
         let Operator { task: Some(task), next, .. } = &mut self.operator else { return };
         match (task.request.check(&answer.by), next.take()) {
-            (Ok(()), Some(ask)) => self.ask(Who::Operator, at, GROUP, &Request { number: 1, ask }),
+            (Ok(()), Some(ask)) => {
+                self.ask(Who::Operator, at, self.own_group(), &Request { number: 1, ask })
+            }
             _ => {
                 self.marks.hit(Mark::WrongGroup);
                 self.operator.hear_nothing();
@@ -155,34 +190,41 @@ impl Deployment {
     }
 
     fn answered(&mut self, mut task: Task, answer: ReplyBody<(), ()>) -> Verdict {
-        let node = &mut self.nodes[task.at];
+        let Some(at) = task.at else { return Ok(()) };
+        let node = &mut self.nodes[at];
         if let Some(joining) = task.joining {
             if let Err(why) = joining.settle(answer) {
                 self.world
-                    .log(|| format!("the operator has not replaced {}: {why}", self_name(task.at)));
+                    .log(|| format!("the operator has not replaced {}: {why}", self_name(at)));
                 return Ok(());
             }
             (node.damage, node.backup) = (None, None);
             self.marks.hit(Mark::Replaced);
-            return self.start(task.at);
+            return self.start(at);
         }
         let ReplyBody::Members(members) = answer else { return Ok(()) };
         let of_node = members.iter().filter(|it| it.node == node.id);
-        let lost = of_node.filter_map(|it| it.life).max();
-        let is_new = matches!(node.damage, Some(Damage::Restored | Damage::OfLostGroup));
+        let lost =
+            of_node.filter_map(|it| it.life).max().filter(|_| node.damage != Some(Damage::New));
+        let is_new =
+            matches!(node.damage, Some(Damage::Restored | Damage::OfLostGroup | Damage::New));
         if lost.is_none() && !is_new {
             // The member that answered has never met this node. The operator starts it, and tries again later.
-            return self.start(task.at);
+            return self.start(at);
         }
         let (of, data) = (Identity { group: GROUP.number(), node: node.id }, Path::new(DATA));
-        let computer = self.computer(task.at);
+        let computer = self.computer(at);
         let log = computer.data.disk(&data.join("log"));
-        let opened = computer.data_folder(data, of).ok().zip(self.nodes[task.at].file.of_raft());
+        let opened = computer.data_folder(data, of).ok().zip(self.nodes[at].file.of_raft());
         let joining =
             opened.and_then(|(it, config)| Joining::open_on(config, it, |_| Ok(log)).ok());
+        if matches!(joining, Some(None)) && self.nodes[at].damage == Some(Damage::New) {
+            // An earlier attempt has recorded the membership.
+            self.nodes[at].damage = None;
+        }
         let Some(mut joining) = joining.flatten() else { return Ok(()) };
         if lost.is_none_or(|it| joining.replace(Incarnation::new(it)).is_ok()) {
-            task.request = joining.request(&self.addresses_beside(task.at), PATIENCE);
+            task.request = joining.request(&self.addresses_beside(Some(at)), self.patience());
             (task.began, task.joining) = (self.world.now, Some(joining));
             self.operator.task = Some(task);
         }

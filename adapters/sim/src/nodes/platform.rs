@@ -25,9 +25,9 @@ pub(super) fn locked<T>(it: &Mutex<T>) -> MutexGuard<'_, T> {
     it.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The keys of the node with this number. Those of clients follow from 100 on.
+/// The keys of the node with this number, or those of a [client](super::signers::CLIENT_KEYS).
 pub(super) fn keys_of(number: u64) -> Keys {
-    Keys::from_seed(&[number as u8; 32])
+    Keys::from_seed(&std::array::from_fn(|at| number.to_le_bytes()[at % 8]))
 }
 
 /// An address as `NAME:PORT`.
@@ -209,6 +209,6 @@ impl Platform for Computer {
             return Limits { entries: 96, runs: 32, batch: 8, window: 32, chunk: 256, ..low };
         }
         // A hybrid group reserves entries for each run, and for some batches.
-        if self.kind == Kind::Hybrid { Limits { runs: 32, batch: 8, ..low } } else { low }
+        if self.kind.is_hybrid() { Limits { runs: 32, batch: 8, ..low } } else { low }
     }
 }

@@ -1,12 +1,13 @@
 //! The faults end, the operator replaces damaged nodes, and every group must work again.
 
+use super::Kind;
 use super::coverage::ServerMark;
 use super::deployment::{Deployment, self_name};
+use super::signers::SIGNED;
 use crate::swarm::oracle::linear;
 use crate::swarm::oracle::{Verdict, Violation};
-
-/// How long a group may take to recover, in simulated microseconds.
-pub(super) const PROGRESS_LIMIT: u64 = 180_000_000;
+use quorate::id::GroupId;
+use quorate::raft::Raft;
 
 impl Deployment {
     pub(super) fn require_progress(&mut self) -> Verdict {
@@ -20,13 +21,12 @@ impl Deployment {
                     self.start(at)?;
                 }
             }
-            self.run(50_000)?;
+            self.run(self.settings.election.max(200_000) / 4)?;
             self.act(true)?;
             self.replace_damaged();
             self.read_counter();
             let Some(violation) = self.missing(&before) else { break };
-            if self.world.now >= start + PROGRESS_LIMIT {
-                self.log_nodes();
+            if self.world.now >= start + self.settings.patience() {
                 return Err(violation);
             }
         }
@@ -47,16 +47,57 @@ impl Deployment {
     pub(super) fn end_faults(&mut self) {
         self.world.log(|| "the faults end".to_owned());
         self.databases.iter_mut().for_each(|it| it.1 = 0);
-        self.world.splits.heal();
+        self.mend_machines();
         self.marks.note_times(ServerMark::Lied, self.liar.as_ref().map_or(0, |it| it.end()));
-        self.signers.answered.clear();
+        self.notebook.answered.clear();
         self.signers.executing.clear();
-        for at in 0..self.nodes.len() {
-            let node = &mut self.nodes[at];
+        // In a lifetime no file is wrong.
+        for at in (0..self.nodes.len()).filter(|_| self.life.is_none()).collect::<Vec<_>>() {
+            if self.nodes[at].is_copy { self.switch_off(at) } else { self.correct(at) }
+        }
+    }
+
+    /// Lets the network, the disks and the processes work again.
+    pub(super) fn mend_machines(&mut self) {
+        self.world.splits.heal();
+        for node in &mut self.nodes {
             (node.absent_until, node.frozen_until, node.hangs_until) = (0, 0, 0);
             node.data.mend();
-            if node.is_copy { self.switch_off(at) } else { self.correct(at) }
         }
+    }
+
+    /// A node that does not run, or a group that lacks a replica or has one too many. A liar can keep replicas behind.
+    pub(super) fn incomplete(&self) -> Option<String> {
+        let (all, settings) = (self.members(), self.settings);
+        let is_down = |at: &&usize| self.nodes[**at].process.as_ref().is_none_or(|it| it.must_stop);
+        if let Some(at) = all.iter().find(is_down) {
+            return Some(format!("{} does not run: {:?}", self_name(*at), self.nodes[*at].ended));
+        }
+        let has_liar = all.iter().any(|at| self.nodes[*at].lies);
+        self.all_groups().into_iter().filter(|_| !has_liar).find_map(|group| {
+            let size = if group == GroupId::ZERO { settings.nodes } else { settings.replicas };
+            let replicas =
+                Vec::from_iter(all.iter().filter_map(|at| self.nodes[*at].raft_in(group)));
+            let Some(newest) = replicas.iter().max_by_key(|it| (it.commit(), it.log().last()))
+            else {
+                return Some(format!("group {group} has no replica"));
+            };
+            let wanted = newest.configuration();
+            let has_all = |it: &&&Raft| {
+                it.configuration() == wanted
+                    && wanted.voters().contains(it.config().me)
+                    && it.durable() >= newest.commit()
+            };
+            let count = replicas.iter().filter(has_all).count();
+            let is_complete = !wanted.is_joint()
+                && [wanted.voters().len(), count, replicas.len()] == [usize::from(size); 3];
+            (!is_complete).then(|| {
+                format!(
+                    "group {group} has {wanted} and {count} complete replicas of {}, not {size}",
+                    replicas.len()
+                )
+            })
+        })
     }
 
     /// What does not work yet.
@@ -64,9 +105,12 @@ impl Deployment {
         let stuck = (0..before.len()).find(|it| self.callers.all[*it].answered < before[*it] + 3);
         let what = (0..self.nodes.len())
             .find_map(|at| Some(format!("{} {}", self_name(at), self.lacks(at)?)))
+            .or_else(|| (self.settings.kind == Kind::HybridCluster).then(|| self.incomplete())?)
             .or_else(|| stuck.map(|it| format!("client {it} receives no answers")))
             .or_else(|| {
-                Some(format!("signed client {} receives no answers", self.signers.unanswered()?))
+                let (signer, group) =
+                    (0..SIGNED as usize).find_map(|it| Some((it, self.silent_group(it)?)))?;
+                Some(format!("signed client {signer} receives no answers from group {group}"))
             })
             .or_else(|| self.is_operating().then(|| "the operator receives no answer".to_owned()));
         what.map(|what| Violation { oracle: "N6", what }).or_else(|| {
@@ -87,12 +131,15 @@ impl Deployment {
             format!("is not replaced: {:?}", node.damage)
         } else if process.must_stop {
             "does not stop".to_owned()
+        } else if self.keeps_idler(at) {
+            "keeps the connection of a client that reads nothing".to_owned()
+        } else if self.settings.kind == Kind::HybridCluster {
+            // Its directory is idle, and it need not have a replica.
+            return None;
         } else if applied.is_some() && (committed.is_none() || applied < committed) {
             format!("has applied {applied:?} of {committed:?}")
         } else if self.settings.kind.is_signed() && !self.signers.executing.contains(&at) {
             "executes no signed request".to_owned()
-        } else if self.keeps_idler(at) {
-            "keeps the connection of a client that reads nothing".to_owned()
         } else {
             return None;
         })

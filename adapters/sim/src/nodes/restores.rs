@@ -66,10 +66,7 @@ impl Deployment {
 
     /// Stops all nodes, and restores some. A minority may go on with the data of the lost group. Returns the restored ones.
     fn lose_group(&mut self, all: &[usize]) -> Result<Vec<usize>, Violation> {
-        let replicas = all.iter().filter_map(|at| self.nodes[*at].replica());
-        let newest = replicas.max_by_key(|it| it.applied().entry.index);
-        let backup = newest.and_then(|it| Backup::of(it, (GROUP.number(), 1)));
-        let backup = backup.expect("the group has just worked");
+        let backup = self.newest_backup(all);
         let mut may_keep = if self.is_whole(0) { (all.len() - 1) / 2 } else { 0 };
         all.iter().for_each(|at| self.stop(*at, true));
         let (first, mut restored) =
@@ -92,7 +89,16 @@ impl Deployment {
         Ok(restored)
     }
 
-    fn restore_on(&mut self, at: usize, backup: &Backup) -> Verdict {
+    /// A backup of the newest state that these Raft nodes have.
+    pub(super) fn newest_backup(&self, all: &[usize]) -> Backup {
+        let replicas = all.iter().filter_map(|at| self.nodes[*at].replica());
+        let newest = replicas.max_by_key(|it| it.applied().entry.index);
+        newest
+            .and_then(|it| Backup::of(it, (GROUP.number(), 1)))
+            .expect("the group has just worked")
+    }
+
+    pub(super) fn restore_on(&mut self, at: usize, backup: &Backup) -> Verdict {
         self.nodes[at].data = DataFolder::default();
         let computer = self.computer(at);
         let node = &mut self.nodes[at];

@@ -3,6 +3,7 @@
 use super::Kind;
 use super::coverage::{Mark, ServerMark};
 use super::deployment::{Deployment, Due, self_name};
+use super::files::Flags;
 use super::node::Damage;
 use super::platform::{Computer, resolved};
 use super::state::State;
@@ -17,6 +18,8 @@ use quorate::rng::Rng;
 use quorate_host::disk::folder::Identity;
 use quorate_host::group::Stopped;
 use quorate_host::group::cluster::HAS_MOVED;
+use quorate_host::group::hybrid::MEMBERS_CHANGED;
+use quorate_host::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use quorate_host::server::{ConnectionId, Input, Job, Listener, Output, Server};
 use quorate_host::sorted::{SortedMap, SortedSet};
 use quorate_host::storage::platform::Platform;
@@ -51,6 +54,8 @@ pub(super) struct Process {
     /// The last entry of its log when it started.
     pub(super) first: EntryId,
     has_fetched: bool,
+    /// The last version of a hybrid cluster's directory that was compared.
+    compared: u64,
 }
 
 impl Process {
@@ -88,8 +93,9 @@ impl Deployment {
         node.clocks = clocks;
         let now = node.clocks.show(self.world.now);
         self.stepping = at;
-        let opened =
-            (self.opener)(&node.file, &computer, now, self.settings.merges, self.liar.as_ref())?;
+        let (merges, rules, liar) = (self.settings.merges, self.rules, self.liar.as_ref());
+        let flags = Flags { merges, rules, join: node.join.as_deref(), liar, lies: node.lies };
+        let opened = (self.opener)(&node.file, &computer, now, flags)?;
         if let Some(config) = node.file.of_raft() {
             let of = Identity { group: config.group.id, node: node.id };
             let folder =
@@ -103,7 +109,8 @@ impl Deployment {
     /// Starts a node, unless it runs or must not.
     pub(super) fn start(&mut self, at: usize) -> Verdict {
         let node = &self.nodes[at];
-        let is_away = node.is_gone || self.world.now < node.absent_until;
+        let is_away =
+            node.is_gone || node.damage == Some(Damage::New) || self.world.now < node.absent_until;
         // `quorate replace` keeps the data folder locked.
         if node.process.is_some() || is_away || self.operator.works_on(at) {
             return Ok(());
@@ -131,6 +138,7 @@ impl Deployment {
             may_fail,
             has_stepped: false,
             has_fetched: false,
+            compared: 0,
         });
         (node.ended, node.frozen_until) = (None, 0);
         self.world.log(|| format!("{} starts (process {number})", self_name(at)));
@@ -190,6 +198,11 @@ impl Deployment {
             self.marks.hit(Mark::Refused);
             return self.start(at);
         }
+        let has_joined =
+            why == HAS_MOVED && node.join.is_some() && self.directory.replaced != Some(at);
+        if has_joined || why == MEMBERS_CHANGED {
+            return self.start(at);
+        }
         if why == HAS_MOVED {
             return self.took_place(at);
         }
@@ -201,6 +214,8 @@ impl Deployment {
                 oracle: "N5",
                 what: format!("the disk of {name} fails: {why}"),
             });
+        } else if node.is_leaving {
+            node.absent_until = self.world.now + self.settings.patience();
         } else if node.damage.is_some() || node.is_misconfigured || node.lies {
             self.marks.hit(Mark::Refused);
         } else {
@@ -313,6 +328,7 @@ impl Deployment {
         self.compare_replicas(at)?;
         self.world.hash = fold(self.world.hash, &(at, now.mono, outputs.len()));
         self.watch(at, &mut process);
+        self.compare_directories(at, &mut process)?;
         // A node that starts again by itself says so only in its log.
         let has_moved =
             outputs.iter().any(|it| matches!(it, Output::Log(line) if line.text == HAS_MOVED));
@@ -369,6 +385,20 @@ impl Deployment {
         }
     }
 
+    /// All correct nodes of a hybrid cluster have the same directory at each version.
+    fn compare_directories(&mut self, at: usize, process: &mut Process) -> Verdict {
+        let own = process.server.state_in::<Directory>(DIRECTORY).filter(|_| !self.nodes[at].lies);
+        let Some(own) =
+            own.filter(|it| mem::replace(&mut process.compared, it.version) != it.version)
+        else {
+            return Ok(());
+        };
+        let first = self.directories.entry(own.version).or_insert_with(|| own.clone());
+        ensure(first == own, "N7", || {
+            format!("{} has another directory: {own:?}, not {first:?}", self_name(at))
+        })
+    }
+
     /// Does what a server says. Returns how it has stopped, if it says that.
     fn perform(
         &mut self,
@@ -407,6 +437,9 @@ impl Deployment {
         self.world.log(|| format!("{}: {line}", self_name(at)));
         if line.contains("is reached at") {
             self.marks.hit(Mark::FoundElsewhere);
+        } else if line.contains("keeps changes that it has taken") {
+            // Only the operator merges what a node of a hybrid cluster has left over.
+            self.counter.forget_changes_of(at);
         } else if line.contains("is a copy, and") {
             self.marks.note(ServerMark::CopyAccepted);
         } else if line.contains("no longer has all log entries") {
@@ -419,7 +452,7 @@ impl Deployment {
             let is_meant = |id: u64| {
                 who.ends_with(&format!("node {id}")) || who.ends_with(&format!("member {}", id - 1))
             };
-            let is_right = self.nodes.iter().any(|it| it.lies && is_meant(it.id));
+            let is_right = self.liars.iter().any(|it| is_meant(*it));
             ensure(is_right, "N7", || format!("a correct member is accused: {line}"))?;
         }
         let is_garbled = || {

@@ -1,11 +1,10 @@
 //! A cluster over its life: nodes are replaced, clocks are set, and commands of the operator are interrupted. No node lies.
 
-use super::rig::{ANN, BOB, Line, OPERATOR, Rig, WITHIN, Wires, baton, file, group, holder, parse};
+use super::rig::{ANN, BOB, Line, OPERATOR, Rig, WITHIN, Wires, file, group, parse};
 use crate::harness::Computer;
 use crate::harness::files::{Both, both};
 use quorate::id::NodeId;
-use quorate::lease::{self, custody};
-use quorate::time::{Instant, Now, Span};
+use quorate::time::{Instant, Now};
 use quorate_host::client::hybrid_cluster::operator::Operator;
 use quorate_host::client::hybrid_cluster::{Client, Transport};
 use quorate_host::client::session::Failure;
@@ -13,7 +12,6 @@ use quorate_host::config::hybrid_cluster::Config;
 use quorate_host::config::settings::Settings;
 use quorate_host::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use quorate_host::server::Builder;
-use quorate_host::service::either::Extended;
 use quorate_host::service::rules::Policy;
 use quorate_sim::__private::few_or_all;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -49,53 +47,6 @@ fn add_and_remove(rig: &mut Rig, old: u8, new: u8) -> Result<(), Failure> {
     rig.operate(new, |it| it.remove_node(node(old), &mut drop))?;
     rig.world.crash(old);
     Ok(())
-}
-
-fn lease(rig: &mut Rig, command: lease::Command) -> lease::Response {
-    match rig.critical(ANN, group(1), Extended::First(custody::Command::Lease(command))) {
-        Ok(Extended::First(custody::Response::Lease(response))) => response,
-        other => panic!("{other:?}"),
-    }
-}
-
-/// Ann renews a lease while so many nodes are replaced. The oldest node is dead before every third replacement.
-fn replace_nodes(count: usize) {
-    let (mut rig, scope, duration) = (Rig::with_groups(4, 4, 1), baton(), Span::secs(120));
-    let lease::Response::Granted { token, .. } =
-        lease(&mut rig, lease::Command::Acquire { scope, holder: holder(ANN), duration })
-    else {
-        panic!("it is free")
-    };
-    let ids = Vec::from_iter((1..).filter(|it| ![ANN, BOB].contains(it)).take(4 + count));
-    for nodes in ids.windows(5) {
-        let (old, new) = (nodes[0], nodes[4]);
-        let config = parse(&file(new, nodes.iter().copied(), 4));
-        let dead = (new % 3 == 0).then(|| rig.world.crash(old % 100));
-        start(&mut rig, (new, config.clone()), Some(nodes[3]), (Computer::new(new), Policy::Raise));
-        assert_eq!(
-            rig.operate_with(&config, |it| it.replace_node(node(old), node(new), &mut drop)),
-            Ok(1),
-            "node {new}"
-        );
-        dead.unwrap_or_else(|| rig.world.crash(old % 100));
-        let renewed = lease(&mut rig, lease::Command::Renew { scope, token });
-        assert!(
-            matches!(renewed, lease::Response::Granted { token: same, .. } if same == token),
-            "node {new}: {renewed:?}"
-        );
-        assert!(!rig.acquires(BOB, 1), "node {new}");
-    }
-}
-
-#[test]
-fn a_lease_is_renewed_while_more_nodes_are_replaced_than_there_are_seats() {
-    replace_nodes(few_or_all(3, 34));
-}
-
-#[test]
-#[ignore = "makes 300 changes of members"]
-fn a_lease_is_renewed_while_100_nodes_are_replaced() {
-    replace_nodes(100);
 }
 
 /// `add` and `remove` both move a replica of the first group, so its seats run out with the 15th replacement.

@@ -1,12 +1,10 @@
 //! Clusters whose nodes may lie: their groups are created, take all three kinds of command, and move.
 
-mod liar;
 mod life;
 mod load;
 mod review;
 mod rig;
 mod rules;
-mod search;
 mod seats;
 
 use crate::harness::Computer;

@@ -1,4 +1,4 @@
-//! Faults that are rare in the random search: wrong clocks, files that differ, timers that spin, and backups from a liar.
+//! Faults that are rare in the simulator: wrong clocks, files that differ, timers that spin, and backups from a liar.
 
 use super::rig::{self, ANN, BOB, Line, OPERATOR, Rig, WITHIN, Wires, acquire, group};
 use crate::harness::Computer;

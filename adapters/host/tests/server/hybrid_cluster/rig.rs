@@ -13,7 +13,6 @@ use quorate_host::client::session::Failure;
 use quorate_host::config::hybrid_cluster::Config;
 use quorate_host::config::settings::Settings;
 use quorate_host::group::hybrid_cluster::directory::{DIRECTORY, Directory};
-use quorate_host::group::hybrid_cluster::wire::FromNode;
 use quorate_host::server::{Builder, Liar};
 use quorate_host::service::either::Extended;
 use quorate_host::sorted::SortedMap;
@@ -90,17 +89,9 @@ fn port(of: &Endpoint) -> u16 {
     of.address.rsplit(':').next().unwrap().parse().unwrap()
 }
 
-/// Changes what the node with this id tells a client.
-pub(crate) type Forge<'a> = &'a mut dyn FnMut(u8, GroupId, FromNode) -> FromNode;
-
 impl Wires {
     /// Moves the client's bytes. Returns whether a frame has arrived.
-    pub(crate) fn pump(
-        &mut self,
-        world: &mut World,
-        client: &mut Client<Both>,
-        forge: Forge<'_>,
-    ) -> bool {
+    pub(crate) fn pump(&mut self, world: &mut World, client: &mut Client<Both>) -> bool {
         let mut has_heard = false;
         for (from, (end, waiting)) in &mut self.0 {
             while let Some(frame) = end.frame() {
@@ -118,11 +109,7 @@ impl Wires {
                     None => {
                         let (group, what) =
                             frame::value_of(&frame, Kind::Reply, DIRECTORY).unwrap();
-                        client.hear(
-                            world.now(),
-                            from,
-                            (group, forge((port(from) % 100) as u8, group, what)),
-                        );
+                        client.hear(world.now(), from, (group, what));
                         has_heard = true;
                     }
                 }
@@ -156,7 +143,7 @@ impl Transport<Both> for Line<'_> {
     }
 
     fn exchange(&mut self, client: &mut Client<Both>, until: Instant) {
-        while !self.1.pump(self.0, client, &mut |_, _, it| it) && self.0.now().mono < until {
+        while !self.1.pump(self.0, client) && self.0.now().mono < until {
             self.0.pass(1);
         }
     }

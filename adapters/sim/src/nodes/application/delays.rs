@@ -51,8 +51,8 @@ pub(super) fn count(subject: &Rc<Subject>) -> Result<Vec<(&'static str, u64, u64
         (settings.network, settings.disk, settings.step, settings.window) = (DELAY, 0, 0, 1 << 20);
         deployment.is_exact = true;
         if matches!(wish, Wish::Query(_, Guarantee::Lease)) {
-            deployment.opener = |file, computer, now, _, liar| {
-                open_with(with_read_lease(), file, computer, now, liar)
+            deployment.opener = |file, computer, now, flags| {
+                open_with(with_read_lease(), file, computer, now, flags)
             };
         }
         let run = || {

@@ -6,9 +6,9 @@ use crate::nodes::Kind;
 use crate::nodes::deployment::Deployment;
 use crate::nodes::files::GROUP;
 use crate::nodes::lines::{Heard, Who};
-use crate::nodes::signed::SIGNED;
+use crate::nodes::signers::{Purpose, SIGNED, Signed};
 use crate::swarm::oracle::{Verdict, Violation};
-use quorate::client::broadcast::{self, Outcome};
+use quorate::client::broadcast;
 use quorate::group::Decree;
 use quorate::id::ClientId;
 use quorate::replica;
@@ -87,8 +87,9 @@ impl Deployment {
     /// A client begins a request. One without a signature goes to this node first.
     pub(super) fn wish(&mut self, step: u32, node: usize, wish: Wish) -> Verdict {
         let is_signed = match (&wish, self.settings.kind) {
-            (_, Kind::Council) | (Wish::Query(_, Guarantee::Signed), Kind::Hybrid) => true,
-            (Wish::Command(what), Kind::Hybrid) => {
+            (_, Kind::Council) => true,
+            (Wish::Query(_, Guarantee::Signed), kind) => kind.is_hybrid(),
+            (Wish::Command(what), kind) if kind.is_hybrid() => {
                 Watched::class(&Order { step, what: what.clone() }) == Class::Critical
             }
             _ => false,
@@ -181,11 +182,11 @@ impl Deployment {
             }
         };
         self.guests.signing[signer] = Some((step, wish.clone()));
-        let is_sent = self.ask_signed(signer, kind, &bytes.unwrap_or_default())?;
+        let is_sent = self.ask_signed((signer, Purpose::Guest), GROUP, (kind, bytes))?;
         if is_sent { Ok(()) } else { Err(refusal(&wish, "it is too long for a signed request")) }
     }
 
-    pub(in crate::nodes) fn guest_hears(&mut self, heard: &Heard<'_>) -> Verdict {
+    pub(in crate::nodes) fn guest_hears(&mut self, heard: &Heard) -> Verdict {
         let Reply::<Response<Watched>, Vec<u8>> { number, body } = heard.value()?;
         let (step, Guests { waiting, promised, totals, answered_at, .. }) =
             (number as u32, &mut self.guests);
@@ -198,7 +199,7 @@ impl Deployment {
             }
             ReplyBody::NotLeader { .. } | ReplyBody::Busy(_) | ReplyBody::NoSession => PAUSE,
             // A node with many groups may not know this one yet.
-            ReplyBody::Rejected(_) if self.settings.kind == Kind::Cluster => PAUSE,
+            ReplyBody::Rejected(_) if self.settings.kind.is_cluster() => PAUSE,
             ReplyBody::Rejected(why) => return Err(refusal(&request.wish, &why)),
             ReplyBody::Done(Response::Own(_)) if degraded::age_in(number).is_some() => {
                 totals.without_quorum += u64::from(promised.insert(step));
@@ -221,13 +222,8 @@ impl Deployment {
         Ok(())
     }
 
-    pub(in crate::nodes) fn guest_is_answered(
-        &mut self,
-        signer: usize,
-        outcome: Outcome<Vec<u8>>,
-    ) -> Verdict {
-        use broadcast::Outcome::Done;
-        let (Some((_, wish)), Done(done)) = (self.guests.signing[signer].take(), outcome) else {
+    pub(in crate::nodes) fn guest_is_answered(&mut self, signer: usize, answer: Signed) -> Verdict {
+        let (Some((_, wish)), Some(done)) = (self.guests.signing[signer].take(), answer) else {
             return Ok(());
         };
         let answer = match (self.settings.kind, &wish) {

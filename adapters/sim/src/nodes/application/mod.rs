@@ -114,14 +114,14 @@ impl<A: Application> Simulation<A> {
         self
     }
 
-    /// Runs only nodes of this kind. Otherwise seeds take the four kinds in turn.
+    /// Runs only nodes of this kind. Otherwise seeds take the five kinds in turn.
     #[must_use]
     pub const fn only(mut self, kind: Kind) -> Self {
         self.plan.kind = Some(kind);
         self
     }
 
-    /// Runs these seeds. Any eight in a row have every kind of node, with a liar and without. The call takes at least a second, because
+    /// Runs these seeds. Any ten in a row have every kind of node, with a liar and without. The call takes at least a second, because
     /// it applies commands again when the wall clock shows another one.
     ///
     /// # Errors

@@ -5,20 +5,14 @@ use super::guests::Wish;
 use super::script::{Action, Script, Step, Trouble};
 use super::subject::Subject;
 use super::watched::{Samples, Watched, What, watching};
-use crate::nodes::Kind;
 use crate::nodes::coverage::ServerMark;
 use crate::nodes::deployment::Deployment;
 use crate::nodes::faults::Fault;
-use crate::nodes::files::{File, GROUP};
-use crate::nodes::liar::Liar;
+use crate::nodes::files::{File, Flags};
 use crate::nodes::platform::Computer;
-use crate::nodes::recovery::PROGRESS_LIMIT;
-use crate::nodes::signed::SIGNED;
 use crate::swarm::oracle::{Verdict, Violation};
 use crate::swarm::run::caught;
-use quorate::id::Slot;
 use quorate::time::Now;
-use quorate_host::config::ServerConfig;
 use quorate_host::config::settings::Settings;
 use quorate_host::server::{Builder, Listener, Server};
 use quorate_host::service::application::{Command, Hosted, MERGEABLE_BYTES};
@@ -90,7 +84,10 @@ pub(super) fn deployment_for(subject: &Subject, script: &Script) -> Deployment {
     // On a narrow connection, a long command or merge would take longer than an election timeout.
     let longest = subject.commands.iter().map(Vec::len).max().unwrap_or(0);
     deployment.settings.window = (2 * MERGEABLE_BYTES).max(16 * longest);
-    let settings = deployment.settings;
+    let settings = &mut deployment.settings;
+    (settings.nodes, settings.replicas, settings.used) =
+        (script.nodes as u8, script.nodes as u8, 1);
+    let settings = *settings;
     deployment.world.log(|| format!("{settings:?}"));
     deployment
 }
@@ -100,10 +97,9 @@ fn open(
     file: &File,
     computer: &Computer,
     now: Now,
-    _: bool,
-    liar: Option<&Liar>,
+    flags: Flags<'_>,
 ) -> Result<(Server, Vec<Listener>), String> {
-    open_with(Settings::default(), file, computer, now, liar)
+    open_with(Settings::default(), file, computer, now, flags)
 }
 
 pub(super) fn open_with(
@@ -111,36 +107,20 @@ pub(super) fn open_with(
     file: &File,
     computer: &Computer,
     now: Now,
-    liar: Option<&Liar>,
+    flags: Flags<'_>,
 ) -> Result<(Server, Vec<Listener>), String> {
-    let slot = Slot::new(computer.node as u8 - 1);
-    let config = match file.clone() {
-        File::Raft(it) => ServerConfig::Raft(it, settings),
-        File::Hybrid(it) => ServerConfig::Hybrid(it, settings),
-        File::Council(it) => ServerConfig::Council(it, settings),
-        File::Cluster(it) => ServerConfig::Cluster(it),
-    };
-    Builder::<Hosted<Watched>, _>::application(config)
-        .lying_in_hybrid(liar.map(|it| it.in_hybrid(slot)))
-        .lying_in_council(liar.map(|it| it.in_council::<Command<Watched>>(slot)))
-        .open_on(computer, now)
-        .map_err(|error| error.to_string())
+    let builder = Builder::<Hosted<Watched>, _>::application(file.with(settings, flags));
+    flags.applied_to(builder, computer).open_on(computer, now).map_err(|error| error.to_string())
 }
 
 impl Deployment {
     /// Creates the group, and lets it choose a leader.
     pub(super) fn found(&mut self, script: &Script) -> Verdict {
         self.add_group(0, script.nodes as u64);
-        if let Some(config) = self.nodes[script.liar.unwrap_or(0)].file.council() {
-            (0..SIGNED).for_each(|_| self.signers.add(config, self.world.rng.draw()));
-            self.liar =
-                script.liar.map(|_| Liar::new::<Command<Watched>>(config, self.world.rng.draw()));
-        }
-        script.liar.into_iter().for_each(|it| self.nodes[it].lies = true);
-        if script.kind == Kind::Cluster {
-            self.directory.create(GROUP.number());
-        }
+        self.add_signers::<Hosted<Watched>>(0);
+        script.liar.into_iter().for_each(|it| self.make_liar_with::<Command<Watched>>(it));
         self.start_all()?;
+        self.create_groups()?;
         self.pass(self.world.now + SETTLING)
     }
 
@@ -248,7 +228,7 @@ impl Deployment {
         self.end_faults();
         self.guests.keep_queued(QUEUED);
         // Only the end of an epoch removes what a lying leader has told some members.
-        let (limit, is_critical) = (self.world.now + PROGRESS_LIMIT, self.liar.is_some());
+        let (limit, is_critical) = (self.world.now + self.settings.patience(), self.liar.is_some());
         while let Some(violation) = self.unconverged() {
             if self.world.now >= limit {
                 return Err(violation);

@@ -1,7 +1,6 @@
 //! Compares what the nodes apply.
 
 use super::watched::{Applied, notes};
-use crate::nodes::Kind;
 use crate::nodes::deployment::{Deployment, self_name};
 use crate::swarm::oracle::{Verdict, ensure};
 use quorate::Position;
@@ -47,7 +46,7 @@ impl Deployment {
 
     fn compare(&mut self, node: usize, applied: Applied) -> Verdict {
         let Applied { step, at, class, state, merged } = applied;
-        let (name, is_hybrid) = (node + 1, self.settings.kind == Kind::Hybrid);
+        let (name, is_hybrid) = (node + 1, self.settings.kind.is_hybrid());
         self.world.log(|| format!("{} applies step {step} at {at:?}", self_name(node)));
         let Replicas { places, states, probed } = &mut self.replicas;
         let (first, by) = *places.entry(step).or_insert((at, node));

@@ -102,7 +102,7 @@ impl Script {
         let some = Vec::from_iter(all.clone().filter(|it| allowed >> (it % 64) & 1 == 1));
         let commands = if some.is_empty() { all.collect() } else { some };
         // Each critical command ends an epoch, and Raft rests meanwhile. So in most runs they are rare.
-        let rarity = if kind == Kind::Hybrid { rng.pick([1, 8, 8, 24]) } else { 1 };
+        let rarity = if kind.is_hybrid() { rng.pick([1, 8, 8, 24]) } else { 1 };
         let is_critical = |it: usize| (subject.class)(&subject.commands[it]) == Class::Critical;
         let usual = Vec::from_iter(commands.iter().copied().filter(|it| !is_critical(*it)));
         let troubles = Vec::from_iter(TROUBLES.iter().flat_map(|it| vec![it.0; it.1]));
@@ -125,7 +125,7 @@ impl Script {
                     let is_of_network = matches!(trouble, Trouble::CutOff | Trouble::Split);
                     Action::Fault(trouble, if is_of_network { 2_000 + span } else { span / 3 })
                 }
-                (8, Some(command)) if kind == Kind::Hybrid => Action::Unsigned(*command),
+                (8, Some(command)) if kind.is_hybrid() => Action::Unsigned(*command),
                 (..56, Some(command)) => Action::Command(*command),
                 _ => {
                     let all =

@@ -1,0 +1,135 @@
+//! What a seed chooses for a whole run. All times are microseconds.
+
+use super::Kind;
+use super::directory::USED;
+use super::platform::name_of;
+use crate::choices::Choices;
+use crate::world::SECOND;
+use quorate::id::GroupId;
+use quorate::time::Span;
+use std::net::SocketAddr;
+
+/// The settings of an ordinary run.
+const ELECTION: u64 = 200_000;
+const REQUEST: u64 = SECOND;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Settings {
+    pub(super) kind: Kind,
+    /// About how long a packet takes, a job, and a process until it takes a step.
+    pub(super) network: u64,
+    pub(super) disk: u64,
+    pub(super) step: u64,
+    /// How many bytes a connection holds in each direction.
+    pub(super) window: usize,
+    /// Whether nodes take changes without a quorum.
+    pub(super) merges: bool,
+    /// Whether configuration files name machines, so that nodes must resolve the names.
+    pub(super) has_names: bool,
+    /// Whether clients reach nodes that are cut off.
+    pub(super) has_near_clients: bool,
+    /// The election timeout of Raft and the request timeout of PBFT. Both are whole milliseconds.
+    pub(super) election: u64,
+    pub(super) request: u64,
+    /// How many nodes there are, and how many of them have each group.
+    pub(super) nodes: u8,
+    pub(super) replicas: u8,
+    /// How many groups have clients.
+    pub(super) used: u64,
+}
+
+impl Settings {
+    pub(super) fn draw(kind: Kind, rng: &mut Choices) -> Self {
+        let nodes = match kind {
+            Kind::Raft | Kind::Cluster => rng.pick([3, 3, 3, 5]),
+            Kind::Hybrid | Kind::Council => 4,
+            Kind::HybridCluster => rng.pick([4, 5]),
+        };
+        Self {
+            kind,
+            network: 100 + rng.below(20_000),
+            disk: 50 + rng.below(10_000),
+            step: rng.pick([0, 100, 2_000]),
+            window: rng.pick([1 << 10, 8 << 10, 256 << 10]),
+            merges: (kind == Kind::Raft || kind.is_hybrid()) && rng.below(2) == 0,
+            has_names: rng.below(4) == 0,
+            has_near_clients: rng.below(2) == 0,
+            election: ELECTION,
+            request: REQUEST,
+            nodes,
+            replicas: if kind == Kind::HybridCluster { rng.pick([4, nodes]) } else { nodes },
+            used: match kind {
+                Kind::Cluster => USED,
+                Kind::HybridCluster => 2,
+                _ => 1,
+            },
+        }
+    }
+
+    /// The settings of a lifetime. The election timeout has the whole range that a file allows. The network and the disks keep what
+    /// `docs/configuration.md` asks of them.
+    pub(super) fn of_life(kind: Kind, is_smallest: bool, rng: &mut Choices) -> Self {
+        let usual = Self::draw(kind, rng);
+        let election = rng.scaled(20, 60_000) * 1_000;
+        let request =
+            rng.scaled(election / 2_000, election / 1_000 * 32).clamp(50, 120_000) * 1_000;
+        let shortest = if kind.is_signed() { election.min(request / 3) } else { election };
+        let (nodes, replicas) = match kind {
+            _ if is_smallest && kind.is_signed() => (4, 4),
+            _ if is_smallest => (3, 3),
+            Kind::Raft => rng.pick([(3, 3), (3, 3), (4, 4), (5, 5)]),
+            Kind::Cluster => rng.pick([(3, 3), (4, 3), (5, 3), (5, 5)]),
+            Kind::HybridCluster => rng.pick([(4, 4), (4, 4), (5, 4), (5, 5)]),
+            _ => rng.pick([(4, 4), (4, 4), (4, 4), (4, 4), (5, 5), (5, 5), (5, 5), (7, 7)]),
+        };
+        let network = rng.scaled(20, (shortest / 30).min(40_000));
+        Self {
+            network,
+            disk: rng.scaled(20, (shortest / 30).min(40_000)),
+            step: usual.step.min(network),
+            window: rng.scaled(16 << 10, 256 << 10) as usize,
+            merges: rng.below(2) == 0,
+            election,
+            request: if kind.is_signed() { request } else { election },
+            nodes,
+            replicas,
+            used: if kind == Kind::HybridCluster { rng.pick([1, 1, 2]) } else { usual.used },
+            ..usual
+        }
+    }
+
+    /// How a configuration file gives the address of a member.
+    pub(super) fn written(self, address: SocketAddr) -> String {
+        if self.has_names { name_of(address) } else { address.to_string() }
+    }
+
+    /// The groups that have clients.
+    pub(super) fn groups(self) -> impl Iterator<Item = GroupId> {
+        (1..=self.used).map(GroupId::new)
+    }
+
+    /// The longest pause of the clients while the operator waits.
+    pub(super) fn pace(self) -> u64 {
+        self.election.max(60_000)
+    }
+
+    /// The longest lease of a [caller](super::caller).
+    pub(super) fn longest_lease(self) -> u64 {
+        (30 * self.election).clamp(6 * SECOND, 60 * SECOND)
+    }
+
+    /// How long a group may take to recover: 180 s with the ordinary timeouts, and more with longer ones.
+    pub(super) fn patience(self) -> u64 {
+        (180 * SECOND).max(100 * self.election).max(180 * self.request)
+    }
+
+    /// The operator's `--timeout`.
+    pub(super) fn command_within(self) -> u64 {
+        self.patience() / 6
+    }
+
+    /// How long a client waits for the answer to a signed request.
+    pub(super) fn signed_within(self) -> Span {
+        Span::micros(self.patience() / 9)
+    }
+}

@@ -1,0 +1,57 @@
+//! The oracles of whole nodes fail when they should.
+
+use super::Kind;
+use super::deployment::Deployment;
+use super::files::GROUP;
+use super::tenants::Tenancy;
+use crate::swarm::oracle::Verdict;
+use crate::world::SECOND;
+
+const BATON: Tenancy = Tenancy { tenant: 0, group: GROUP, scope: "baton" };
+
+fn founded(kind: Kind, liars: usize) -> Deployment {
+    let mut it = Deployment::new(0, kind, false);
+    (it.settings.nodes, it.settings.replicas) = (4, 4);
+    it.add_group(0, 4);
+    it.add_clients(0, 0);
+    (0..liars).for_each(|at| it.make_liar(at));
+    // The liars are true to the other nodes, and so the group works.
+    it.liar.iter().for_each(|it| it.deceive_only_clients());
+    it.create_groups().unwrap();
+    it.sleep(3 * SECOND).unwrap();
+    it.console.is_quiet = true;
+    it
+}
+
+fn contend(it: &mut Deployment) -> Verdict {
+    assert!(it.hold(BATON, 3_600 * SECOND)?);
+    (0..20).try_for_each(|_| it.hold(BATON.rival(), SECOND).map(drop))
+}
+
+#[test]
+fn one_liar_too_many_gives_a_lease_to_two_holders() {
+    assert!(contend(&mut founded(Kind::HybridCluster, 1)).is_ok());
+    let violation = contend(&mut founded(Kind::HybridCluster, 2)).unwrap_err();
+    assert!(violation.what.starts_with("two holders"), "{violation}");
+}
+
+/// Only the wall clocks can say how long an outage was.
+#[test]
+fn a_step_of_the_clocks_while_all_nodes_are_down_gives_a_lease_to_two_holders() {
+    let mut it = founded(Kind::Raft, 0);
+    assert!(it.hold(BATON, 3_600 * SECOND).unwrap());
+    (0..4).for_each(|at| it.stop(at, true));
+    it.step_clocks(7_200 * SECOND);
+    let violation = it.hold(BATON.rival(), SECOND).unwrap_err();
+    assert!(violation.what.starts_with("two holders"), "{violation}");
+}
+
+#[test]
+fn a_group_that_lacks_a_replica_is_not_complete() {
+    let mut it = founded(Kind::Cluster, 0);
+    it.console.is_quiet = false;
+    it.sleep(10 * SECOND).unwrap();
+    assert_eq!(it.incomplete(), None);
+    it.switch_off(3);
+    assert!(it.incomplete().is_some_and(|it| it.contains("3 complete replicas")));
+}
