@@ -36,6 +36,7 @@ mod replacements;
 mod restores;
 mod signed;
 mod sizes;
+mod slots;
 mod starting;
 mod stopping;
 mod streams;

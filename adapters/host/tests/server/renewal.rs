@@ -2,6 +2,7 @@
 
 mod faults;
 mod limits;
+mod newcomers;
 mod operator;
 mod proofs;
 mod stops;
