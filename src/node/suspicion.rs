@@ -70,7 +70,7 @@ impl<S: StateMachine> Node<S> {
             self.sweep.next = position.saturating_add(1);
             if let Some(place) = Place::at(position) {
                 self.schedule(place);
-                if self.groups.get(place).is_some_and(|it| it.replica.owes_mark(now)) {
+                if self.groups.get(place).is_some_and(|it| it.replica.lacks_mark(now)) {
                     self.timers.set(place, Some(self.now));
                 }
             }

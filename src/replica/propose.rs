@@ -61,7 +61,7 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
-    /// Proposes what this leader has to propose itself: the next step of the roster, a marked timestamp, or else a due command.
+    /// Proposes what this leader has to propose itself: the next step of the roster, a timestamp with or without a mark, or else a due command.
     #[inline(never)]
     pub(super) fn propose_own<X: Outbox<Output> + ?Sized>(
         &mut self,
@@ -71,10 +71,11 @@ impl<S: StateMachine> Replica<S> {
         let now = self.monotonic(now);
         let has_changed = self.take_roster_step(now, out)?;
         let is_due = self.next_due(now).is_some_and(|at| at <= now.mono);
-        let Some((_, command)) = self.state.due().filter(|_| is_due) else { return Ok(()) };
+        let Some((stamp, command)) = self.state.due().filter(|_| is_due) else { return Ok(()) };
         // If the command cannot be proposed now, it is tried again a heartbeat later.
         self.due_retry_at = now.mono.after(self.raft.config().heartbeat);
-        let body = if self.owes_mark(now) { Body::Barrier } else { Body::Due(command) };
+        let here = self.clock.clone().stamp(self.timestamps.steady(now));
+        let body = if here.is_ok_and(|it| stamp < it) { Body::Due(command) } else { Body::Barrier };
         if has_changed { Ok(()) } else { self.propose(now, &body, out) }
     }
 
@@ -109,8 +110,7 @@ impl<S: StateMachine> Replica<S> {
         // Without a timestamp the command cannot be proposed. The next heartbeat tries again.
         let steady = self.timestamps.steady(now);
         let here = self.clock.clone().stamp(steady).ok()?;
-        let may_owe_mark = steady.wall != now.wall || self.timestamps.is_asked_to_mark();
-        let is_due = stamp < here || (may_owe_mark && self.owes_mark(now));
+        let is_due = stamp < here || (S::MEASURES_TIME && self.is_mark_outdated(now, steady, here));
         let wait = if is_due { Span::ZERO } else { stamp.since(here).plus(Span::millis(1)) };
         Some(now.mono.after(wait).max(self.due_retry_at))
     }

@@ -84,7 +84,7 @@ impl<S: StateMachine> Replica<S> {
             {
                 let others = self.refused_by.without(from);
                 self.refused_by = if header.early { others.with(from) } else { others };
-                if S::MEASURES_TIME {
+                if S::MEASURES_TIME && matches!(header.message, raft::Message::Matched { .. }) {
                     let is_witness = || self.raft.configuration().witnesses().contains(from);
                     self.timestamps.hear(from, header.bare && !is_witness());
                 }

@@ -128,7 +128,10 @@ impl<S: StateMachine> Replica<S> {
 
     #[inline(never)]
     fn tick<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) -> Result<(), Refused> {
-        self.step_raft(now, raft::Input::Tick, Source::Nothing, out)?;
+        // A quiesced follower can ask for a mark only if it wakes up.
+        let leader = self.raft.leader().filter(|_| self.raft.is_quiesced() && self.lacks_mark(now));
+        let input = leader.map_or(raft::Input::Tick, raft::Input::Suspect);
+        self.step_raft(now, input, Source::Nothing, out)?;
         self.propose_own(now, out)
     }
 
@@ -208,6 +211,7 @@ impl<S: StateMachine> Replica<S> {
         self.report_reads(out);
         if S::MEASURES_TIME {
             self.follow_civil_time(now);
+            self.review_who_holds_back();
         }
         self.due_at = self.next_due(now);
         #[cfg(feature = "alloc")]

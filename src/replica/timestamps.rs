@@ -22,6 +22,8 @@
 //! - *A step while no member leads:* a member that has noticed it says so with its vote. A candidate that has restarted since goes on
 //!   from its last entry.
 //! - *A step of a follower's clock alone:* the follower says so with each acknowledgement, and the leader marks its timestamps too.
+//!   A quiesced follower wakes up for that. A new leader whose log ends with a mark goes on marking until every member has answered.
+//! - *The end of the reason for a mark:* the leader appends an unmarked no-op entry, so that the next outage counts again.
 //! - *A step that no member has seen, because all were down:* only the wall clocks can say how long an outage was, so it counts as time
 //!   that has passed. The same holds if every member that has seen the step crashes before it has told another one.
 //! - *A suspended machine:* the host's monotonic clock must count that time.
@@ -57,7 +59,7 @@ pub(super) struct Timestamps {
     has_marks: bool,
     /// Whether an entry has agreed with this member's time since it started.
     is_confirmed: bool,
-    /// The followers of this leader that hold the time back. They need a mark to remember that.
+    /// The followers of this leader that may hold the time back. They need a mark to remember that.
     held_back_by: Members,
 }
 
@@ -102,10 +104,11 @@ impl Timestamps {
             if holds_back && self.has_marks { others.with(follower) } else { others };
     }
 
-    /// Whether a follower needs this leader's timestamps to be marked.
+    /// Whether the next timestamp needs a mark. `steady` is its [time](Self::steady).
     #[inline]
-    pub(super) const fn is_asked_to_mark(&self) -> bool {
-        !self.held_back_by.is_empty()
+    pub(super) fn needs_mark(&self, now: Now, steady: Now) -> bool {
+        let is_own_time = now.wall.is_none() || steady.wall != now.wall;
+        self.has_marks && (is_own_time || !self.held_back_by.is_empty())
     }
 
     /// Makes the timestamps of so many entries, and returns the first.
@@ -117,8 +120,7 @@ impl Timestamps {
         count: u64,
     ) -> Result<Stamp, hlc::Error> {
         let steady = self.steady(now);
-        let is_own_time = now.wall.is_none() || steady.wall != now.wall;
-        if self.has_marks && (is_own_time || self.is_asked_to_mark()) {
+        if self.needs_mark(now, steady) {
             return clock.marked_stamps(steady, count);
         }
         clock.stamps(steady, count)
@@ -276,14 +278,37 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// Whether this leader or a follower holds the time back for something that is measured, and its log does not say so yet.
-    pub(crate) fn owes_mark(&self, now: Now) -> bool {
+    /// Whether a leader must append an entry, because the last one is marked and need not be, or the other way round. `next` is the next
+    /// timestamp without a mark, which keeps that of the last one within a millisecond.
+    #[inline]
+    pub(super) fn is_mark_outdated(&self, now: Now, steady: Now, next: Stamp) -> bool {
+        let is_marked = self.timestamps.is_told_by(self.clock.last());
+        if self.timestamps.needs_mark(now, steady) {
+            !is_marked && now.wall.is_some()
+        } else {
+            is_marked && !next.is_marked()
+        }
+    }
+
+    /// Whether this member holds the time back for something that is measured, and its log does not say so yet.
+    pub(crate) fn lacks_mark(&self, now: Now) -> bool {
         S::MEASURES_TIME
-            && self.raft.leads()
-            && (self.timestamps.is_asked_to_mark()
-                || self.timestamps.has_to_tell(self.monotonic(now)))
+            && self.timestamps.has_to_tell(self.monotonic(now))
             && !self.clock.last().is_marked()
             && self.state.due().is_some()
+    }
+
+    /// Keeps only members among those that ask for marks. A follower's log does not say who has asked, so if it ends with a mark, all count.
+    #[inline]
+    pub(super) fn review_who_holds_back(&mut self) {
+        let it = &mut self.timestamps;
+        let others = || self.raft.configuration().members().without(self.raft.config().me);
+        if !self.raft.leads() {
+            it.held_back_by =
+                if it.is_told_by(self.clock.last()) { others() } else { Members::NONE };
+        } else if !it.held_back_by.is_empty() {
+            it.held_back_by = it.held_back_by.shared(others());
+        }
     }
 
     /// A voter holds the time back. This candidate may have been down when the clocks were set, unless an entry has confirmed its time.
@@ -320,7 +345,6 @@ impl<S: StateMachine> Replica<S> {
     ) {
         if !self.raft.leads() {
             (self.refused_by, self.last_own_entry) = (Members::NONE, Index::ZERO);
-            self.timestamps.held_back_by = Members::NONE;
             return;
         }
         if self.refused_by.is_empty() {
