@@ -173,7 +173,12 @@ impl MemberChange {
                         has.join(" and ")
                     ));
                 }
-                return Ok(Step::Done);
+                // Another request may have added the node, and left the one that it replaces.
+                let stays =
+                    self.replaces.filter(|old| all.iter().any(|it| it.node == old.number()));
+                let Some(old) = stays else { return Ok(Step::Done) };
+                *self = Self { is_forced: self.is_forced, ..Self::remove(old) };
+                return self.next(known);
             }
             (Some(Applicant::Hybrid { address, council, key, .. }), _) => {
                 let staying = all.iter().filter(|it| Some(NodeId::new(it.node)) != self.replaces);

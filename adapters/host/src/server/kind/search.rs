@@ -7,7 +7,7 @@ use crate::server::Io;
 use crate::server::dialer::{Attempt, Failure, Greeting, LinkId, Target, Verdict};
 use crate::service::Service;
 use crate::tls::any_node;
-use crate::wire::diagnostics::{named_in, request_under};
+use crate::wire::diagnostics::{GENERATION, named_in, request_under};
 use crate::wire::frame::{self, Kind};
 use crate::wire::protocol::{Hello, Reply, Welcome};
 use quorate::codec::Codec;
@@ -18,6 +18,9 @@ use quorate::time::{Instant, Span};
 const BETWEEN: Span = Span::secs(5);
 /// How long a node has for an answer.
 const WITHIN: Span = Span::secs(2);
+/// How long a node has for a whole proof, so that a liar cannot keep the others from being asked. For slow networks it is twice as long in
+/// every second round, four times as long in every fourth, and so on.
+const WHOLE_WITHIN: Span = Span::secs(10);
 
 enum Stage {
     Pauses(Instant),
@@ -34,6 +37,9 @@ pub(super) struct Searching {
     search: Search,
     stage: Stage,
     between: Span,
+    /// How many nodes have had their turn, and when the present turn ends.
+    turns: u64,
+    turn_ends: Instant,
 }
 
 impl Searching {
@@ -49,6 +55,8 @@ impl Searching {
             search,
             stage: Stage::Pauses(now.after(between)),
             between,
+            turns: 0,
+            turn_ends: now,
         }
     }
 
@@ -110,6 +118,9 @@ impl Searching {
                 self.stage = Stage::Found;
                 return Some(found);
             }
+            if self.search.next().1 != GENERATION && io.now.mono > self.turn_ends {
+                self.search.hear::<S>(&self.config, None);
+            }
             self.stage = Stage::Pauses(io.now.mono.after(if self.search.is_fetching() {
                 Span::ZERO
             } else {
@@ -117,6 +128,12 @@ impl Searching {
             }));
         }
         if self.deadline().is_some_and(|at| at <= io.now.mono) {
+            if self.search.next().1 == GENERATION {
+                let round = self.turns.checked_div(self.search.nodes() as u64).unwrap_or(0);
+                let times = 2_u64.saturating_pow(round.trailing_ones());
+                self.turn_ends = io.now.mono.after(WHOLE_WITHIN.times(times));
+                self.turns = self.turns.saturating_add(1);
+            }
             let (address, group) = (self.search.next().0.to_owned(), self.group);
             io.open_link(
                 LinkId::Search,

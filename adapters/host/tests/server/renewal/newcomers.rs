@@ -44,7 +44,6 @@ fn lie(world: &mut World, part: u64, answer: String, after: u64) {
 }
 
 #[test]
-#[ignore = "fails: only each part of a proof has a time limit"]
 fn a_liar_that_sends_a_long_proof_slowly_does_not_keep_a_newcomer_from_the_others() {
     const PART: usize = 64 << 10;
     let mut world = founded();
@@ -68,7 +67,6 @@ fn a_liar_that_sends_a_long_proof_slowly_does_not_keep_a_newcomer_from_the_other
 }
 
 #[test]
-#[ignore = "fails: an older proof is met again, and adds a node each time"]
 fn a_liar_that_repeats_true_proofs_does_not_lengthen_the_round_of_a_newcomer() {
     let (mut world, mut known) = (founded(), KnownMembers::new(config(1)));
     // The first and the last of these nodes have the same seat.
@@ -157,7 +155,6 @@ fn a_newcomer_does_not_take_the_slot_that_its_file_gives_it_from_a_member() {
 }
 
 #[test]
-#[ignore = "fails: one node's word decides whether the file suits"]
 fn a_liar_that_names_no_ids_does_not_send_a_newcomer_to_the_slot_of_a_member() {
     waits_although_its_file_has_other_slots(false);
 }
@@ -181,7 +178,6 @@ fn a_member_that_the_quorum_needs_is_replaced_only_by_a_node_that_runs() {
 
 /// Another run of the command has added the node since this one has planned its steps.
 #[test]
-#[ignore = "fails: the change is done as soon as the new node is a member"]
 fn a_replacement_is_not_complete_while_the_replaced_node_is_a_member() {
     let mut world = founded();
     join(&mut world, 5);

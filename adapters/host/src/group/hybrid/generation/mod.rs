@@ -194,6 +194,14 @@ impl Generation {
         self.members.contains(slot) && listed().is_none_or(|it| it == *key.bytes())
     }
 
+    /// Whether a file has the members that signed this at their slots, as far as it has a key there.
+    fn has_slots_of(&self, config: &Config) -> bool {
+        self.end.iter().flat_map(|it| &it.members).all(|(slot, key)| {
+            let table = config.council.members.iter().find(|it| it.slot == slot.number());
+            table.and_then(|it| it.key.parse().ok()).is_none_or(|it: PublicKey| it == *key)
+        })
+    }
+
     /// The [`since`](quorate::raft::Config::since) of a member that begins in this generation. If its seat may have had another owner, the
     /// changes that both take without a quorum need different actors.
     pub(crate) fn since<S: Service<Command: Codec>>(&self) -> Index {

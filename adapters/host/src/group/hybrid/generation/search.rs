@@ -52,7 +52,7 @@ enum Seeker {
     Node,
     /// Its file may lack members, so only the charter can say which slot it has.
     Newcomer,
-    /// A newcomer that also enters a group whose charter lists no nodes, if its file [suits](Present::suits) the node that is asked.
+    /// A newcomer that also enters a group whose charter lists no nodes, if its file [suits](Present::suits) the node that is asked, and the proof.
     ByFile {
         suits: bool,
     },
@@ -173,16 +173,16 @@ impl Search {
         let has_hurried = self.hurries > 0;
         self.hurries = self.hurries.saturating_sub(1);
         self.at = self.at.saturating_add(1).checked_rem(self.nodes.len()).unwrap_or(0);
-        let found = found.filter(|it| self.known.is_none_or(|known| it.number > known))?;
+        let found = found.filter(|it| Some(it.number) > self.known.or(self.outside))?;
         let found = found.proved::<S>(config, self.known)?;
-        match self.seeker {
+        let needs_seats = match self.seeker {
             Seeker::Client => return Some(found),
-            Seeker::Newcomer | Seeker::ByFile { suits: false }
-                if found.rules::<S>()?.charter().seats().is_empty() =>
-            {
-                return None;
-            }
-            Seeker::Node | Seeker::Newcomer | Seeker::ByFile { .. } => {}
+            Seeker::Node => false,
+            Seeker::Newcomer => true,
+            Seeker::ByFile { suits } => !suits || !found.has_slots_of(config),
+        };
+        if needs_seats && found.rules::<S>()?.charter().seats().is_empty() {
+            return None;
         }
         // If the file lacks a member, the node says so when it starts.
         let next = found.config::<S>(config).ok();
@@ -230,7 +230,10 @@ impl Search {
                 // The file has given this slot to a node that the group never had.
                 self.nodes.iter_mut().for_each(|it| it.1 = it.1.filter(|it| *it != slot));
                 self.said.remove(&slot);
-                self.nodes.push(entry);
+                match self.nodes.iter_mut().find(|it| it.0 == entry.0) {
+                    Some(known) => *known = entry,
+                    None => self.nodes.push(entry),
+                }
             }
         }
     }
