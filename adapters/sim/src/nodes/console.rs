@@ -18,6 +18,9 @@ use quorate_host::wire::degraded;
 use quorate_host::wire::protocol::{Ask, ReplyBody};
 use std::collections::VecDeque;
 
+type ClusterCommand<'a> =
+    dyn Fn(&mut Operator<'_, State, Terminal<'_>>) -> Result<(), Failure> + 'a;
+
 /// How a command has ended, unless a guarantee was violated meanwhile.
 pub(super) type Ended = Result<Result<(), Failure>, Violation>;
 
@@ -179,11 +182,7 @@ impl Deployment {
     }
 
     /// Runs a command of `quorate cluster` or `quorate group` with this file of a hybrid cluster.
-    pub(super) fn operate_cluster(
-        &mut self,
-        file: &Config,
-        command: &dyn Fn(&mut Operator<'_, State, Terminal<'_>>) -> Result<(), Failure>,
-    ) -> Ended {
+    pub(super) fn operate_cluster(&mut self, file: &Config, command: &ClusterCommand<'_>) -> Ended {
         let client = Client::of_operator(file, None, keys_of(CLIENT_KEYS), self.world.rng.draw());
         let (mut client, within) =
             (client.expect("the file has the key"), self.settings.command_within());

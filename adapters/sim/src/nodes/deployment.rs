@@ -214,12 +214,10 @@ impl Deployment {
         self.sign_at_random(is_eager)
     }
 
-    /// The groups that have clients, and the directory of a cluster.
+    /// All groups, and the directory of a cluster.
     pub(super) fn all_groups(&self) -> Vec<GroupId> {
-        self.settings
-            .groups()
-            .chain(self.settings.kind.is_cluster().then_some(GroupId::ZERO))
-            .collect()
+        let directory = self.settings.kind.is_cluster().then_some(GroupId::ZERO);
+        self.settings.groups().chain(self.directory.further()).chain(directory).collect()
     }
 
     /// Writes the state of all Raft members into the event log.

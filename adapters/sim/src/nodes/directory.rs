@@ -38,6 +38,11 @@ impl Directory {
         self.waiting.push_back(Command::Create { first, last });
     }
 
+    /// The group without clients, if there is one.
+    pub(super) fn further(&self) -> Option<GroupId> {
+        (self.turns % 2 == 1).then(|| GroupId::new(USED + 1 + self.turns / 2))
+    }
+
     /// Creates a further group, or removes the last such one.
     pub(super) fn churn(&mut self) {
         if self.is_busy() {

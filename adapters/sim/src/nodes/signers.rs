@@ -81,6 +81,7 @@ impl<S: Service<Command: Codec>> ClusterClient for Client<S> {
     }
 }
 
+#[expect(clippy::large_enum_variant, reason = "each one is in a box")]
 enum Machine {
     Council { caller: Caller, config: Config, calls: Vec<Call> },
     Cluster(Box<dyn ClusterClient>),

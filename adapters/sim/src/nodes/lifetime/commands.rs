@@ -55,8 +55,9 @@ impl Deployment {
         self.hang_up_at(at);
         self.nodes[at] = node;
         if self.liar.is_some() && settings.kind == Kind::HybridCluster && !self.has_liar() {
-            self.nodes[at].lies =
-                self.world.rng.below(8) == 0 && self.members().len() > settings.nodes.into();
+            // A liar and a node that is switched off would be two faults.
+            let all_run = self.members().len() == self.life().present.len();
+            self.nodes[at].lies = self.world.rng.below(8) == 0 && all_run;
             self.liars.extend(self.nodes[at].lies.then_some(id));
         }
         self.start(at).map(|()| at)

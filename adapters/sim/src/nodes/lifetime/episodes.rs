@@ -168,6 +168,8 @@ impl Deployment {
         let Some(file) = self.newest_file() else {
             if self.settings.kind == Kind::Cluster {
                 self.directory.churn();
+                let until = self.world.now + self.settings.patience();
+                self.wait(until, &|it| !it.directory.is_busy())?;
             }
             return Ok(());
         };
