@@ -128,14 +128,16 @@ mod nodes {
         );
     }
 
-    /// In these runs a follower acknowledges an entry just after its data folder was copied, and then the copy starts.
+    /// N4 fails if a leader accepts a follower with fewer entries than it has acknowledged.
     #[test]
-    fn a_leader_refuses_a_copy_that_lacks_the_last_acknowledged_entry() {
-        for seed in [39, 70, 137] {
-            let report = run_kind(seed, Kind::Raft, false);
+    fn members_refuse_a_copy_that_the_platform_has_missed() {
+        let refusals = (3..200).filter(|seed| {
+            let report = run_kind(*seed, Kind::Raft, false);
             assert_eq!(report.violation, None, "{seed}");
-            assert!(report.marks.count(Mark::Copied) + report.marks.count(Mark::RolledBack) > 0);
-        }
+            report.marks.count_of(ServerMark::CopyKeptOut) > 0
+        });
+        let wanted = few_or_all(1, 3);
+        assert_eq!(refusals.take(wanted).count(), wanted);
     }
 
     /// In this run a founder learns of a smaller identity in the step in which it becomes the first leader.
