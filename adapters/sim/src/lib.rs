@@ -76,7 +76,8 @@ pub mod history;
 #[cfg(feature = "swarm")]
 pub mod hybrid;
 #[cfg(feature = "swarm")]
-mod mutation;
+#[doc(hidden)]
+pub mod mutation;
 #[cfg(feature = "swarm")]
 pub mod nodes;
 #[cfg(feature = "swarm")]

@@ -21,6 +21,15 @@ pub(crate) fn mutated<T: Serialize + DeserializeOwned>(
     (0..TRIES).find_map(|_| T::deserialize(changed(tree.clone(), &other, rng)).ok())
 }
 
+/// As `mutated`, from a seed. It stays because it was released.
+pub fn mutated_by_seed<T: Serialize + DeserializeOwned>(
+    message: &T,
+    other: &T,
+    seed: u64,
+) -> Option<T> {
+    mutated(message, other, &mut Choices::new(seed))
+}
+
 fn changed(mut tree: Value, other: &Value, rng: &mut Choices) -> Value {
     for _ in 0..=rng.below(3) {
         let path = any_path(&tree, rng);
