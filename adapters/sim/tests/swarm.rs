@@ -140,7 +140,7 @@ mod nodes {
         assert_eq!(refusals.take(wanted).count(), wanted);
     }
 
-    /// In this run a founder learns of a smaller identity in the step in which it becomes the first leader.
+    /// Needs a run in which a founder learns of a smaller identity as it becomes the first leader. This seed is not known to be one.
     #[test]
     fn followers_take_the_identity_that_their_first_leader_has_when_it_sends_entries() {
         assert_eq!(run_kind(49, Kind::Raft, false).violation, None);
