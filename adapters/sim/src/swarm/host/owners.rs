@@ -147,7 +147,7 @@ impl<H: Hosted> SimulatedGroup<H> {
         let Some((since, life)) = self.owners.register.since(at).last().copied() else {
             return Ok(());
         };
-        if at.number() < self.setup.founders {
+        if at.number() < self.setup.founders && life == founder_at(at) {
             return Ok(()); // The founder is running already.
         }
         let agreed = self.books.agreed();
