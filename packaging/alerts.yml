@@ -107,9 +107,10 @@ groups:
           summary: "One of 100 commands waits {{ $value | humanizeDuration }} or more at the leader {{ $labels.instance }}"
           description: "Compare quorate_sync_seconds of all nodes, and quorate_follower_lag: a quorum needs fast disks and connections."
       - alert: QuorateClockDifference
-        expr: quorate_clock_ahead_seconds > 0.2 or quorate_clock_behind_seconds > 0.2
+        # If all clocks are equally far ahead, they agree, and the group holds its time back.
+        expr: quorate_clock_ahead_seconds - on (job) group_left min by (job) (quorate_clock_ahead_seconds) > 0.2 or quorate_clock_behind_seconds > 0.2
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The clock of {{ $labels.instance }} differs from the group's time by {{ $value | humanizeDuration }}"
+          summary: "The clock of {{ $labels.instance }} differs from the others by {{ $value | humanizeDuration }}"
           description: "A follower refuses entries that are more than 250 ms ahead of its clock. Check the time synchronization of the node; if all followers report this, that of the leader."

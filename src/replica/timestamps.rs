@@ -24,8 +24,8 @@
 //! - *A step of a follower's clock alone:* the follower says so with each acknowledgement, and the leader marks its timestamps too.
 //!   A quiesced follower wakes up for that. A new leader whose log ends with a mark goes on marking until every member has answered.
 //! - *The end of the reason for a mark:* the leader appends an unmarked no-op entry, so that the next outage counts again.
-//! - *A step that no member has seen, because all were down:* only the wall clocks can say how long an outage was, so it counts as time
-//!   that has passed. The same holds if every member that has seen the step crashes before it has told another one.
+//! - *A step that no member has seen, because all were down:* the host says [since when](Replica::trust_wall_clock_since) its wall clock
+//!   was not set. A member whose log ends earlier goes on from its last entry, as after a mark.
 //! - *A suspended machine:* the host's monotonic clock must count that time.
 //! - *A leader without a civil clock:* it marks all its timestamps.
 //!
@@ -69,6 +69,8 @@ enum Known {
     Nothing,
     /// The last timestamp on the disk. The next step makes a time of it.
     Stored(Stamp),
+    /// The same, if the wall clock may have been set since.
+    Doubted(Stamp),
     /// The group's time at an instant.
     At(Wall, Instant),
 }
@@ -138,7 +140,7 @@ impl Timestamps {
         let Some(time) = self.time(now).or(now.wall) else { return };
         if let Some(wall) = now.wall.filter(|it| self.agree(*it, time)) {
             self.known = Known::At(wall, now.mono);
-        } else if matches!(self.known, Known::Stored(_)) {
+        } else if matches!(self.known, Known::Stored(_) | Known::Doubted(_)) {
             self.known = Known::At(time, now.mono);
         }
     }
@@ -172,6 +174,7 @@ impl Timestamps {
         match &mut self.known {
             Known::At(..) | Known::Nothing if !self.has_marks => {}
             Known::At(time, _) if !stamp.is_marked() => *time = wall_of(stamp).max(*time),
+            Known::Doubted(last) => *last = stamp,
             known => *known = Known::Stored(stamp),
         }
     }
@@ -213,6 +216,7 @@ impl Timestamps {
     fn time(&self, now: Now) -> Option<Wall> {
         match self.known {
             Known::Nothing => None,
+            Known::Doubted(stamp) => Some(wall_of(stamp)),
             Known::Stored(stamp) if self.is_told_by(stamp) => Some(wall_of(stamp)),
             Known::Stored(stamp) => now.wall.map(|it| it.max(wall_of(stamp))),
             Known::At(wall, at) => {
@@ -231,6 +235,31 @@ impl<S: StateMachine> Replica<S> {
         let micros = |now: Now| now.wall.map_or(0, Wall::as_micros);
         let now = self.monotonic(now);
         Span::micros(micros(now).saturating_sub(micros(self.timestamps.steady(now))))
+    }
+
+    /// Says that the wall clock may have been set before this time, and was not set since. Call this after the last
+    /// [`replay`](Self::replay) and before the first step. A host that cannot tell passes the present time.
+    ///
+    /// If the log ends earlier, this member counts no time since its last entry, until a leader tells it the group's time. So an outage
+    /// of the whole group makes leases last longer. Without this call the wall clock says how long the outage was, and a clock that was
+    /// set forward meanwhile ends leases early.
+    ///
+    /// ```
+    /// # use quorate::{lease::Table, replica::Replica, time::Now};
+    /// fn after_replay(replica: &mut Replica<Table>, now: Now) {
+    ///     replica.trust_wall_clock_since(now.wall.unwrap_or_default());
+    /// }
+    /// ```
+    pub fn trust_wall_clock_since(&mut self, since: Wall) {
+        if let Known::Stored(last) = self.timestamps.known
+            && self.timestamps.has_marks
+            && last > Stamp::ZERO
+            && wall_of(last) < since
+        {
+            self.timestamps.known = Known::Doubted(last);
+            // Higher timestamps are of entries that were replaced.
+            self.clock.lower(last);
+        }
     }
 
     /// The time as the replica uses it: it never goes back. If the host's clock does, Raft is told, because

@@ -50,6 +50,13 @@ impl Clock {
     }
 }
 
+/// The wall clock less the [`uptime`].
+pub(crate) fn boot_time() -> Option<Wall> {
+    let read = |_| SystemTime::UNIX_EPOCH.elapsed().ok()?.checked_sub(uptime());
+    // A pause between the two clocks makes a reading too early.
+    (0..3).filter_map(read).max().map(|it| Wall::from_micros(micros(it)))
+}
+
 fn micros(span: Duration) -> u64 {
     span.as_secs().saturating_mul(1_000_000).saturating_add(span.subsec_micros().into())
 }

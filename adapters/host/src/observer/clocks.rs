@@ -57,6 +57,8 @@ pub(super) struct Clocks {
     newest: Option<(Stamp, Instant)>,
     /// When the next line may be logged.
     silent_until: Instant,
+    /// Whether the log has said that the time is held back, since it was last not.
+    has_said_held_back: bool,
 }
 
 impl Clocks {
@@ -157,24 +159,31 @@ impl Clocks {
         None
     }
 
-    /// Which clock is wrong, by how much, and what to do. `None` if this node knows of no such clock.
+    /// Which clock is wrong, by how much, and what to do; or that the group holds its time back. `None` if neither is so.
     pub(super) fn trouble<S: Service>(
         &self,
         now: Now,
         replica: &Replica<S>,
         name: impl Fn(Slot) -> Option<NodeId>,
     ) -> Option<String> {
-        if let Some(refusal) = self.refusal(now, replica, &name) {
-            return Some(refusal);
-        }
+        self.refusal(now, replica, &name).or_else(|| self.lead(now, replica, name))
+    }
+
+    /// Says how far this node's clock is ahead of the group's time, if it is.
+    fn lead<S: Service>(
+        &self,
+        now: Now,
+        replica: &Replica<S>,
+        name: impl Fn(Slot) -> Option<NodeId>,
+    ) -> Option<String> {
         // After a pause of this node, messages that waited seem old. So two of them must say the same.
         let lasts = |it: &Fresh| it.ahead_since.is_some_and(|since| it.at >= since.after(LASTS));
         if let Some(fresh) = self.fresh.filter(|it| lasts(it) && !replica.raft().leads())
             && let Some(by) = fresh.ahead(now)
         {
             return Some(format!(
-                "the clock of this node is {} ahead of the timestamps of node {}, which leads; correct it, or the \
-                 clock of that node if this one is right",
+                "the clock of this node is {} ahead of the timestamps of node {}, which leads; if the clocks of \
+                 the two differ, correct the wrong one; otherwise the group holds its time back until no lease is held",
                 readable(by),
                 name(fresh.from)?
             ));
@@ -182,14 +191,15 @@ impl Clocks {
         let held_back = replica.held_back(now);
         (replica.raft().leads() && held_back > Span::ZERO).then(|| {
             format!(
-                "the clock of this node is {} ahead of the group's time, because it was set forward or the last \
-                 leader had no clock; the group's time follows once no lease is held",
+                "the clock of this node is {} ahead of the group's time, because it was set forward, the computer \
+                 was restarted, or the last leader had no clock; the group's time follows once no lease is held",
                 readable(held_back)
             )
         })
     }
 
-    /// The line to log now, if any: the trouble, at most once a minute.
+    /// The line to log now, if any: the trouble, at most once a minute. That the time is held back is said once, because it is no fault and may
+    /// last for days.
     pub(super) fn line<S: Service>(
         &mut self,
         now: Now,
@@ -199,7 +209,17 @@ impl Clocks {
         if now.mono < self.silent_until {
             return None;
         }
-        let trouble = self.trouble(now, replica, name)?;
+        let is_held_back = || replica.held_back(now) > Span::ZERO;
+        self.has_said_held_back = self.has_said_held_back && is_held_back();
+        let trouble = match self.refusal(now, replica, &name) {
+            Some(refusal) => refusal,
+            None if self.has_said_held_back => return None,
+            None => {
+                let lead = self.lead(now, replica, name)?;
+                self.has_said_held_back = is_held_back();
+                lead
+            }
+        };
         self.silent_until = now.mono.after(PAUSE);
         Some(trouble)
     }

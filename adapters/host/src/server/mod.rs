@@ -43,6 +43,8 @@ pub use crate::legacy::exports::server::{
 use crate::clock::Pulse;
 use crate::logging::{Level, Line};
 use crate::service::size::CommandLimit;
+use crate::storage::clock_file::ClockWatch;
+use crate::storage::records::Record;
 use connections::{Connections, FAREWELL};
 use dialer::Links;
 use disks::Disks;
@@ -132,6 +134,7 @@ struct Io {
     connections: Connections,
     links: Links,
     disks: Disks,
+    clock: ClockWatch,
     /// The longest command that clients may send.
     commands: CommandLimit,
 }
@@ -345,6 +348,10 @@ impl Server {
                 self.look();
             }
             if matches!(self.phase, Phase::Runs) {
+                // Before a hybrid member stores how far it holds the time back. Otherwise it could count a step twice after a crash.
+                if let Some(reading) = self.io.clock.follow(self.io.now) {
+                    self.io.disks.records.waiting.push(Record::Clock(reading));
+                }
                 self.io.admit_long_requests();
                 match self.node.settle(&mut self.io) {
                     Ok(true) => {}

@@ -1,7 +1,7 @@
 //! The file `group`: the identity of a group, and what a node remembers of the other members.
 
 use super::platform::{read_file, replace_file};
-use crate::disk::checksum::crc32c;
+use super::sealed;
 use crate::disk::transient::repeat;
 use crate::disk::{self, Disk};
 use crate::sorted::SortedMap;
@@ -72,19 +72,14 @@ pub(crate) fn identity_if_alone(data: &Path, me: NodeId) -> Option<u64> {
 
 /// The bytes of the file.
 pub(crate) fn encode(kept: &Kept) -> Vec<u8> {
-    // Encoding into memory cannot fail. An empty file counts as lost.
-    let mut bytes = postcard::to_stdvec(kept).unwrap_or_default();
-    let sum = crc32c(&bytes);
-    bytes.extend_from_slice(&sum.to_le_bytes());
-    bytes
+    sealed::encode(kept)
 }
 
 /// The content of the file, if it is whole.
 pub(crate) fn decode(bytes: Vec<u8>) -> Option<Kept> {
-    let (kept, sum) = bytes.split_last_chunk()?;
-    let is_whole = crc32c(kept) == u32::from_le_bytes(*sum);
-    is_whole.then(|| postcard::from_bytes(kept).ok())?
+    sealed::decode(&bytes)
 }
+
 /// The content of the file, if there is one.
 pub(crate) fn read(disk: &impl Disk) -> Option<Vec<u8>> {
     read_file(disk, FILE, LONGEST).ok()

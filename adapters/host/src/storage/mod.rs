@@ -2,6 +2,7 @@
 
 pub(crate) mod asides;
 pub mod backup;
+pub(crate) mod clock_file;
 #[doc(hidden)]
 pub mod council;
 #[doc(hidden)]
@@ -15,6 +16,7 @@ pub(crate) mod hybrid_replica;
 pub mod open_files;
 pub mod platform;
 pub(crate) mod records;
+mod sealed;
 #[doc(hidden)]
 pub mod shared_log;
 pub(crate) mod small_value;

@@ -7,6 +7,7 @@ use crate::disk::transient::repeat;
 use crate::disk::{self, Disk, RealDisk, origin};
 use crate::signing::{Keys, KeysError, speed};
 use quorate::limits::Limits;
+use quorate::time::Wall;
 use std::fs::{File, TryLockError};
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs as _};
@@ -81,6 +82,13 @@ pub trait Platform: Clone + Send + Sync + 'static {
     #[doc(hidden)]
     fn counts_sleep(&self) -> bool {
         true
+    }
+
+    /// A number that differs for each boot of the computer, and the wall clock less the uptime. Without them a node does not notice
+    /// that its wall clock was set while it was down.
+    #[doc(hidden)]
+    fn boot(&self) -> Option<(u64, Wall)> {
+        None
     }
 
     /// Does long work so that it takes little processor time from the node's other threads.
@@ -167,6 +175,13 @@ impl Platform for Os {
 
     fn counts_sleep(&self) -> bool {
         crate::clock::COUNTS_SLEEP
+    }
+
+    /// Only Linux names its boots. Elsewhere each step of the wall clock is taken for a reboot.
+    fn boot(&self) -> Option<(u64, Wall)> {
+        let name = repeat(|| std::fs::read_to_string("/proc/sys/kernel/random/boot_id")).ok();
+        let id = name.and_then(|it| u128::from_str_radix(&it.trim().replace('-', ""), 16).ok());
+        Some((id.map_or_else(random, |it| it as u64), crate::clock::boot_time()?))
     }
 
     fn check_signatures(&self) {

@@ -3,7 +3,7 @@
 use super::platform::{Os, Platform, replace_file};
 use super::small_value::{self, HELD_BACK, MEMBERS, PROMISED};
 use super::store::DiskFailed;
-use super::{evidence, group_file};
+use super::{clock_file, evidence, group_file};
 use crate::disk::{self, Disk as _};
 use crate::logging::Line;
 use crate::signing::evidence::Evidence;
@@ -34,6 +34,8 @@ pub(crate) enum Record {
     Seen(Slot, Vec<u8>),
     /// The proof of a lie, and what the log calls the liar.
     Evidence(Box<Evidence>, String),
+    /// The file `clock`.
+    Clock(clock_file::Reading),
     /// How far the group's time is behind this node's civil clock.
     HeldBack(Span),
     /// For how long after a start the node must grant no vote, because a leader may read by its lease.
@@ -77,6 +79,7 @@ impl<P: Platform> Records<P> {
                 let _ = seen.and_then(|it| replace_file(&it, names, &bytes));
             }
             Record::Evidence(it, liar) => return Ok(evidence::keep(platform, folder, &it, &liar)),
+            Record::Clock(it) => it.write(disk).map_err(|error| DiskFailed(error.to_string()))?,
             Record::HeldBack(by) => {
                 let bytes = by.as_micros().to_le_bytes();
                 small_value::write(platform, &folder.join(HELD_BACK), None, &bytes)

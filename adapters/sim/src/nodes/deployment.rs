@@ -4,7 +4,6 @@
 use super::Kind;
 use super::application::{Guests, Replicas};
 use super::caller::{Callers, Client};
-use super::clock_steps::Untold;
 use super::console::Console;
 use super::counter::Counter;
 use super::coverage::Marks;
@@ -87,9 +86,7 @@ pub(super) struct Deployment {
     pub(super) is_exact: bool,
     /// How far all civil clocks were set forward, in microseconds.
     pub(super) forward: i64,
-    /// By the nodes' `group`, and by the number of the group on these nodes.
-    pub(super) untold: SortedMap<(usize, u64), Untold>,
-    /// Whether leases may overlap, because a leader could not notice that all civil clocks were set forward, or two
+    /// Whether leases may overlap, because a backup is older than a step of the clocks, or two
     /// restored groups could not reach each other.
     pub(super) is_wild: bool,
     pub(super) marks: Marks,
@@ -129,7 +126,6 @@ impl Deployment {
             stepping: 0,
             is_exact: false,
             forward: 0,
-            untold: SortedMap::new(),
             is_wild: false,
             marks: Marks::default(),
         }

@@ -10,6 +10,8 @@ use crate::world::SECOND;
 
 /// How far a civil clock may be wrong, in microseconds. Two of them then differ by less than the group tolerates.
 const CLOCK_ERROR: i64 = 100_000;
+/// The shortest and the longest step of all clocks. Shorter ones may go unnoticed, and the errors of the clocks use up the guard time.
+const CLOCK_STEP: (u64, u64) = (600_000, 86_400 * SECOND);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Fault {
@@ -199,7 +201,10 @@ impl Deployment {
                 self.nodes[at].clocks.ahead = self.forward + error;
                 self.marks.hit(Mark::ClockOff);
             }
-            Fault::SetClocksForward => self.set_clocks_forward(),
+            Fault::SetClocksForward => {
+                let by = self.world.rng.scaled(CLOCK_STEP.0, CLOCK_STEP.1);
+                self.step_clocks(by);
+            }
             Fault::Move => return self.move_node(at),
             Fault::BackUp => self.back_up(at),
             Fault::Damage => return self.damage(at),
@@ -207,6 +212,14 @@ impl Deployment {
             Fault::ChangeGroups => self.directory.churn(),
         }
         Ok(())
+    }
+
+    /// Sets all wall clocks forward by so many microseconds.
+    pub(super) fn step_clocks(&mut self, by: u64) {
+        self.forward += by as i64;
+        self.nodes.iter_mut().for_each(|it| it.clocks.ahead += by as i64);
+        self.marks.hit(Mark::ClocksForward);
+        self.world.log(|| format!("all civil clocks are set forward by {} ms", by / 1_000));
     }
 
     pub(super) fn replace_damaged(&mut self) {

@@ -29,7 +29,6 @@ pub mod application;
 #[allow(dead_code, unused_imports, unreachable_pub, unfulfilled_lint_expectations)]
 mod application;
 mod caller;
-mod clock_steps;
 mod console;
 mod counter;
 pub mod coverage;

@@ -40,6 +40,8 @@ pub(super) struct Node {
     pub(super) backup: Option<DataFolder>,
     pub(super) backed_up: Index,
     pub(super) clocks: Clocks,
+    /// When the machine last lost power. Its uptime begins there.
+    pub(super) booted_at: u64,
     pub(super) process: Option<Process>,
     /// The incarnation of a Raft node, since it first ran with this data folder.
     pub(super) incarnation: Option<MemberId>,
@@ -77,6 +79,7 @@ impl Node {
             backup: None,
             backed_up: Index::ZERO,
             clocks: Clocks::starting_at(1),
+            booted_at: 0,
             process: None,
             incarnation: None,
             knew: Vec::new(),

@@ -5,6 +5,7 @@ use super::lines::FILES;
 use crate::disk::SimDisk;
 use quorate::limits::Limits;
 use quorate::rng::Rng;
+use quorate::time::Wall;
 use quorate_host::disk::{self, folder};
 use quorate_host::signing::{Keys, KeysError};
 use quorate_host::sorted::SortedMap;
@@ -137,6 +138,8 @@ pub(super) struct Computer {
     pub(super) node: u64,
     /// The incarnation that a new data folder gets.
     pub(super) incarnation: u64,
+    /// The number of the machine's boot, and its wall clock less its uptime.
+    pub(super) boot: (u64, Wall),
     pub(super) rng: Arc<Mutex<Rng>>,
     pub(super) databases: Option<super::database::Databases>,
 }
@@ -193,6 +196,10 @@ impl Platform for Computer {
 
     fn accept_copy(&self, _: &Path) {
         locked(&self.data.0).is_copy = false;
+    }
+
+    fn boot(&self) -> Option<(u64, Wall)> {
+        Some(self.boot)
     }
 
     fn connections(&self) -> usize {

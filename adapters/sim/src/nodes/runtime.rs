@@ -50,7 +50,6 @@ pub(super) struct Process {
     /// Whether it was asked to stop, and whether its disk has been full or faulty.
     pub(super) must_stop: bool,
     pub(super) may_fail: bool,
-    pub(super) has_stepped: bool,
     /// The last entry of its log when it started.
     pub(super) first: EntryId,
     has_fetched: bool,
@@ -78,6 +77,7 @@ impl Deployment {
             kind: self.settings.kind,
             node: node.id,
             incarnation,
+            boot: (node.booted_at, node.clocks.show(node.booted_at).wall.unwrap_or_default()),
             rng,
             databases: self.databases.as_ref().map(|it| it.0.in_group(node.group)),
         }
@@ -136,7 +136,6 @@ impl Deployment {
             spins: 0,
             must_stop: false,
             may_fail,
-            has_stepped: false,
             has_fetched: false,
             compared: 0,
         });
@@ -154,6 +153,7 @@ impl Deployment {
         }
         self.release(at, process, loses_power);
         if loses_power {
+            self.nodes[at].booted_at = self.world.now;
             data.lose_power(self.world.rng.generator());
         }
         self.marks.hit(if loses_power { Mark::LostPower } else { Mark::Killed });
@@ -369,7 +369,8 @@ impl Deployment {
 
     /// Notes what the Raft member of a process has become.
     fn watch(&mut self, at: usize, process: &mut Process) {
-        self.watch_clock_steps(at, process);
+        // A backup may be from before a step of the clocks.
+        self.is_wild |= self.forward > 0 && self.nodes[at].damage == Some(Damage::Restored);
         let Some(raft) = process.server.raft() else { return };
         if raft.leads() && self.nodes[at].damage == Some(Damage::Restored) {
             self.restores.leaders.insert(at);

@@ -1,10 +1,10 @@
-//! The oracles of whole nodes fail when they should.
+//! The oracles of whole nodes fail when they should, and only then.
 
 use super::Kind;
 use super::deployment::Deployment;
 use super::files::GROUP;
 use super::tenants::Tenancy;
-use crate::swarm::oracle::Verdict;
+use crate::swarm::oracle::{Verdict, Violation};
 use crate::world::SECOND;
 
 const BATON: Tenancy = Tenancy { tenant: 0, group: GROUP, scope: "baton" };
@@ -35,14 +35,43 @@ fn one_liar_too_many_gives_a_lease_to_two_holders() {
     assert!(violation.what.starts_with("two holders"), "{violation}");
 }
 
-/// Only the wall clocks can say how long an outage was.
+/// A tenant gets a lease for an hour. All nodes are down for `outage` seconds, and their clocks are set forward by `step` seconds.
+/// Returns whether the other tenant gets the lease then.
+fn is_free_after(kind: Kind, reboots: bool, outage: u64, step: u64) -> Result<bool, Violation> {
+    let mut it = founded(kind, 0);
+    assert!(it.hold(BATON, 3_600 * SECOND)?);
+    (0..4).for_each(|at| it.stop(at, reboots));
+    it.run(outage * SECOND)?;
+    it.step_clocks(step * SECOND);
+    // Each node runs once without a quorum, and must remember the step.
+    for at in 0..4 {
+        it.start(at)?;
+        it.run(SECOND)?;
+        it.stop(at, false);
+    }
+    it.hold(BATON.rival(), SECOND)
+}
+
 #[test]
-fn a_step_of_the_clocks_while_all_nodes_are_down_gives_a_lease_to_two_holders() {
-    let mut it = founded(Kind::Raft, 0);
-    assert!(it.hold(BATON, 3_600 * SECOND).unwrap());
-    (0..4).for_each(|at| it.stop(at, true));
-    it.step_clocks(7_200 * SECOND);
-    let violation = it.hold(BATON.rival(), SECOND).unwrap_err();
+fn a_step_of_the_clocks_while_all_nodes_are_down_ends_no_lease() {
+    for &kind in Kind::REPLACEABLE {
+        assert!(!is_free_after(kind, false, 1, 7_200).unwrap(), "{kind}");
+    }
+    for kind in [Kind::Raft, Kind::Cluster] {
+        assert!(!is_free_after(kind, true, 1, 7_200).unwrap(), "{kind}, with a reboot");
+    }
+}
+
+#[test]
+fn an_outage_counts_if_the_uptime_confirms_it() {
+    for &kind in Kind::REPLACEABLE {
+        assert!(is_free_after(kind, false, 3_700, 0).unwrap(), "{kind}");
+    }
+}
+
+#[test]
+fn too_many_clocks_that_are_set_across_a_reboot_give_a_lease_among_liars_to_two_holders() {
+    let violation = is_free_after(Kind::Hybrid, true, 1, 7_200).unwrap_err();
     assert!(violation.what.starts_with("two holders"), "{violation}");
 }
 

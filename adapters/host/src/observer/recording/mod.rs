@@ -83,6 +83,8 @@ enum Record<'a, C: Clone> {
     Full,
     /// Before the next step, the replica has taken this entry as committed.
     Recalled(quorate::id::EntryId),
+    /// Before the first step, the replica was told since when its wall clock was not set, in microseconds.
+    Trusted(u64),
 }
 
 /// An input of a replica.

@@ -11,6 +11,7 @@ use crate::server::disks::Disks;
 use crate::server::kind::hybrid_cluster::{HybridClusterNode, Of};
 use crate::service::Service;
 use crate::start::{self, StartError};
+use crate::storage::clock_file::ClockWatch;
 use crate::storage::platform::Platform;
 use crate::storage::{divergence, shared_log};
 use quorate::codec::Codec;
@@ -50,6 +51,7 @@ pub(super) fn open<S: Service<Command: Codec>, P: Platform>(
     let ports =
         vec![Port::unsigned(None, identity, files / 2), Port::signed(DIRECTORY, identity, files)];
     let mut io = Io {
+        clock: ClockWatch::open(platform, &council.data, choices.boot, now),
         commands: command_limit(settings.max_command_bytes)?,
         ..io(platform, now, identity, ports, disks)
     };

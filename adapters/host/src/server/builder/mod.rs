@@ -36,6 +36,7 @@ use crate::service::Service;
 use crate::service::size::CommandLimit;
 use crate::signing::words::Names;
 use crate::start::{self, StartError};
+use crate::storage::clock_file::{Boot, ClockWatch};
 use crate::storage::divergence;
 use crate::storage::platform::{Os, Platform};
 use crate::storage::records::Outbox;
@@ -94,6 +95,8 @@ struct Choices<S: Service, P> {
     /// The nodes of [`joining_through`].
     through: Vec<String>,
     transfer_rate: Option<std::num::NonZeroU64>,
+    /// Set if the state measures time.
+    boot: Option<Boot>,
 }
 
 impl<S: Service, P> fmt::Debug for Builder<S, P> {
@@ -136,6 +139,7 @@ impl<S: Service, P: Platform> Builder<S, P> {
             member: None,
             through: Vec::new(),
             transfer_rate: None,
+            boot: None,
         };
         Self { open: Box::new(open), choices }
     }
@@ -264,7 +268,8 @@ impl<S: Service, P: Platform> Builder<S, P> {
     /// # Errors
     /// [`StartError`].
     pub fn open_on(self, platform: &P, now: Now) -> Result<(Server, Vec<Listener>), StartError> {
-        (self.open)(self.choices, platform, now)
+        let boot = S::MEASURES_TIME.then(|| Boot::of(platform, now)).flatten();
+        (self.open)(Choices { boot, ..self.choices }, platform, now)
     }
 }
 
@@ -331,6 +336,7 @@ fn io<P: Platform>(
         connections: Connections::new(ports),
         links,
         disks,
+        clock: ClockWatch::default(),
         commands: CommandLimit::HIGHEST,
     }
 }
@@ -390,12 +396,13 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
     let commands = command_limit(settings.max_command_bytes)?;
     let mut config = if choices.merge.is_some() { config } else { config.without_merging() };
     config.keys.clone_from(&settings.keys);
+    let clock = ClockWatch::open(platform, &config.council.data, choices.boot, now);
     let opened = start::hybrid::open_on(
         platform,
         &config,
         (settings.accept_copy, Outbox::Queue(Vec::new())),
         state,
-        now,
+        (now, &clock),
     );
     let start::hybrid::Opened {
         core: inner,
@@ -442,7 +449,7 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
         Port::unsigned(Some(group), identity, files / 2),
         Port::signed(config.council.group, identity, files),
     ];
-    let mut io = Io { commands, ..io(platform, now, identity, ports, disks) };
+    let mut io = Io { clock, commands, ..io(platform, now, identity, ports, disks) };
     let port = Signed::new(
         &config.council,
         identity.cloned(),

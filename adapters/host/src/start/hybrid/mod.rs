@@ -15,6 +15,7 @@ use crate::group::hybrid::rules::Rules;
 use crate::group::hybrid::{Search, StartError, seating};
 use crate::service::Service;
 use crate::signing::words::Names;
+use crate::storage::clock_file::ClockWatch;
 use crate::storage::council::OpenError;
 use crate::storage::platform::{Os, Platform};
 use crate::storage::records::Outbox;
@@ -142,7 +143,7 @@ pub fn open_with<S: Service<Command: Codec>>(
     now: Now,
 ) -> Result<Opened<S>, StartError> {
     let records = Outbox::Folder(config.council.data.clone());
-    open_on(&Os, config, (settings.accept_copy, records), state, now)
+    open_on(&Os, config, (settings.accept_copy, records), state, (now, &ClockWatch::default()))
 }
 
 /// Like [`open`], on any platform.
@@ -151,7 +152,7 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     config: &Config,
     for_council: (bool, Outbox),
     state: S,
-    now: Now,
+    (now, clock): (Now, &ClockWatch),
 ) -> Result<Opened<S, P::Disk>, StartError> {
     let is_new = history::is_new(platform, config)?;
     // A new folder records the node's slot, which the group may have chosen.
@@ -199,7 +200,7 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     let is_empty = replica.raft().log().last() == EntryId::ZERO;
     let held_back = held_back(platform, &config.council.data)?;
     let group = Group::new(replica).map_err(StartError::Group)?;
-    let mut group = group.with_time_held_back(now, held_back);
+    let mut group = group.with_time_held_back(now, clock.held_back(held_back));
     if let Some(newest) = newest {
         group = group.with_snapshot(&newest);
     }

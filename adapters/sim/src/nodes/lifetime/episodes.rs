@@ -40,7 +40,7 @@ impl Deployment {
         self.await_whole()
     }
 
-    /// All wall clocks are set forward while a lease is held, and perhaps while a node is down. Then nodes restart.
+    /// All wall clocks are set forward while a lease is held, and perhaps while a node is down, or all are. Then nodes restart.
     fn set_clocks(&mut self) -> Verdict {
         // The guard time covers only one step that the members do not notice.
         let is_free = self.world.now >= self.life().unnoticed_until;
@@ -56,7 +56,11 @@ impl Deployment {
         self.hold(of, duration)?;
         let (until, down) = (self.world.now + duration, self.any_member());
         let told = 4 * election + SECOND / 4;
-        if self.may_lose(down, 0) && self.world.rng.below(2) == 0 {
+        if self.world.rng.below(4) == 0 {
+            // Among liars, a member whose clock is set across a reboot counts as faulty.
+            let reboots = !self.settings.kind.is_signed() && self.world.rng.below(2) == 0;
+            self.members().into_iter().for_each(|at| self.stop(at, reboots));
+        } else if self.may_lose(down, 0) && self.world.rng.below(2) == 0 {
             self.stop(down, true);
             self.nodes[down].absent_until = self.world.now + 2 * told;
             self.sleep(told)?;
