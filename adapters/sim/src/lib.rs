@@ -108,5 +108,5 @@ pub use detection as sensing;
 pub use nodes::application::Simulation;
 
 #[doc(hidden)]
-#[path = "effort.rs"]
+#[path = "private.rs"]
 pub mod __private;

@@ -128,6 +128,12 @@ mod nodes {
         );
     }
 
+    #[test]
+    fn cluster_nodes_come_and_go_and_violate_no_guarantee() {
+        use {Mark::*, ServerMark::*};
+        meets(Kind::Cluster, &[2, 5, 8], &[Emptied, TookAddress], &[Arrived, Departed]);
+    }
+
     /// N4 fails if a leader accepts a follower with fewer entries than it has acknowledged.
     #[test]
     fn members_refuse_a_copy_that_the_platform_has_missed() {

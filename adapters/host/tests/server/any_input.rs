@@ -103,7 +103,7 @@ impl Driver<'_> {
             28..=29 => {
                 let node = &mut self.world[1];
                 let place = usize::from(argument).checked_rem(node.held.len());
-                node.inputs.extend(place.map(|it| node.held.remove(it)));
+                node.event_loop.inputs.extend(place.map(|it| node.held.remove(it)));
             }
             30 => self.world[1].inputs.push(Input::not_accepted(std::io::Error::other("no file"))),
             31 => self.harm(argument),

@@ -589,7 +589,7 @@ fn at_most_four_groups_fetch_after_their_transfers_have_stalled() {
     let mut counts = Vec::new();
     for _ in 0..5 {
         let node = &mut rig.world[3];
-        node.inputs.append(&mut node.held);
+        node.event_loop.inputs.append(&mut node.held);
         rig.world.pass(20);
         counts.push(rig.world[3].held.len());
     }

@@ -67,6 +67,8 @@ situations! {
         RulesHeld = "commands that were refused because the rules were held back",
         RulesRaised = "times at which the operator had to raise the rules",
         Merged = "parts that a restored group has merged from former data folders",
+        Arrived = "nodes that were started to join a cluster during faults",
+        Departed = "nodes that left such a cluster, or were evicted",
     }
 }
 
@@ -88,7 +90,8 @@ impl Marks {
 
     /// One line for each situation. Those of a lifetime are left out unless one was run.
     pub fn lines(&self) -> String {
-        let of_life = Mark::ALL.len() + ServerMark::Succeeded as usize..self.0.len();
+        let of_life = Mark::ALL.len() + ServerMark::Succeeded as usize
+            ..=Mark::ALL.len() + ServerMark::Merged as usize;
         let never = Vec::from_iter(of_life.filter(|_| self.count_of(ServerMark::Succeeded) == 0));
         coverage_lines(&[Mark::WORDS, ServerMark::WORDS], &self.0, &never)
     }

@@ -2,9 +2,9 @@
 
 use super::Kind;
 use super::coverage::{Mark, ServerMark};
+use super::data_folder::DataFolder;
 use super::deployment::{Deployment, self_name};
 use super::node::{Damage, Node};
-use super::platform::DataFolder;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
 use quorate::id::Index;
 use quorate::raft::Raft;

@@ -20,6 +20,7 @@ use super::settings::Settings;
 use super::signers::Signers;
 use super::tcp::{Connections, End, Packet};
 use super::tenants::Tenants;
+use super::turnover::Turnover;
 use crate::choices::Choices;
 use crate::swarm::oracle::Verdict;
 use crate::world::{Delay, Next, Timer, World};
@@ -61,6 +62,8 @@ pub(super) struct Deployment {
     pub(super) console: Console,
     /// Set in a [lifetime](super::lifetime).
     pub(super) life: Option<Life>,
+    /// Set if the nodes of a cluster [come and go](super::turnover).
+    pub(super) turnover: Option<Turnover>,
     /// The flag about the rules number with which nodes are started.
     pub(super) rules: Policy,
     /// Each version of a hybrid cluster's directory that a correct node has had.
@@ -110,6 +113,7 @@ impl Deployment {
             counter: Counter::default(),
             console: Console::default(),
             life: None,
+            turnover: None,
             rules: Policy::Raise,
             directories: SortedMap::new(),
             liars: SortedSet::new(),

@@ -70,8 +70,18 @@ impl Deployment {
         let Directory { waiting, done, send_at, .. } = &mut self.directory;
         let Some(&command) = waiting.front().filter(|_| self.world.now >= *send_at) else { return };
         *send_at = self.world.now + PAUSE;
-        let (number, client) = (*done + 1, ClientId::new(*done + 1));
-        let at = self.any_node();
+        let (number, at) = (*done + 1, self.any_member());
+        self.send_to_directory(at, (number, number), command);
+    }
+
+    /// Sends the first command of a client to a node. The reply has this number.
+    pub(super) fn send_to_directory(
+        &mut self,
+        at: usize,
+        (number, client): (u64, u64),
+        command: Command,
+    ) {
+        let client = ClientId::new(client);
         for it in [
             replica::Request::Open { client },
             replica::Request::Command { client, sequence: 1, command },

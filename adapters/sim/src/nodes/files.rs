@@ -29,7 +29,7 @@ pub(super) type Opener =
 pub(super) struct Flags<'a> {
     pub(super) merges: bool,
     pub(super) rules: Policy,
-    pub(super) join: Option<&'a str>,
+    pub(super) join: &'a [String],
     /// The liar of the run, and whether this node is the one that lies. In a single group the liar overhears all members.
     pub(super) liar: Option<&'a Liar>,
     pub(super) lies: bool,
@@ -55,7 +55,7 @@ impl Flags<'_> {
             }
             Kind::Raft | Kind::Cluster => return builder,
         };
-        self.join.into_iter().fold(builder, Builder::joining)
+        self.join.iter().fold(builder, |builder, it| builder.joining(it))
     }
 }
 
@@ -118,6 +118,9 @@ impl File {
         };
         // A folder of its own for the same reason as the port.
         let mut text = format!("[node]\n{}\nlisten = '{address}'\ndata = '{kind}'\n", named(id));
+        if let Some(zone) = id.checked_rem(settings.zones) {
+            let _ = writeln!(text, "zone = 'rack {zone}'");
+        }
         let operator = keys_of(CLIENT_KEYS).public();
         let _ = match kind {
             Kind::Council => writeln!(text, "[group]\nrequest_timeout_ms = {request}\nwindow = 16"),
@@ -133,6 +136,9 @@ impl File {
         };
         if kind.is_cluster() && names_factor {
             let _ = writeln!(text, "replication_factor = {}", settings.replicas);
+        }
+        if settings.evicts {
+            let _ = writeln!(text, "evict_after_ms = {}", 20 * election);
         }
         for &(id, address) in members {
             let _ = writeln!(text, "[[member]]\n{}\naddress = '{}'", named(id), written(address));
@@ -187,8 +193,7 @@ impl File {
             Self::Council(it) => ServerConfig::Council(it, settings),
             Self::HybridCluster(it) => ServerConfig::HybridCluster(it, settings),
             Self::Cluster(mut it) => {
-                (it.rules, it.join) =
-                    (flags.rules, flags.join.into_iter().map(str::to_owned).collect());
+                (it.rules, it.join) = (flags.rules, flags.join.to_vec());
                 ServerConfig::Cluster(it)
             }
         }

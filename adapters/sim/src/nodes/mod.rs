@@ -16,6 +16,7 @@
 //! | N8 | a change that was answered without a quorum is merged, once |
 //! | N9 | of several restored nodes exactly one goes on; if they reach each other, no other one ever leads |
 //! | N10 | a group refuses to remove a node that is no member, and a command that its rules do not know |
+//! | N11 | no move of a replica lowers the number of faults that its group tolerates |
 //!
 //! A lying leader can forge normal commands, so with a liar N1 holds only for critical commands, and N2, N3 and N8 do not hold. At most one node of a group has a
 //! damaged data folder at a time. `docs/simulator.md` lists the faults.
@@ -33,9 +34,13 @@ mod console;
 mod counter;
 pub mod coverage;
 mod damage;
+#[doc(hidden)]
+pub(crate) mod data_folder;
 mod database;
 mod deployment;
 mod directory;
+#[doc(hidden)]
+pub(crate) mod event_loop;
 mod faults;
 mod files;
 mod founding;
@@ -56,6 +61,7 @@ mod tcp;
 mod tenants;
 #[cfg(test)]
 mod tests;
+mod turnover;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `coverage`")]
@@ -154,10 +160,14 @@ pub fn run(seed: u64, with_log: bool) -> Report {
     run_kind(seed, Kind::of(seed), with_log)
 }
 
-/// Runs a seed with nodes of this kind.
+/// Runs a seed with nodes of this kind. In every third run of a cluster, nodes come and go during the faults.
 #[must_use]
 pub fn run_kind(seed: u64, kind: Kind, with_log: bool) -> Report {
-    report(seed, Deployment::new(seed, kind, with_log))
+    let deployment = Deployment::new(seed, kind, with_log);
+    if kind == Kind::Cluster && seed % 3 == 2 {
+        return report_of(seed, deployment, &Deployment::turn_over);
+    }
+    report(seed, deployment)
 }
 
 /// Runs the long life of a group or a cluster, whose nodes are replaced until no founder is left. The seed draws the timeouts, the

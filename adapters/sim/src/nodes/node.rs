@@ -1,7 +1,7 @@
 //! A machine in the network: its address, its clocks, its data folder, and what is wrong with it.
 
+use super::data_folder::DataFolder;
 use super::files::File;
-use super::platform::DataFolder;
 use super::runtime::Process;
 use super::state::State;
 use crate::world::Clocks;
@@ -26,6 +26,8 @@ pub(super) enum Damage {
     OfLostGroup,
     /// It is that of a Raft node that has not joined yet, so the node does not start.
     New,
+    /// It is that of another cluster.
+    Foreign,
 }
 
 /// A node, whether it runs or not.
@@ -61,8 +63,8 @@ pub(super) struct Node {
     /// Whether its configuration file names other founders than those of the others.
     pub(super) is_misconfigured: bool,
     pub(super) lies: bool,
-    /// The address that it gets with `--join`.
-    pub(super) join: Option<String>,
+    /// The addresses that it gets with `--join`.
+    pub(super) join: Vec<String>,
     /// Whether the operator has tried to remove it. Then it may end.
     pub(super) is_leaving: bool,
 }
@@ -92,7 +94,7 @@ impl Node {
             is_gone: false,
             is_misconfigured: false,
             lies: false,
-            join: None,
+            join: Vec::new(),
             is_leaving: false,
         }
     }
@@ -133,6 +135,11 @@ impl Node {
             .as_ref()
             .and_then(Process::roster)
             .map_or(self.knew.contains(&id), |it| it.find(id).is_some())
+    }
+
+    /// Whether its present process has logged a line with this text.
+    pub(super) fn has_said(&self, part: &str) -> bool {
+        self.process.as_ref().is_some_and(|it| it.said(part) > 0)
     }
 
     /// Whether the node runs, and answers without delay.

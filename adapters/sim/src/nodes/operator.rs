@@ -3,11 +3,12 @@
 
 use super::Kind;
 use super::coverage::Mark;
+use super::data_folder::DataFolder;
 use super::deployment::{Deployment, self_name};
 use super::files::GROUP;
 use super::lines::Who;
 use super::node::{Damage, Node};
-use super::platform::{DATA, DataFolder, resolved};
+use super::platform::{DATA, resolved};
 use crate::disk::SimDisk;
 use crate::swarm::oracle::Verdict;
 use quorate::id::{GroupId, Incarnation, NodeId};

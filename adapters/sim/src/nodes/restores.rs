@@ -1,10 +1,10 @@
 //! A group is lost as a whole, and the operator restores its newest backup on several nodes, as one does with etcd.
 
 use super::coverage::ServerMark;
+use super::data_folder::DataFolder;
 use super::deployment::{Deployment, self_name};
 use super::files::GROUP;
 use super::node::{Damage, Node};
-use super::platform::DataFolder;
 use super::state;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
 use quorate_host::sorted::SortedSet;

@@ -3,6 +3,7 @@
 use super::Kind;
 use super::coverage::{Mark, ServerMark};
 use super::deployment::{Deployment, Due, self_name};
+use super::event_loop::EventLoop;
 use super::files::Flags;
 use super::node::Damage;
 use super::platform::{Computer, resolved};
@@ -21,12 +22,13 @@ use quorate_host::group::cluster::HAS_MOVED;
 use quorate_host::group::hybrid::MEMBERS_CHANGED;
 use quorate_host::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use quorate_host::server::{ConnectionId, Input, Job, Listener, Output, Server};
-use quorate_host::sorted::{SortedMap, SortedSet};
+use quorate_host::sorted::SortedMap;
 use quorate_host::storage::platform::Platform;
 use quorate_host::storage::store::DiskFailed;
 use quorate_host::stream::Stream;
 use quorate_host::wire::frame;
 use std::net::SocketAddr;
+use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, Mutex};
 use std::{io, mem};
 
@@ -37,12 +39,7 @@ const SPINS: u32 = 1_000;
 pub(super) struct Process {
     /// Which process it is. Each start of a node is another one.
     pub(super) number: u64,
-    pub(super) server: Server,
-    listeners: Vec<Listener>,
-    streams: SortedMap<ConnectionId, (Stream, End)>,
-    /// The streams that have something to do.
-    ready: SortedSet<ConnectionId>,
-    inputs: Vec<Input>,
+    event_loop: EventLoop<End>,
     jobs: SortedMap<u64, Job>,
     /// When it takes its next step.
     pub(super) step_at: u64,
@@ -55,6 +52,20 @@ pub(super) struct Process {
     has_fetched: bool,
     /// The last version of a hybrid cluster's directory that was compared.
     compared: u64,
+}
+
+impl Deref for Process {
+    type Target = EventLoop<End>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.event_loop
+    }
+}
+
+impl DerefMut for Process {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.event_loop
+    }
 }
 
 impl Process {
@@ -94,7 +105,7 @@ impl Deployment {
         let now = node.clocks.show(self.world.now);
         self.stepping = at;
         let (merges, rules, liar) = (self.settings.merges, self.rules, self.liar.as_ref());
-        let flags = Flags { merges, rules, join: node.join.as_deref(), liar, lies: node.lies };
+        let flags = Flags { merges, rules, join: &node.join, liar, lies: node.lies };
         let opened = (self.opener)(&node.file, &computer, now, flags)?;
         if let Some(config) = node.file.of_raft() {
             let of = Identity { group: config.group.id, node: node.id };
@@ -126,11 +137,7 @@ impl Deployment {
         node.process = Some(Process {
             number,
             first: server.raft().map_or(EntryId::ZERO, |it| it.log().last()),
-            server,
-            listeners,
-            streams: SortedMap::new(),
-            ready: SortedSet::new(),
-            inputs: Vec::new(),
+            event_loop: EventLoop::new((server, listeners)),
             jobs: SortedMap::new(),
             step_at: self.world.now,
             spins: 0,
@@ -173,7 +180,7 @@ impl Deployment {
         if let Some((all, _)) = &self.databases {
             all.take_applied();
         }
-        process.streams.into_values().for_each(|(_, end)| self.close(end, loses_power));
+        process.event_loop.streams.into_values().for_each(|(_, end)| self.close(end, loses_power));
     }
 
     /// Asks a node to stop, as `SIGTERM` does.
@@ -199,8 +206,8 @@ impl Deployment {
             return self.start(at);
         }
         let has_joined =
-            why == HAS_MOVED && node.join.is_some() && self.directory.replaced != Some(at);
-        if has_joined || why == MEMBERS_CHANGED {
+            why == HAS_MOVED && !node.join.is_empty() && self.directory.replaced != Some(at);
+        if has_joined || why == HAS_MOVED && self.turnover.is_some() || why == MEMBERS_CHANGED {
             return self.start(at);
         }
         if why == HAS_MOVED {
@@ -214,7 +221,7 @@ impl Deployment {
                 oracle: "N5",
                 what: format!("the disk of {name} fails: {why}"),
             });
-        } else if node.is_leaving {
+        } else if node.is_leaving && self.turnover.is_none() {
             node.absent_until = self.world.now + self.settings.patience();
         } else if node.damage.is_some() || node.is_misconfigured || node.lies {
             self.marks.hit(Mark::Refused);
@@ -245,7 +252,8 @@ impl Deployment {
         id: ConnectionId,
         local: io::Result<SocketAddr>,
     ) {
-        if let Some(Process { streams, inputs, .. }) = self.woken(process)
+        if let Some(Process { event_loop: EventLoop { streams, inputs, .. }, .. }) =
+            self.woken(process)
             && let Some((stream, _)) = streams.get_mut(&id)
         {
             stream.connected(local, inputs);
@@ -261,11 +269,7 @@ impl Deployment {
         end: End,
     ) -> Option<Owner> {
         let number = self.nodes[at].process.as_ref()?.number;
-        let Process { listeners, streams, inputs, .. } = self.woken(number)?;
-        let listener = listeners.iter_mut().find(|it| resolved(it.address()) == Some(address))?;
-        let stream = Stream::accepted(listener, remote, inputs);
-        let id = stream.id();
-        streams.insert(id, (stream, end));
+        let id = self.woken(number)?.accept(|it| resolved(it) == Some(address), remote, end)?;
         Some(Owner::Node(number, id))
     }
 
@@ -279,7 +283,8 @@ impl Deployment {
             return self.world.after(delay, Due::Job { process, job });
         }
         let (extends, databases) = (job.is_multiple_of(2), self.databases.clone());
-        if let Some(Process { server, jobs, inputs, .. }) = self.woken(process)
+        if let Some(Process { event_loop: EventLoop { server, inputs, .. }, jobs, .. }) =
+            self.woken(process)
             && let Some(mut job) = jobs.remove(&job)
         {
             // A runtime may do that, and need not.
@@ -305,26 +310,23 @@ impl Deployment {
 
     /// Lets each stream that is ready read and write.
     fn exchange(&mut self, process: &mut Process) {
-        for id in mem::take(&mut process.ready) {
-            let Some((stream, end)) = process.streams.get_mut(&id) else { continue };
-            let has_more = self.with_socket(*end, |it| stream.exchange(it, &mut process.inputs));
+        process.exchange(|stream, end, inputs| {
+            let has_more = self.with_socket(*end, |it| stream.exchange(it, inputs));
             if stream.is_over() {
                 self.close(*end, false);
-                process.streams.remove(&id);
-            } else if has_more == Some(true) {
-                process.ready.insert(id);
             }
-        }
+            has_more == Some(true)
+        });
     }
 
     /// One turn of a node's event loop.
     pub(super) fn turn(&mut self, at: usize) -> Verdict {
         let Some(mut process) = self.nodes[at].process.take() else { return Ok(()) };
-        let (now, mut outputs) = (self.nodes[at].clocks.show(self.world.now), Vec::new());
+        let now = self.nodes[at].clocks.show(self.world.now);
         self.world.events += 1;
         self.exchange(&mut process);
         self.stepping = at;
-        process.server.step(now, process.inputs.drain(..), &mut outputs);
+        let outputs = process.step(now);
         self.compare_replicas(at)?;
         self.world.hash = fold(self.world.hash, &(at, now.mono, outputs.len()));
         self.watch(at, &mut process);
@@ -332,13 +334,9 @@ impl Deployment {
         // A node that starts again by itself says so only in its log.
         let has_moved =
             outputs.iter().any(|it| matches!(it, Output::Log(line) if line.text == HAS_MOVED));
-        let mut stopped = None;
-        for output in outputs {
-            ensure(stopped.is_none(), "N5", || format!("{} goes on after its end", self_name(at)))?;
-            stopped = self.perform(at, &mut process, output)?;
-        }
+        outputs.into_iter().try_for_each(|it| self.perform(at, &mut process, it))?;
         self.exchange(&mut process);
-        if let Some(how) = stopped {
+        if let Some(how) = process.stopped.take() {
             let Process { must_stop, may_fail, .. } = process;
             self.release(at, process, false);
             return match how {
@@ -346,6 +344,12 @@ impl Deployment {
                     self.marks.note(ServerMark::StoppedInOrder);
                     self.world.log(|| format!("{} has stopped", self_name(at)));
                     Ok(())
+                }
+                Ok(())
+                    if self.turnover.is_some()
+                        && self.nodes[at].damage != Some(Damage::Foreign) =>
+                {
+                    self.depart(at)
                 }
                 Ok(()) => self.ended(at, "it has left the group".to_owned(), false),
                 Err(why) => self.ended(at, why.0, may_fail),
@@ -371,7 +375,7 @@ impl Deployment {
     fn watch(&mut self, at: usize, process: &mut Process) {
         // A backup may be from before a step of the clocks.
         self.is_wild |= self.forward > 0 && self.nodes[at].damage == Some(Damage::Restored);
-        let Some(raft) = process.server.raft() else { return };
+        let Some(raft) = process.event_loop.server.raft() else { return };
         if raft.leads() && self.nodes[at].damage == Some(Damage::Restored) {
             self.restores.leaders.insert(at);
             self.is_wild |= self.restores.have_forked();
@@ -388,7 +392,11 @@ impl Deployment {
 
     /// All correct nodes of a hybrid cluster have the same directory at each version.
     fn compare_directories(&mut self, at: usize, process: &mut Process) -> Verdict {
-        let own = process.server.state_in::<Directory>(DIRECTORY).filter(|_| !self.nodes[at].lies);
+        let own = process
+            .event_loop
+            .server
+            .state_in::<Directory>(DIRECTORY)
+            .filter(|_| !self.nodes[at].lies);
         let Some(own) =
             own.filter(|it| mem::replace(&mut process.compared, it.version) != it.version)
         else {
@@ -400,24 +408,17 @@ impl Deployment {
         })
     }
 
-    /// Does what a server says. Returns how it has stopped, if it says that.
-    fn perform(
-        &mut self,
-        at: usize,
-        process: &mut Process,
-        output: Output,
-    ) -> Result<Option<Result<(), Stopped>>, Violation> {
+    /// Does what a server says.
+    fn perform(&mut self, at: usize, process: &mut Process, output: Output) -> Verdict {
+        let broken = |why| Violation { oracle: "N5", what: format!("{}: {why}", self_name(at)) };
+        let Some(output) = process.perform(output).map_err(broken)? else { return Ok(()) };
         match output {
             Output::Connect(dial) => {
                 let ends = (self.nodes[at].address.ip(), dial.address());
                 let stream = Stream::dialed(*dial);
                 let owner = Owner::Node(process.number, stream.id());
                 let end = self.dial(owner, ends, None, self.settings.window);
-                process.streams.insert(stream.id(), (stream, end));
-            }
-            Output::Order(id, order) => {
-                process.streams.entry(id).and_modify(|it| it.0.obey(order));
-                process.ready.insert(id);
+                process.dialed(stream, end).map_err(broken)?;
             }
             Output::Run(work) => {
                 let (job, slowness) =
@@ -427,10 +428,9 @@ impl Deployment {
                 self.world.after(delay, Due::Job { process: process.number, job });
             }
             Output::Log(line) => self.read_line(at, &line.text)?,
-            Output::Stopped(how) => return Ok(Some(how)),
             _ => {}
         }
-        Ok(None)
+        Ok(())
     }
 
     /// Reads a line of a node's log, as an operator would.

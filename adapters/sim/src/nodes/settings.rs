@@ -36,6 +36,9 @@ pub(super) struct Settings {
     pub(super) replicas: u8,
     /// How many groups have clients.
     pub(super) used: u64,
+    /// Over how many zones the nodes of a cluster are spread, if any, and whether it evicts silent nodes.
+    pub(super) zones: u64,
+    pub(super) evicts: bool,
 }
 
 impl Settings {
@@ -58,6 +61,8 @@ impl Settings {
             request: REQUEST,
             nodes,
             replicas: if kind == Kind::HybridCluster { rng.pick([4, nodes]) } else { nodes },
+            zones: 0,
+            evicts: false,
             used: match kind {
                 Kind::Cluster => USED,
                 Kind::HybridCluster => 2,
@@ -96,6 +101,12 @@ impl Settings {
             used: if kind == Kind::HybridCluster { rng.pick([1, 1, 2]) } else { usual.used },
             ..usual
         }
+    }
+
+    /// The same for a cluster whose nodes come and go.
+    pub(super) fn of_turnover(self, rng: &mut Choices) -> Self {
+        let (nodes, replicas, zones) = rng.pick([(3, 3, 0), (3, 3, 0), (4, 3, 3), (5, 5, 0)]);
+        Self { nodes, replicas, zones, evicts: rng.below(3) == 0, ..self }
     }
 
     /// How a configuration file gives the address of a member.

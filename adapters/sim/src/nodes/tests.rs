@@ -84,3 +84,14 @@ fn a_group_that_lacks_a_replica_is_not_complete() {
     it.switch_off(3);
     assert!(it.incomplete().is_some_and(|it| it.contains("3 complete replicas")));
 }
+
+#[test]
+fn a_group_with_too_few_voters_is_noticed() {
+    let mut it = founded(Kind::Raft, 0);
+    assert_eq!(it.check_tolerance(GROUP), Ok(()));
+    it.nodes[3].is_leaving = true;
+    it.dismiss(quorate::id::NodeId::new(4));
+    it.console.is_quiet = false;
+    it.sleep(5 * SECOND).unwrap();
+    assert_eq!(it.check_tolerance(GROUP).unwrap_err().oracle, "N11");
+}

@@ -6,11 +6,12 @@ use quorate_host::disk::folder::{self, Folder, Identity};
 use quorate_host::disk::{Disk, Error};
 use quorate_host::signing::{Keys, KeysError};
 use quorate_host::storage::platform::Platform;
+use quorate_sim::__private::DataFolder;
 use quorate_sim::disk::{SimDisk, SimFile};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 #[derive(Clone)]
@@ -19,10 +20,9 @@ pub(crate) struct Computer(Arc<Mutex<State>>);
 pub(crate) struct State {
     id: u8,
     rng: Rng,
-    folders: BTreeMap<PathBuf, SimDisk>,
+    folders: DataFolder,
     /// Each open folder has a clone.
     handles: Arc<()>,
-    is_copy: bool,
     pub(crate) connections: usize,
     pub(crate) counts_sleep: bool,
     /// Changes the limits of a replica.
@@ -51,9 +51,8 @@ impl Computer {
         Self(Arc::new(Mutex::new(State {
             id,
             rng: Rng::new(id.into()),
-            folders: BTreeMap::new(),
+            folders: DataFolder::default(),
             handles: Arc::default(),
-            is_copy: false,
             connections: usize::MAX,
             counts_sleep: true,
             limits: |it| it,
@@ -75,8 +74,8 @@ impl Computer {
     pub(crate) fn copy(&self) -> Self {
         let (it, mut own) = (Self::new(0), self.state());
         let mut state = it.state();
-        state.folders = own.folders.iter().map(|(path, it)| (path.clone(), it.fork())).collect();
-        (state.id, state.rng, state.is_copy) = (own.id, Rng::new(own.rng.draw()), true);
+        (state.id, state.rng, state.folders) =
+            (own.id, Rng::new(own.rng.draw()), own.folders.copy(true));
         drop(state);
         it
     }
@@ -88,14 +87,14 @@ impl Computer {
 
     /// The names of the files in a folder, in order.
     pub(crate) fn files(&self, folder: &str) -> Vec<String> {
-        let mut names = self.state().folders[Path::new(folder)].list().unwrap();
+        let mut names = self.state().folders.disk(Path::new(folder)).list().unwrap();
         names.sort();
         names
     }
 
     /// Loses all that is not synced.
     pub(crate) fn lose_power(&self) {
-        self.state().folders.values().for_each(SimDisk::crash_losing_all);
+        self.state().folders.lose_unsynced();
     }
 
     /// Notes what a job uses, and fails or panics if it should.
@@ -123,26 +122,24 @@ impl Platform for Computer {
         if left == Some(0) {
             return Err(Error::new("open", "a folder", io::Error::other("it is broken")));
         }
-        let disk = state.folders.entry(folder.to_owned()).or_default().clone();
+        let disk = state.folders.disk(folder);
         let (path, _handle) = (folder.display().to_string(), Arc::clone(&state.handles));
         Ok(Watched { disk, path, computer: self.clone(), _handle })
     }
 
     fn has(&self, folder: &Path) -> Result<bool, Error> {
-        Ok(self.state().folders.keys().any(|it| it.starts_with(folder)))
+        Ok(self.state().folders.has(folder))
     }
 
     fn subfolders(&self, folder: &Path) -> Result<Vec<String>, Error> {
         self.open(folder)?;
-        let name =
-            |it: &PathBuf| Some(it.strip_prefix(folder).ok()?.iter().next()?.to_str()?.to_owned());
-        Ok(self.state().folders.keys().filter_map(name).collect())
+        Ok(self.state().folders.subfolders(folder))
     }
 
     fn remove_all(&self, folder: &Path) -> Result<(), Error> {
         let name = format!("remove {}", folder.display());
         self.touch(&name).map_err(|it| Error::new("remove", "a folder", it))?;
-        self.state().folders.retain(|it, _| !it.starts_with(folder));
+        self.state().folders.remove_all(folder);
         Ok(())
     }
 
@@ -168,11 +165,11 @@ impl Platform for Computer {
     }
 
     fn check_copy(&self, _: &Path, _: bool) -> bool {
-        self.state().is_copy
+        self.state().folders.is_copy()
     }
 
     fn accept_copy(&self, _: &Path) {
-        self.state().is_copy = false;
+        self.state().folders.accept_copy();
     }
 
     fn connections(&self) -> usize {

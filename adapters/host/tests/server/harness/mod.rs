@@ -1,4 +1,4 @@
-//! A runtime in memory, with a clock that the test sets. It checks in every step what a server promises to each runtime.
+//! The simulator's event loop on a network and a clock that the test controls, byte by byte.
 
 mod cluster;
 pub(crate) mod computer;
@@ -13,48 +13,52 @@ pub(crate) use pipe::End;
 use quorate::id::GroupId;
 use quorate::time::{Instant, Now, Wall};
 use quorate_host::config::settings::Settings;
-use quorate_host::group::Stopped;
 use quorate_host::server::{ConnectionId, Input, Listener, Output, Server};
 use quorate_host::sorted::SortedMap;
 use quorate_host::stream::Stream;
+use quorate_sim::__private::EventLoop;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::ops::{Deref, DerefMut};
+use std::rc::Rc;
 
 pub(crate) const GROUP: GroupId = GroupId::new(1);
 const REMOTE: ([u8; 4], u16) = ([127, 0, 0, 1], 50_000);
 
 pub(crate) struct Node {
-    pub(crate) server: Server,
+    pub(crate) event_loop: EventLoop<End>,
     pub(crate) computer: Computer,
-    listeners: Vec<Listener>,
-    streams: SortedMap<ConnectionId, (Stream, End)>,
     /// The node to which each connection leads that this one has opened.
     targets: BTreeMap<ConnectionId, u8>,
-    /// The connections for which an order has come while they did not exist.
-    missed: BTreeSet<ConnectionId>,
-    pub(crate) inputs: Vec<Input>,
     /// Says by what a job has [touched](computer::State::touched) whether its result is held back.
     pub(crate) holds: fn(&str) -> bool,
     pub(crate) held: Vec<Input>,
-    pub(crate) log: Vec<String>,
     /// How often the server has said that the listeners go on.
     pub(crate) accepts: usize,
     /// By how many milliseconds its civil clock is ahead of the others.
     pub(crate) clock_ahead: u64,
-    pub(crate) stopped: Option<Result<(), Stopped>>,
+}
+
+impl Deref for Node {
+    type Target = EventLoop<End>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.event_loop
+    }
+}
+
+impl DerefMut for Node {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.event_loop
+    }
 }
 
 impl Node {
     /// Passes on the results that were held back, and holds no more.
     pub(crate) fn release(&mut self) {
         self.holds = |_| false;
-        self.inputs.append(&mut self.held);
-    }
-
-    /// How many lines of the log contain this.
-    pub(crate) fn said(&self, part: &str) -> usize {
-        self.log.iter().filter(|it| it.contains(part)).count()
+        self.event_loop.inputs.append(&mut self.held);
     }
 
     pub(crate) fn sockets(&self) -> usize {
@@ -70,15 +74,16 @@ impl Node {
     /// Returns whether anything has moved.
     fn exchange(&mut self) -> bool {
         let mut has_moved = false;
-        self.streams.retain(|_, (stream, end)| {
-            if end.is_idle && end.is_calm() {
-                return true;
-            }
-            let before = (end.moved, self.inputs.len());
-            let has_more = stream.exchange(end, &mut self.inputs);
+        let EventLoop { streams, ready, .. } = &mut self.event_loop;
+        ready.extend(
+            streams.iter().filter(|(_, it)| !it.1.is_idle || !it.1.is_calm()).map(|it| *it.0),
+        );
+        self.event_loop.exchange(|stream, end, inputs| {
+            let before = (end.moved, inputs.len());
+            let has_more = stream.exchange(end, inputs);
             has_moved |= has_more || end.moved != before.0;
-            end.is_idle = !has_more && (end.moved, self.inputs.len()) == before && end.is_calm();
-            !stream.is_over()
+            end.is_idle = (end.moved, inputs.len()) == before && end.is_calm();
+            has_more
         });
         has_moved
     }
@@ -93,6 +98,9 @@ pub(crate) enum Elsewhere {
     Answers,
 }
 
+/// Takes the sender, the receiver and a frame.
+type Rewrite = Rc<dyn Fn(u8, u8, Vec<u8>) -> Vec<u8>>;
+
 pub(crate) struct World {
     /// The time in microseconds.
     micros: u64,
@@ -106,6 +114,8 @@ pub(crate) struct World {
     pub(crate) suspended: Option<u8>,
     /// A node that receives no frame with these bytes, as if its program did not know them.
     pub(crate) loses: Option<(u8, &'static [u8])>,
+    /// Changes the frames on the connections that nodes open from now on.
+    pub(crate) rewrites: Option<Rewrite>,
     /// The first node of each pair cannot connect to the second.
     pub(crate) cuts: BTreeSet<(u8, u8)>,
     /// The time in milliseconds and the port of each attempt to connect.
@@ -139,6 +149,7 @@ impl World {
             delay_ms: 0,
             suspended: None,
             loses: None,
+            rewrites: None,
             cuts,
             attempts,
             dialed,
@@ -185,19 +196,13 @@ impl World {
 
     pub(crate) fn add(&mut self, id: u8, opened: (Server, Vec<Listener>), computer: Computer) {
         let node = Node {
-            server: opened.0,
+            event_loop: EventLoop::new(opened),
             computer,
-            listeners: opened.1,
-            streams: SortedMap::new(),
             targets: BTreeMap::new(),
-            missed: BTreeSet::new(),
-            inputs: Vec::new(),
             holds: |_| false,
             held: Vec::new(),
-            log: Vec::new(),
             accepts: 0,
             clock_ahead: 0,
-            stopped: None,
         };
         self.nodes.insert(id, node);
     }
@@ -212,9 +217,17 @@ impl World {
     /// Breaks the connections that `from` has opened to `to`, and refuses new ones. Bytes that were sent still arrive.
     pub(crate) fn cut_one_way(&mut self, from: u8, to: u8) {
         self.cuts.insert((from, to));
-        let Some(Node { streams, targets, .. }) = self.nodes.get_mut(&from) else { return };
-        let broken = streams.iter_mut().filter(|it| targets.get(it.0) == Some(&to));
+        let Some(Node { event_loop, targets, .. }) = self.nodes.get_mut(&from) else { return };
+        let broken = event_loop.streams.iter_mut().filter(|it| targets.get(it.0) == Some(&to));
         broken.for_each(|(_, it)| it.1 = pipe::pipe().0);
+    }
+
+    /// Sends a frame in the name of a node, on its connection to another one.
+    pub(crate) fn inject(&mut self, from: u8, to: u8, frame: &[u8]) {
+        let node = &self[from];
+        let open = node.streams.iter().find(|it| node.targets.get(it.0) == Some(&to));
+        open.expect("the nodes are connected").1.1.put(frame);
+        self.settle();
     }
 
     /// Separates a node from these others.
@@ -245,11 +258,8 @@ impl World {
     pub(crate) fn try_connect(&mut self, port: u16) -> Option<End> {
         let node = self.nodes.get_mut(&((port % 100) as u8)).filter(|it| it.stopped.is_none())?;
         let suffix = format!(":{port}");
-        let listener = node.listeners.iter_mut().find(|it| it.address().ends_with(&suffix))?;
-        let stream = Stream::accepted(listener, REMOTE.into(), &mut node.inputs);
         let (near, far) = pipe::pipe();
-        node.streams.insert(stream.id(), (stream, far));
-        Some(near)
+        node.accept(|it| it.ends_with(&suffix), REMOTE.into(), far).map(|_| near)
     }
 
     pub(crate) fn connect(&mut self, port: u16) -> End {
@@ -315,7 +325,7 @@ impl World {
         if let Some((_, part)) = self.loses.filter(|it| it.0 == id) {
             self[id].streams.values().for_each(|it| it.1.lose(part));
         }
-        let (now, node, mut outputs) = (self.now(), &mut self[id], Vec::new());
+        let (now, node) = (self.now(), &mut self[id]);
         if node.stopped.is_some() {
             return false;
         }
@@ -324,23 +334,20 @@ impl World {
             return has_moved;
         }
         let wall = now.wall.map(|it| Wall::from_micros(it.as_micros() + 1_000 * node.clock_ahead));
-        node.server.step(Now { wall, ..now }, node.inputs.drain(..), &mut outputs);
-        outputs.into_iter().for_each(|it| self.perform(id, it));
+        node.step(Now { wall, ..now }).into_iter().for_each(|it| self.perform(id, it));
         true
     }
 
     fn perform(&mut self, id: u8, output: Output) {
         let node = &mut self[id];
-        assert!(node.stopped.is_none(), "{output:?} follows the last output");
+        let Some(output) = node.perform(output).unwrap() else {
+            if node.stopped.is_some() {
+                node.streams.clear();
+            }
+            return;
+        };
         match output {
             Output::Connect(dial) => self.dial(id, dial.address(), Stream::dialed(*dial)),
-            Output::Order(connection, order) => match node.streams.get_mut(&connection) {
-                Some((stream, end)) => {
-                    end.is_idle = false;
-                    stream.obey(order);
-                }
-                None => drop(node.missed.insert(connection)),
-            },
             Output::Run(job) => {
                 node.computer.state().touched.clear();
                 let result = job.run();
@@ -348,17 +355,12 @@ impl World {
                 (if is_held { &mut node.held } else { &mut node.inputs }).push(result);
             }
             Output::Accept => node.accepts += 1,
-            Output::Log(line) => node.log.push(line.text),
-            Output::Stopped(how) => {
-                node.stopped = Some(how);
-                node.streams.clear();
-            }
+            Output::Log(_) => {}
             _ => panic!("{output:?} is unknown"),
         }
     }
 
     fn dial(&mut self, id: u8, address: SocketAddr, mut stream: Stream) {
-        assert!(!self[id].missed.contains(&stream.id()), "an order has overtaken its connection");
         self.attempts.push((self.millis(), address.port()));
         let to = (address.port() % 100) as u8;
         self[id].targets.insert(stream.id(), to);
@@ -366,7 +368,7 @@ impl World {
             true => (None, Elsewhere::Refuses),
             false => (self.try_connect(address.port()), self.elsewhere),
         };
-        let (end, outcome) = match reached {
+        let (mut end, outcome) = match reached {
             (Some(end), _) => (end, Some(Ok(REMOTE.into()))),
             (None, Elsewhere::Refuses) => {
                 (pipe::pipe().0, Some(Err(ErrorKind::ConnectionRefused.into())))
@@ -377,8 +379,11 @@ impl World {
                 (near, (how == Elsewhere::Answers).then(|| Ok(REMOTE.into())))
             }
         };
+        if let Some(rewrite) = self.rewrites.clone() {
+            end.rewrite_with(move |frame| rewrite(id, to, frame));
+        }
         end.delay(self.delay_ms);
         outcome.into_iter().for_each(|it| stream.connected(it, &mut self[id].inputs));
-        self[id].streams.insert(stream.id(), (stream, end));
+        self[id].dialed(stream, end).unwrap();
     }
 }

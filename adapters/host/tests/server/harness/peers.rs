@@ -116,7 +116,12 @@ impl World {
     /// Asks the leader whether a group has the lease with this number.
     #[track_caller]
     pub(crate) fn has_lease(&mut self, group: GroupId, number: u64) -> bool {
-        let client = self.client(7_000 + u16::from(self.leader()));
+        self.has_lease_at(self.leader(), group, number)
+    }
+
+    #[track_caller]
+    pub(crate) fn has_lease_at(&mut self, id: u8, group: GroupId, number: u64) -> bool {
+        let client = self.client(7_000 + u16::from(id));
         let ask =
             Ask::<(), _>::Query(Query::One { scope: Name::new(&number.to_string()).unwrap() });
         client.send(Kind::Request, group, &Request { number: 1, ask });

@@ -29,13 +29,23 @@ pub(crate) struct End {
     outgoing: Rc<RefCell<Way>>,
     /// How many bytes this end has read and written.
     pub(crate) moved: usize,
-    /// Whether the stream at this end has found nothing to do, and has had no order since.
+    /// Whether the stream at this end has found nothing to do.
     pub(crate) is_idle: bool,
+    /// What changes each frame that is written, and the bytes that are no whole frame yet.
+    rewrite: Option<(Rewrite, VecDeque<u8>)>,
+}
+
+type Rewrite = Box<dyn Fn(Vec<u8>) -> Vec<u8>>;
+
+fn take_frame(bytes: &mut VecDeque<u8>) -> Option<Vec<u8>> {
+    let length = u32::from_le_bytes(*bytes.make_contiguous().first_chunk()?) as usize + 20;
+    (length <= bytes.len()).then(|| bytes.drain(..length).collect())
 }
 
 pub(crate) fn pipe() -> (End, End) {
     let (one, other) = (Rc::<RefCell<Way>>::default(), Rc::<RefCell<Way>>::default());
-    let end = |incoming, outgoing| End { incoming, outgoing, moved: 0, is_idle: false };
+    let end =
+        |incoming, outgoing| End { incoming, outgoing, moved: 0, is_idle: false, rewrite: None };
     (end(Rc::clone(&one), Rc::clone(&other)), end(other, one))
 }
 
@@ -58,6 +68,11 @@ impl End {
         [&self.incoming, &self.outgoing]
             .iter()
             .for_each(|it| it.borrow_mut().travelling.resize(millis, Vec::new()));
+    }
+
+    /// Changes each frame that this end writes.
+    pub(crate) fn rewrite_with(&mut self, rewrite: impl Fn(Vec<u8>) -> Vec<u8> + 'static) {
+        self.rewrite = Some((Box::new(rewrite), VecDeque::new()));
     }
 
     /// A millisecond has passed.
@@ -109,9 +124,7 @@ impl End {
 
     /// Takes the next frame, if it is whole.
     pub(crate) fn frame(&self) -> Option<Vec<u8>> {
-        let bytes = &mut self.incoming.borrow_mut().bytes;
-        let length = u32::from_le_bytes(*bytes.make_contiguous().first_chunk()?) as usize + 20;
-        (length <= bytes.len()).then(|| bytes.drain(..length).collect())
+        take_frame(&mut self.incoming.borrow_mut().bytes)
     }
 
     /// Takes the next frame, which must have such a value.
@@ -158,9 +171,14 @@ impl Write for End {
             return Err(ErrorKind::WouldBlock.into());
         }
         way.room = way.room.map(|room| room - count);
+        let rewritten = self.rewrite.as_mut().map(|(rewrite, begun)| {
+            begun.extend(&bytes[..count]);
+            Vec::from_iter(std::iter::from_fn(|| take_frame(begun)).flat_map(rewrite))
+        });
+        let bytes = rewritten.as_deref().unwrap_or(&bytes[..count]);
         match way.travelling.back_mut() {
-            Some(last) => last.extend(&bytes[..count]),
-            None => way.bytes.extend(&bytes[..count]),
+            Some(last) => last.extend(bytes),
+            None => way.bytes.extend(bytes),
         }
         self.moved += count;
         Ok(count)

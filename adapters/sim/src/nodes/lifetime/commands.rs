@@ -49,7 +49,7 @@ impl Deployment {
         let names_factor = self.world.rng.below(2) == 0;
         let listed = if settings.kind.is_signed() { &listed[..] } else { &[] };
         node.file = File::new(settings, (id, node.address), listed, names_factor);
-        node.join = Some(settings.written(self.nodes[via].address));
+        node.join = vec![settings.written(self.nodes[via].address)];
         node.damage = (settings.kind == Kind::Raft).then_some(Damage::New);
         let at = self.nodes.iter().position(|it| it.is_gone).expect("there are spare places");
         self.hang_up_at(at);

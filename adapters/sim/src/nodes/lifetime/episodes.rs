@@ -101,7 +101,7 @@ impl Deployment {
         self.counter.forget_changes_of(at);
         self.marks.hit(Mark::Emptied);
         let via = self.members().into_iter().find(|it| *it != at).map(|it| self.nodes[it].address);
-        self.nodes[at].join = via.map(|it| self.settings.written(it));
+        self.nodes[at].join = Vec::from_iter(via.map(|it| self.settings.written(it)));
         self.nodes[at].damage = Some(Damage::Emptied);
         self.replace(at);
         self.insist("replacing a lost disk", &|it| {

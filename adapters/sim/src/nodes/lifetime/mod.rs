@@ -122,6 +122,9 @@ impl Deployment {
             self.act(false)?;
             self.count_at_random();
         }
+        if self.turnover.is_some() {
+            return Ok(());
+        }
         let Some(one_in) = self.life.as_ref().and_then(|it| it.storm) else {
             return self.members().into_iter().try_for_each(|at| self.start(at));
         };

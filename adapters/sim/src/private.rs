@@ -1,4 +1,7 @@
-//! How long the searches in Quorate's own tests are. This is no public API.
+//! What Quorate's own tests share: the length of their searches, and the parts of a simulated node. This is no public API.
+
+#[cfg(feature = "swarm")]
+pub use crate::nodes::{data_folder::DataFolder, event_loop::EventLoop};
 
 /// Whether `QUORATE_THOROUGH` is set, as it is in `.ci/run`. Only a thorough search must reach every situation.
 #[must_use]
