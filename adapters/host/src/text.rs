@@ -53,6 +53,10 @@ pub fn typed(character: char) -> Option<char> {
 /// A value that has no spaces or quotes of its own, such as an address, without those that people type around it.
 #[must_use]
 pub fn value(text: &str) -> String {
+    // A node reads the keys of all members again whenever the members change.
+    if text.bytes().all(|it| it.is_ascii_alphanumeric()) {
+        return text.to_owned();
+    }
     let typed: String = text.chars().filter_map(typed).collect();
     typed.trim_matches(|c: char| c.is_whitespace() || matches!(c, '"' | '\'')).to_owned()
 }
