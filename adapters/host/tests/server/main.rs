@@ -3,6 +3,7 @@
 
 mod any_input;
 mod application;
+mod clock_steps;
 mod cluster;
 mod cluster_faults;
 mod cluster_states;

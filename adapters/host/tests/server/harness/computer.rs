@@ -2,6 +2,7 @@
 
 use quorate::limits::Limits;
 use quorate::rng::Rng;
+use quorate::time::Wall;
 use quorate_host::disk::folder::{self, Folder, Identity};
 use quorate_host::disk::{Disk, Error};
 use quorate_host::signing::{Keys, KeysError};
@@ -25,6 +26,8 @@ pub(crate) struct State {
     handles: Arc<()>,
     pub(crate) connections: usize,
     pub(crate) counts_sleep: bool,
+    /// The number of this boot, and the wall clock less the uptime.
+    pub(crate) boot: Option<(u64, Wall)>,
     /// Changes the limits of a replica.
     pub(crate) limits: fn(Limits) -> Limits,
     pub(crate) names: BTreeMap<String, Vec<SocketAddr>>,
@@ -55,6 +58,7 @@ impl Computer {
             handles: Arc::default(),
             connections: usize::MAX,
             counts_sleep: true,
+            boot: None,
             limits: |it| it,
             names: BTreeMap::new(),
             fails: None,
@@ -178,6 +182,10 @@ impl Platform for Computer {
 
     fn counts_sleep(&self) -> bool {
         self.state().counts_sleep
+    }
+
+    fn boot(&self) -> Option<(u64, Wall)> {
+        self.state().boot
     }
 
     fn limits(&self, usual: Limits) -> Limits {

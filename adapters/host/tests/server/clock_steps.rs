@@ -1,0 +1,179 @@
+//! Wall clocks that are set while all nodes are down, or while they start.
+
+use crate::harness::peers::{acquire, open_and};
+use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
+use quorate::lease::custody;
+use quorate::time::Wall;
+
+/// Twice the duration of a lease, in milliseconds.
+pub(crate) const TWO_HOURS: u64 = 7_200_000;
+const MINUTE: u64 = 60_000;
+const RAFT: Of = Of::Raft(3);
+const CLUSTER: Of = Of::Cluster(3);
+
+/// The same computer, which has booted at this millisecond of the world.
+pub(crate) fn booted(world: &World, at: u64, computer: Computer) -> Computer {
+    let time = world.now().wall.unwrap().as_micros() - 1_000 * (world.millis() - at);
+    computer.state().boot = Some((at + 1, Wall::from_micros(time)));
+    computer
+}
+
+pub(crate) fn crash_all(world: &mut World) -> Vec<Computer> {
+    world.live().into_iter().map(|id| world.crash(id)).collect()
+}
+
+fn start_all(world: &mut World, kind: Of, booted_at: u64, computers: &[Computer]) {
+    for (id, computer) in (1..).zip(computers) {
+        world.start(kind, id, booted(world, booted_at, computer.clone()));
+    }
+}
+
+/// A group that has granted the lease 7 for an hour. Its clocks can be set back by a minute.
+fn with_lease(kind: Of) -> World {
+    let mut world = World::new(Elsewhere::Refuses);
+    world.set_forward = MINUTE;
+    let count = if kind == Of::Hybrid { 4 } else { 3 };
+    start_all(&mut world, kind, 0, &Vec::from_iter((1..=count).map(Computer::new)));
+    world.pass(3_000);
+    if kind == CLUSTER {
+        world.create(1, 1);
+    }
+    if kind == Of::Hybrid {
+        let client = world.client(7_000 + u16::from(world.leader()));
+        client.put(&open_and(GROUP, 7, custody::Command::Lease(acquire(7))).concat());
+        world.pass(100);
+    } else {
+        world.acquire_in(1, 7).unwrap();
+    }
+    assert!(is_held(&mut world, kind));
+    world
+}
+
+fn is_held(world: &mut World, kind: Of) -> bool {
+    world.pass(5_000);
+    if kind != CLUSTER {
+        return world.has_lease(GROUP, 7);
+    }
+    let leads = |id: &u8| world[*id].server.raft_in(GROUP).unwrap().leads();
+    let leader = (1..=3).find(leads).expect("the group has a leader");
+    world.has_lease_at(leader, GROUP, 7)
+}
+
+#[test]
+fn an_outage_counts_unless_a_raft_node_has_rebooted_and_a_step_never_does() {
+    for kind in [RAFT, CLUSTER, Of::Hybrid] {
+        let is_raft = kind != Of::Hybrid;
+        for (outage, step, reboots, lasts) in [
+            (TWO_HOURS, 0, false, false),
+            (0, TWO_HOURS, false, true),
+            (TWO_HOURS, TWO_HOURS, false, is_raft),
+            (TWO_HOURS, 0, true, is_raft),
+        ] {
+            let mut world = with_lease(kind);
+            let computers = crash_all(&mut world);
+            world.jump(outage);
+            world.set_forward += step;
+            let booted_at = if reboots { world.millis() } else { 0 };
+            // The first run ends before an election.
+            start_all(&mut world, kind, booted_at, &computers);
+            world.settle();
+            crash_all(&mut world);
+            start_all(&mut world, kind, booted_at, &computers);
+            assert_eq!(is_held(&mut world, kind), lasts, "{kind:?} {outage} {step} {reboots}");
+        }
+    }
+}
+
+/// The kinds of node that lose their lease if the clocks are set when they have restarted and done this.
+fn losers_of_a_step_after(run: fn(&mut World)) -> Vec<Of> {
+    let loses = |kind: &Of| {
+        let mut world = with_lease(*kind);
+        let computers = crash_all(&mut world);
+        start_all(&mut world, *kind, 0, &computers);
+        run(&mut world);
+        world.set_forward += TWO_HOURS;
+        !is_held(&mut world, *kind)
+    };
+    [RAFT, CLUSTER, Of::Hybrid].into_iter().filter(loses).collect()
+}
+
+#[test]
+fn a_step_while_the_nodes_read_their_logs_ends_no_lease() {
+    assert_eq!(losers_of_a_step_after(|_| {}), []);
+}
+
+#[test]
+fn a_step_before_the_first_election_ends_no_lease() {
+    assert_eq!(losers_of_a_step_after(|it| it.pass(10)), []);
+}
+
+#[test]
+fn a_step_back_before_an_outage_does_not_hide_a_step_forward_in_it() {
+    for kind in [RAFT, CLUSTER, Of::Hybrid] {
+        let mut world = with_lease(kind);
+        world.set_forward -= MINUTE;
+        world.pass(1_000);
+        let computers = crash_all(&mut world);
+        world.set_forward += TWO_HOURS;
+        start_all(&mut world, kind, 0, &computers);
+        assert!(is_held(&mut world, kind), "{kind:?}");
+    }
+}
+
+#[test]
+fn hybrid_nodes_remember_a_step_whichever_write_of_their_next_start_fails() {
+    for file in ["/clock", "/held-back/"] {
+        let mut world = with_lease(Of::Hybrid);
+        let computers = crash_all(&mut world);
+        world.set_forward += TWO_HOURS;
+        start_all(&mut world, Of::Hybrid, 0, &computers);
+        computers.iter().for_each(|it| it.state().fails = Some(file));
+        world.settle();
+        (1..=4).for_each(|id| world.crash(id).state().fails = None);
+        start_all(&mut world, Of::Hybrid, 0, &computers);
+        assert!(is_held(&mut world, Of::Hybrid), "{file}");
+    }
+}
+
+#[test]
+fn a_hybrid_member_whose_clock_was_set_right_while_it_was_down_counts_for_the_quorum() {
+    let mut world = with_lease(Of::Hybrid);
+    // Only the clock of node 1 goes back.
+    world.set_forward -= 5_000;
+    (2..=4).for_each(|id| world[id].clock_ahead = 5_000);
+    world.pass(1_000);
+    let computer = world.crash(1);
+    world.pass(6_000);
+    world.set_forward += 5_000;
+    (2..=4).for_each(|id| world[id].clock_ahead = 0);
+    start_all(&mut world, Of::Hybrid, 0, &[computer]);
+    world.pass(3_000);
+    world.crash(4);
+    world.pass(15_000);
+    let client = world.client(7_000 + u16::from(world.leader()));
+    client.put(&open_and(GROUP, 8, custody::Command::Lease(acquire(8))).concat());
+    world.pass(15_000);
+    let client = world.client(7_000 + u16::from(world.leader()));
+    client.put(&open_and(GROUP, 9, custody::Command::Lease(acquire(9))).concat());
+    world.pass(100);
+    assert!(world.has_lease(GROUP, 9) && world.has_lease(GROUP, 7));
+}
+
+#[test]
+fn the_reboot_of_one_node_makes_no_lease_longer() {
+    let mut world = with_lease(RAFT);
+    let leader = world.leader();
+    // The node that reboots wins the election, because it has the longest log and the others are separated.
+    let others = [leader % 3 + 1, (leader + 1) % 3 + 1];
+    world.cut(leader, others);
+    assert!(!world.grants(leader, 8, 8));
+    let computer = world.crash(leader);
+    world.cuts.clear();
+    world.cut(others[0], [others[1]]);
+    world.jump(50 * MINUTE);
+    world.start(RAFT, leader, booted(&world, world.millis(), computer));
+    assert!(is_held(&mut world, RAFT));
+    assert_eq!(world.leader(), leader);
+    world.jump(20 * MINUTE);
+    assert!(!is_held(&mut world, RAFT));
+}
