@@ -227,7 +227,7 @@ impl World {
         let node = &self[from];
         let open = node.streams.iter().find(|it| node.targets.get(it.0) == Some(&to));
         open.expect("the nodes are connected").1.1.put(frame);
-        self.settle();
+        self.pass(2);
     }
 
     /// Separates a node from these others.
