@@ -69,8 +69,6 @@ enum Known {
     Nothing,
     /// The last timestamp on the disk. The next step makes a time of it.
     Stored(Stamp),
-    /// The same, if the wall clock may have been set since.
-    Doubted(Stamp),
     /// The group's time at an instant.
     At(Wall, Instant),
 }
@@ -140,7 +138,7 @@ impl Timestamps {
         let Some(time) = self.time(now).or(now.wall) else { return };
         if let Some(wall) = now.wall.filter(|it| self.agree(*it, time)) {
             self.known = Known::At(wall, now.mono);
-        } else if matches!(self.known, Known::Stored(_) | Known::Doubted(_)) {
+        } else if matches!(self.known, Known::Stored(_)) {
             self.known = Known::At(time, now.mono);
         }
     }
@@ -174,7 +172,6 @@ impl Timestamps {
         match &mut self.known {
             Known::At(..) | Known::Nothing if !self.has_marks => {}
             Known::At(time, _) if !stamp.is_marked() => *time = wall_of(stamp).max(*time),
-            Known::Doubted(last) => *last = stamp,
             known => *known = Known::Stored(stamp),
         }
     }
@@ -206,6 +203,8 @@ impl Timestamps {
             now.wall.map(|it| Wall::from_micros(it.as_micros().saturating_sub(by.as_micros())));
         let time = time.filter(|it| by > Span::ZERO && later(*it, LONGEST_DELAY) >= wall_of(last));
         self.known = time.map_or(Known::Stored(last), |it| Known::At(it, now.mono));
+        // The clock may be set before the first step.
+        self.follow(now);
     }
 
     /// Forgets the group's time, because nothing is being measured: the next timestamp is civil time.
@@ -216,7 +215,6 @@ impl Timestamps {
     fn time(&self, now: Now) -> Option<Wall> {
         match self.known {
             Known::Nothing => None,
-            Known::Doubted(stamp) => Some(wall_of(stamp)),
             Known::Stored(stamp) if self.is_told_by(stamp) => Some(wall_of(stamp)),
             Known::Stored(stamp) => now.wall.map(|it| it.max(wall_of(stamp))),
             Known::At(wall, at) => {
@@ -237,7 +235,7 @@ impl<S: StateMachine> Replica<S> {
         Span::micros(micros(now).saturating_sub(micros(self.timestamps.steady(now))))
     }
 
-    /// Says that the wall clock may have been set before this time, and was not set since. Call this after the last
+    /// Says that the wall clock may have been set before `since`, and was not set from then until `now`. Call this after the last
     /// [`replay`](Self::replay) and before the first step. A host that cannot tell passes the present time.
     ///
     /// If the log ends earlier, this member counts no time since its last entry, until a leader tells it the group's time. So an outage
@@ -247,18 +245,19 @@ impl<S: StateMachine> Replica<S> {
     /// ```
     /// # use quorate::{lease::Table, replica::Replica, time::Now};
     /// fn after_replay(replica: &mut Replica<Table>, now: Now) {
-    ///     replica.trust_wall_clock_since(now.wall.unwrap_or_default());
+    ///     replica.trust_wall_clock_since(now, now.wall.unwrap_or_default());
     /// }
     /// ```
-    pub fn trust_wall_clock_since(&mut self, since: Wall) {
-        if let Known::Stored(last) = self.timestamps.known
-            && self.timestamps.has_marks
-            && last > Stamp::ZERO
-            && wall_of(last) < since
-        {
-            self.timestamps.known = Known::Doubted(last);
-            // Higher timestamps are of entries that were replaced.
-            self.clock.lower(last);
+    pub fn trust_wall_clock_since(&mut self, now: Now, since: Wall) {
+        match self.timestamps.known {
+            _ if !self.timestamps.has_marks => {}
+            Known::Stored(Stamp::ZERO) | Known::At(..) | Known::Nothing => {}
+            Known::Stored(last) if wall_of(last) < since => {
+                self.clock.go_on_from(now, last);
+                self.timestamps.go_on_from(now, last);
+            }
+            // The clock may be set before the first step.
+            Known::Stored(_) => self.timestamps.follow(now),
         }
     }
 

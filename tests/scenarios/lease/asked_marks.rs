@@ -52,7 +52,7 @@ fn is_quiesced(group: &Group) -> bool {
 }
 
 #[track_caller]
-fn assert_ann_holds(group: &mut Group) {
+pub(super) fn assert_ann_holds(group: &mut Group) {
     group.members.pass(Span::millis(2_000));
     let response = group.acquire("bob");
     assert!(is_held(response), "Ann's lease has ended early: {response:?}");

@@ -1,5 +1,6 @@
 //! A member that has missed a step of the wall clocks becomes the leader.
 
+use super::asked_marks::assert_ann_holds;
 use super::time::{Group, HOUR, is_granted, is_held};
 use quorate::id::Slot;
 use quorate::time::Span;
@@ -27,13 +28,6 @@ fn with_candidate_and_voter() -> (Group, Slot, Slot) {
     (group, candidate, voter)
 }
 
-#[track_caller]
-fn assert_ann_holds_after_election(group: &mut Group) {
-    group.members.pass(Span::millis(2_000));
-    let response = group.acquire("bob");
-    assert!(is_held(response), "Ann's lease has ended early: {response:?}");
-}
-
 #[test]
 fn a_voter_that_has_led_without_a_lease_tells_of_a_step() {
     let mut group = Group::new([Some(0); 3]);
@@ -46,7 +40,7 @@ fn a_voter_that_has_led_without_a_lease_tells_of_a_step() {
     group.set([Some(HOUR); 3]);
     group.members.heal();
     group.members.start(second);
-    assert_ann_holds_after_election(&mut group);
+    assert_ann_holds(&mut group);
 }
 
 #[test]
@@ -58,7 +52,7 @@ fn a_candidate_that_has_seen_only_the_second_of_two_steps_believes_its_voter() {
     group.members.pass(Span::millis(500));
     group.set([Some(HOUR + 1_000_000); 3]);
     group.members.heal();
-    assert_ann_holds_after_election(&mut group);
+    assert_ann_holds(&mut group);
 }
 
 /// The leader's clock is never set, so only the followers can ask for the mark.
@@ -75,5 +69,5 @@ fn followers_that_restart_after_only_their_clocks_were_set_end_no_lease() {
         group.members.pass(Span::millis(200));
     }
     group.members.crash(leader, 0);
-    assert_ann_holds_after_election(&mut group);
+    assert_ann_holds(&mut group);
 }

@@ -31,7 +31,7 @@ use crate::wire::address_book::Book;
 use quorate::codec::Codec;
 use quorate::id::{ClientId, GroupId, Members, Slot};
 use quorate::pbft::Output;
-use quorate::time::{Instant, Now, Span};
+use quorate::time::{Instant, Now};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
@@ -133,7 +133,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
             evidence,
             effects: Vec::new(),
             // The record was read when the folder was opened.
-            lifecycle: Lifecycle::new(held_back(&Os, &config.council.data).unwrap_or(Span::ZERO)),
+            lifecycle: Lifecycle::new(
+                held_back(&Os, &config.council.data).unwrap_or_default(),
+                Default::default(),
+            ),
         }
     }
 

@@ -348,7 +348,7 @@ impl Server {
                 self.look();
             }
             if matches!(self.phase, Phase::Runs) {
-                // Before a hybrid member stores how far it holds the time back. Otherwise it could count a step twice after a crash.
+                // This comes first, because the records of a hybrid member refer to it.
                 if let Some(reading) = self.io.clock.follow(self.io.now) {
                     self.io.disks.records.waiting.push(Record::Clock(reading));
                 }

@@ -66,7 +66,7 @@ pub fn open<S: Service>(
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S>, OpenError> {
     refuse_tls(config)?;
-    open_in(&Os, (config, false), (now, Wall::default()), state, |line| line.log())
+    open_in(&Os, (config, false), (now, None), state, |line| line.log())
 }
 
 /// A host that opens the node itself would run it without its certificate.
@@ -81,7 +81,7 @@ fn refuse_tls(config: &Config) -> Result<(), OpenError> {
 pub(crate) fn open_in<S: Service, P: Platform>(
     platform: &P,
     (config, is_server): (&Config, bool),
-    time: (Now, Wall),
+    time: (Now, Option<Wall>),
     state: impl Fn() -> S + Send + 'static,
     mut log: impl FnMut(Line),
 ) -> Result<Opened<S, P::Disk>, OpenError> {
@@ -156,13 +156,8 @@ pub fn open_on<S: Service, D: Disk>(
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S, D>, OpenError> {
     refuse_tls(config)?;
-    let opened = recover(
-        (config, false),
-        disks,
-        (LIMITS, [random(), random()]),
-        (now, Wall::default()),
-        state,
-    )?;
+    let opened =
+        recover((config, false), disks, (LIMITS, [random(), random()]), (now, None), state)?;
     // The caller runs no trial.
     opened.known.refused.clone().map_or(Ok(opened), |why| Err(OpenError::Groups(why)))
 }
@@ -171,7 +166,7 @@ pub(super) fn recover<S: Service, D: Disk>(
     (config, is_server): (&Config, bool),
     (mut folder, disk, options): (Folder<D>, D, Options),
     (limits, [seed, run]): (Limits, [u64; 2]),
-    (now, steady_since): (Now, Wall),
+    (now, steady_since): (Now, Option<Wall>),
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S, D>, OpenError> {
     let lost = |error: &dyn fmt::Display| OpenError::Groups(format!("{error}: {REMEDY}"));
@@ -225,7 +220,7 @@ pub(super) fn recover<S: Service, D: Disk>(
         seed,
         unused: config.unused.clone(),
         boot: contents.boot,
-        steady_since,
+        steady_since: steady_since.map(|it| (now, it)),
         has_jobs: is_server,
         state: Box::new(state),
     };
@@ -255,6 +250,7 @@ pub(super) fn recover<S: Service, D: Disk>(
             settings.open(&mut node, group, image)?;
         }
     }
+    settings.steady_since = None;
     check_clock(&node, now)?;
     let driver =
         Driver::new(node, settings, (view, life), Raising::new(slot, config.rules, is_server));

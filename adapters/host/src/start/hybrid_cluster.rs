@@ -24,6 +24,7 @@ use crate::signing::words::Names;
 use crate::signing::{Keys, NotMine};
 use crate::sorted::SortedMap;
 use crate::storage::asides::Records;
+use crate::storage::clock_file::ClockWatch;
 use crate::storage::council::{self as council_store, Entry};
 use crate::storage::hybrid_replica::{self, Stored};
 use crate::storage::platform::Platform;
@@ -65,6 +66,7 @@ pub(crate) struct Own {
     boot: u64,
     pub(crate) rng: Rng,
     pub(crate) clock: CouncilClock,
+    pub(crate) wall_clock: ClockWatch,
     /// The first states of the restored groups that have not started.
     restored: SortedMap<GroupId, First>,
 }
@@ -90,6 +92,7 @@ pub(crate) fn open<P: Platform>(
     platform: &P,
     config: &Config,
     settings: &Settings,
+    wall_clock: ClockWatch,
 ) -> Result<Opened<P::Disk>, StartError> {
     let (node, council) = (&config.directory.node.node, &config.directory.council);
     let unusable = |error: disk::Error| StartError::Node(OpenError::Folder(error.into()));
@@ -141,6 +144,7 @@ pub(crate) fn open<P: Platform>(
         boot: contents.boot << 32,
         rng: Rng::new(platform.random()),
         clock: CouncilClock::new(),
+        wall_clock,
         restored: restored::read(platform, &config.directory)?,
     };
     Ok(Opened {
@@ -272,9 +276,9 @@ fn group<S: Service<Command: Codec>>(
     {
         return Err(StartError::Node(OpenError::Clock { behind }));
     }
-    let group = Group::quiescing(replica)
-        .map_err(StartError::Group)?
-        .with_time_held_back(now, stored.held_back);
+    let held_back = own.wall_clock.held_back(now, stored.held_back, replica.clock().last());
+    let group =
+        Group::quiescing(replica).map_err(StartError::Group)?.with_time_held_back(now, held_back);
     Ok(newest
         .filter(|it| Some(it.0) != base)
         .into_iter()

@@ -10,6 +10,7 @@
 use super::platform::{Platform, read_file, replace_file};
 use super::sealed;
 use crate::disk::{self, Disk};
+use quorate::hlc::Stamp;
 use quorate::time::{Now, Span, Wall};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
@@ -37,8 +38,12 @@ impl Boot {
 
     fn reading(self, now: Now) -> Option<Reading> {
         let boot_time = offset(now)?.wrapping_sub(self.lead);
-        Some(Reading { boot: self.id, boot_time, since: now.wall?.as_micros() })
+        Some(Reading { boot: self.id, boot_time, since: now.wall?.as_micros(), steps: 0 })
     }
+}
+
+const fn is_step(micros: i64) -> bool {
+    micros.unsigned_abs() >= LEAST_STEP.as_micros()
 }
 
 fn offset(now: Now) -> Option<u64> {
@@ -52,13 +57,19 @@ pub(crate) struct Reading {
     boot_time: u64,
     /// Since when the boot time is the same.
     since: u64,
+    /// The sum of all steps that this data folder has met.
+    steps: i64,
 }
 
 impl Reading {
-    /// By how many microseconds the boot time has risen, if it has changed.
-    fn change_to(self, later: Self) -> Option<i64> {
-        let by = later.boot_time.wrapping_sub(self.boot_time).cast_signed();
-        (by.unsigned_abs() >= LEAST_STEP.as_micros()).then_some(by)
+    /// A later reading, with the step that lies between the two. Across a reboot no step is known.
+    const fn followed_by(self, later: Self) -> Self {
+        let step = if self.boot == later.boot { self.change_to(later) } else { 0 };
+        Self { steps: self.steps.wrapping_add(step), ..later }
+    }
+
+    const fn change_to(self, later: Self) -> i64 {
+        later.boot_time.wrapping_sub(self.boot_time).cast_signed()
     }
 
     pub(crate) fn write(self, disk: &impl Disk) -> Result<(), disk::Error> {
@@ -79,13 +90,26 @@ impl Reading {
     }
 }
 
-/// Notices the steps of a node's wall clock. The default notices none.
+/// How far the time of a hybrid member was behind its wall clock, and the sum of that clock's steps until then. One record has both, so
+/// each step counts once, whenever the node crashes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct HeldBack {
+    pub(crate) by: Span,
+    pub(crate) steps: i64,
+}
+
+impl HeldBack {
+    /// Whether the clock was set between the two.
+    pub(crate) const fn has_step_to(self, later: Self) -> bool {
+        is_step(later.steps.wrapping_sub(self.steps))
+    }
+}
+
+/// Notices the steps of a node's wall clock. The default notices none. A copy stays valid while the process runs.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ClockWatch {
     present: Option<(Boot, Reading)>,
     is_stored: bool,
-    /// The step while the node was down, in microseconds. Zero after a reboot.
-    missed: i64,
 }
 
 impl ClockWatch {
@@ -96,36 +120,46 @@ impl ClockWatch {
         boot: Option<Boot>,
         now: Now,
     ) -> Self {
-        let Some((boot, mut reading)) = boot.and_then(|it| Some((it, it.reading(now)?))) else {
+        let Some((boot, new)) = boot.and_then(|it| Some((it, it.reading(now)?))) else {
             return Self::default();
         };
-        let (mut is_stored, mut missed) = (false, 0);
-        match Reading::read(platform, folder).map(|it| (it, it.change_to(reading))) {
+        let (reading, is_stored) = match Reading::read(platform, folder) {
             // The folder is new, restored, or of a program that has trusted its wall clock.
-            None => reading.since = 0,
-            Some((stored, None)) => (reading, is_stored) = (stored, true),
-            Some((stored, Some(by))) if stored.boot == boot.id => missed = by,
-            Some(_) => {}
-        }
-        Self { present: Some((boot, reading)), is_stored, missed }
+            None => (Reading { since: 0, ..new }, false),
+            Some(old) if is_step(old.change_to(new)) => (old.followed_by(new), false),
+            Some(old) => (Reading { boot: boot.id, ..old }, old.boot == boot.id),
+        };
+        Self { present: Some((boot, reading)), is_stored }
     }
 
     /// Since when the wall clock was not set.
-    pub(crate) fn steady_since(&self) -> Wall {
-        Wall::from_micros(self.present.map_or(0, |it| it.1.since))
+    pub(crate) fn steady_since(&self) -> Option<Wall> {
+        self.present.map(|it| Wall::from_micros(it.1.since))
     }
 
-    /// How far a time is behind the wall clock that was so far behind it when the node stopped.
-    pub(crate) const fn held_back(&self, stored: Span) -> Span {
-        Span::micros(stored.as_micros().saturating_add_signed(self.missed))
+    /// The sum of the steps until now, in microseconds.
+    pub(crate) fn steps(&self, now: Now) -> Option<i64> {
+        let (boot, last) = self.present?;
+        Some(last.followed_by(boot.reading(now)?).steps)
+    }
+
+    /// How far a hybrid member that starts must hold the time back. Its log ends with the timestamp `last`.
+    pub(crate) fn held_back(&self, now: Now, stored: HeldBack, last: Stamp) -> Span {
+        let missed = self.steps(now).map(|it| it.wrapping_sub(stored.steps));
+        // A member without a log has no time yet.
+        let missed = missed.filter(|it| is_step(*it) && last > Stamp::ZERO);
+        missed.zip(now.wall).map_or(stored.by, |(missed, wall)| {
+            let by = Span::micros(stored.by.as_micros().saturating_add_signed(missed));
+            by.min(Stamp::at_millis(wall.as_millis()).since(last))
+        })
     }
 
     /// What the file must hold from now on, if that has changed.
     #[inline]
     pub(crate) fn follow(&mut self, now: Now) -> Option<Reading> {
         let (boot, last) = self.present.as_mut()?;
-        if let Some(next) = boot.reading(now).filter(|it| last.change_to(*it).is_some()) {
-            (*last, self.is_stored) = (next, false);
+        if let Some(next) = boot.reading(now).filter(|it| is_step(last.change_to(*it))) {
+            (*last, self.is_stored) = (last.followed_by(next), false);
         }
         (!std::mem::replace(&mut self.is_stored, true)).then_some(*last)
     }

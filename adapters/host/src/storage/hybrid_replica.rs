@@ -4,6 +4,7 @@
 //! Each of these is a [list](super::asides) of records. The log has one order, so a crash leaves the first records of all lists.
 
 use super::asides::{Key, Records};
+use super::clock_file::HeldBack;
 use super::records::Record;
 use super::shared_log::Task;
 use super::{council, divergence, store};
@@ -77,7 +78,7 @@ pub(crate) struct Stored {
     pub(crate) voters: Option<(Members, Index)>,
     /// Whether the others have accepted it.
     pub(crate) has_joined: bool,
-    pub(crate) held_back: Span,
+    pub(crate) held_back: HeldBack,
     pub(crate) seen: Vec<(Slot, Vec<u8>)>,
     pub(crate) applied: EntryId,
     pub(crate) log: Vec<Vec<u8>>,
@@ -152,7 +153,11 @@ impl Store {
                 }
                 part::JOINED => it.has_joined = true,
                 part::HELD_BACK => {
-                    it.held_back = Span::micros(postcard::from_bytes(records.last()?).ok()?)
+                    let (by, rest) = postcard::take_from_bytes(records.last()?).ok()?;
+                    // Earlier releases neither write nor read the rest.
+                    let steps =
+                        if rest.is_empty() { 0 } else { postcard::from_bytes(rest).ok()? };
+                    it.held_back = HeldBack { by: Span::micros(by), steps };
                 }
                 part::SEEN => it.seen.push((Slot::new(u8::try_from(list.1).ok()?), records.pop()?)),
                 _ => return None,
@@ -304,9 +309,11 @@ impl Store {
             Record::Seen(from, bytes) => {
                 self.set(journal, (part::SEEN, from.number().into()), bytes)
             }
-            Record::HeldBack(by) => {
-                self.set(journal, (part::HELD_BACK, 0), with_head(&by.as_micros(), &[]))
-            }
+            Record::HeldBack(it) => self.set(
+                journal,
+                (part::HELD_BACK, 0),
+                with_head(&(it.by.as_micros(), it.steps), &[]),
+            ),
             Record::Generation(_, bytes) => self.set(journal, (part::GENERATION, 0), bytes),
             // A member of a hybrid group makes none of these.
             Record::Group(_)

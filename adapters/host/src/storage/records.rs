@@ -37,7 +37,7 @@ pub(crate) enum Record {
     /// The file `clock`.
     Clock(clock_file::Reading),
     /// How far the group's time is behind this node's civil clock.
-    HeldBack(Span),
+    HeldBack(clock_file::HeldBack),
     /// For how long after a start the node must grant no vote, because a leader may read by its lease.
     Promised(Span),
     /// The generation of the members with this number.
@@ -80,9 +80,9 @@ impl<P: Platform> Records<P> {
             }
             Record::Evidence(it, liar) => return Ok(evidence::keep(platform, folder, &it, &liar)),
             Record::Clock(it) => it.write(disk).map_err(|error| DiskFailed(error.to_string()))?,
-            Record::HeldBack(by) => {
-                let bytes = by.as_micros().to_le_bytes();
-                small_value::write(platform, &folder.join(HELD_BACK), None, &bytes)
+            Record::HeldBack(it) => {
+                let value = (it.steps.cast_unsigned(), &it.by.as_micros().to_le_bytes()[..]);
+                small_value::write_tagged(platform, &folder.join(HELD_BACK), None, value)
                     .map_err(|error| failed("the record of the group's time", &error))?;
             }
             Record::Promised(span) => {

@@ -160,7 +160,7 @@ fn a_hybrid_member_whose_clock_was_set_right_while_it_was_down_counts_for_the_qu
 }
 
 #[test]
-fn the_reboot_of_one_node_makes_no_lease_longer() {
+fn a_rebooted_node_that_leads_at_once_lets_a_lease_last_what_it_had_left() {
     let mut world = with_lease(RAFT);
     let leader = world.leader();
     // The node that reboots wins the election, because it has the longest log and the others are separated.
@@ -174,6 +174,8 @@ fn the_reboot_of_one_node_makes_no_lease_longer() {
     world.start(RAFT, leader, booted(&world, world.millis(), computer));
     assert!(is_held(&mut world, RAFT));
     assert_eq!(world.leader(), leader);
-    world.jump(20 * MINUTE);
+    world.jump(55 * MINUTE);
+    assert!(is_held(&mut world, RAFT));
+    world.jump(6 * MINUTE);
     assert!(!is_held(&mut world, RAFT));
 }

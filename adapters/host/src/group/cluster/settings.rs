@@ -15,7 +15,7 @@ use quorate::membership::roster;
 use quorate::node::Node;
 use quorate::replica::{self, Replica};
 use quorate::rng::Rng;
-use quorate::time::{Span, Wall};
+use quorate::time::{Now, Span, Wall};
 use quorate::{hlc, raft};
 use std::fmt;
 
@@ -48,8 +48,8 @@ pub struct Settings<S> {
     /// The lines about the keys of the file that have no effect.
     pub(crate) unused: Vec<String>,
     pub(crate) boot: u64,
-    /// Since when the wall clock was not set, when the node started.
-    pub(crate) steady_since: Wall,
+    /// While the node starts: the time, and since when the wall clock was not set.
+    pub(crate) steady_since: Option<(Now, Wall)>,
     /// Whether the host runs [jobs](super::jobs).
     pub(crate) has_jobs: bool,
     /// From which each group draws its election timeouts, together with its number.
@@ -183,7 +183,9 @@ impl<S: Service> Settings<S> {
                 replica.replay(&write, &entries).map_err(OpenError::Recover)?;
             }
         }
-        replica.trust_wall_clock_since(self.steady_since);
+        if let Some((now, since)) = self.steady_since {
+            replica.trust_wall_clock_since(now, since);
+        }
         replica.recall_commit(applied);
         let freezes = self.has_jobs
             && !S::IS_DETACHED

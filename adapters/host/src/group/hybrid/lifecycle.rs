@@ -5,6 +5,7 @@ use crate::group::Stopped;
 use crate::group::raft::member::Host;
 use crate::service::Service;
 use crate::signing::words::REPLACE;
+use crate::storage::clock_file::{ClockWatch, HeldBack};
 use crate::storage::records::Record;
 use quorate::codec::Codec;
 use quorate::id::GroupId;
@@ -30,7 +31,8 @@ enum Succession {
 /// What a node has written down, and which members come next.
 pub(crate) struct Lifecycle {
     succession: Succession,
-    held_back: Span,
+    held_back: HeldBack,
+    clock: ClockWatch,
     /// The generation in which the node takes part. `None` if the node keeps no earlier ones.
     present: Option<Generation>,
     has_said_removed: bool,
@@ -38,8 +40,14 @@ pub(crate) struct Lifecycle {
 
 impl Lifecycle {
     /// `held_back` is what the record says.
-    pub(crate) const fn new(held_back: Span) -> Self {
-        Self { succession: Succession::None, held_back, present: None, has_said_removed: false }
+    pub(crate) const fn new(held_back: HeldBack, clock: ClockWatch) -> Self {
+        Self {
+            succession: Succession::None,
+            held_back,
+            clock,
+            present: None,
+            has_said_removed: false,
+        }
     }
 
     /// The same for a node in this generation. It keeps that with the next one, for nodes that must check both.
@@ -108,9 +116,13 @@ impl Lifecycle {
         now: Now,
         member: &mut Member<S, M, H>,
     ) -> Result<Option<&'static str>, Stopped> {
-        let held_back = member.group().replica().held_back(now);
+        let (stored, by) = (self.held_back, member.group().replica().held_back(now));
+        let steps = self.clock.steps(now).filter(|_| S::MEASURES_TIME);
+        let held_back = HeldBack { by, steps: steps.unwrap_or(stored.steps) };
         let mut write = |record| member.council.records().put(record).map_err(|it| Stopped(it.0));
-        if self.held_back.as_micros().abs_diff(held_back.as_micros()) >= PRECISION.as_micros() {
+        if stored.by.as_micros().abs_diff(by.as_micros()) >= PRECISION.as_micros()
+            || stored.has_step_to(held_back)
+        {
             write(Record::HeldBack(held_back))?;
             self.held_back = held_back;
         }

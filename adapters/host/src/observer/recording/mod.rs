@@ -84,7 +84,7 @@ enum Record<'a, C: Clone> {
     /// Before the next step, the replica has taken this entry as committed.
     Recalled(quorate::id::EntryId),
     /// Before the first step, the replica was told since when its wall clock was not set, in microseconds.
-    Trusted(u64),
+    Trusted(Elapsed, u64),
 }
 
 /// An input of a replica.

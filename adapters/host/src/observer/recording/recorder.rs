@@ -93,11 +93,10 @@ impl Recorder {
         self.record(&Record::<()>::Recalled(entry));
     }
 
-    /// Records since when the replica trusts its wall clock, unless it always has.
-    pub(crate) fn trust_wall_clock_since(&mut self, since: Wall) {
-        if since > Wall::default() {
-            self.record(&Record::<()>::Trusted(since.as_micros()));
-        }
+    /// Records since when the replica trusts its wall clock.
+    pub(crate) fn trust_wall_clock_since(&mut self, now: Now, since: Wall) {
+        let elapsed = self.times.encode(now);
+        self.record(&Record::<()>::Trusted(elapsed, since.as_micros()));
     }
 
     /// Records an input before its step, because the step may panic.

@@ -161,8 +161,11 @@ impl<S: Service, R: Read> Replay<S, R> {
             match self.reader.next().map_err(placed)? {
                 Found::Content(at, content) => match decode::<S>(&content) {
                     Some((Record::Recalled(entry), _)) => self.replica.recall_commit(entry),
-                    Some((Record::Trusted(since), _)) => {
-                        self.replica.trust_wall_clock_since(Wall::from_micros(since))
+                    Some((Record::Trusted(elapsed, since), _)) => {
+                        self.replica.trust_wall_clock_since(
+                            self.times.decode(elapsed),
+                            Wall::from_micros(since),
+                        )
                     }
                     _ => break (at, content),
                 },

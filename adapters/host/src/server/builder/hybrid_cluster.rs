@@ -34,8 +34,9 @@ pub(super) fn open<S: Service<Command: Codec>, P: Platform>(
     if choices.merge.is_none() {
         config.directory = config.directory.without_merging();
     }
-    let opened =
-        start::hybrid_cluster::open(platform, &config, &settings).map_err(StartError::Hybrid)?;
+    let clock = ClockWatch::open(platform, &config.directory.council.data, choices.boot, now);
+    let opened = start::hybrid_cluster::open(platform, &config, &settings, clock)
+        .map_err(StartError::Hybrid)?;
     let (file, identity, files) =
         (&config.directory, settings.identity.as_ref(), platform.connections());
     let (node, council) = (&file.node.node, &file.council);
@@ -51,7 +52,7 @@ pub(super) fn open<S: Service<Command: Codec>, P: Platform>(
     let ports =
         vec![Port::unsigned(None, identity, files / 2), Port::signed(DIRECTORY, identity, files)];
     let mut io = Io {
-        clock: ClockWatch::open(platform, &council.data, choices.boot, now),
+        clock,
         commands: command_limit(settings.max_command_bytes)?,
         ..io(platform, now, identity, ports, disks)
     };

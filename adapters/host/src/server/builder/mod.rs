@@ -466,7 +466,7 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
         (config.clone(), Search::beginning_at(&config, Some(generation), platform.random()));
     let node = HybridNode::new(
         &io,
-        (member, Lifecycle::new(held_back).in_generation(present)),
+        (member, Lifecycle::new(held_back, clock).in_generation(present)),
         (port, links, log),
         search,
         choices.hybrid_liar,

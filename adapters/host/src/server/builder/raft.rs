@@ -68,8 +68,10 @@ pub(super) fn open_with<S: Service, P: Platform, M: Working<S>>(
         start::raft::open(platform, (config, &settings), state, now, choices.recorder.as_mut());
     let (mut inner, store, record) = opened.map_err(StartError::Open)?;
     let clock = ClockWatch::open(platform, data, choices.boot, now);
-    inner.trust_wall_clock_since(clock.steady_since());
-    choices.recorder.iter_mut().for_each(|it| it.trust_wall_clock_since(clock.steady_since()));
+    if let Some(since) = clock.steady_since() {
+        inner.trust_wall_clock_since(now, since);
+        choices.recorder.iter_mut().for_each(|it| it.trust_wall_clock_since(now, since));
+    }
     let (book, syncs) = (store.book().clone(), store.syncs());
     let mut disks =
         Disks::new(platform, data, data).map_err(|it| StartError::Open(unusable(it)))?;

@@ -15,7 +15,7 @@ use crate::group::hybrid::rules::Rules;
 use crate::group::hybrid::{Search, StartError, seating};
 use crate::service::Service;
 use crate::signing::words::Names;
-use crate::storage::clock_file::ClockWatch;
+use crate::storage::clock_file::{ClockWatch, HeldBack};
 use crate::storage::council::OpenError;
 use crate::storage::platform::{Os, Platform};
 use crate::storage::records::Outbox;
@@ -49,7 +49,7 @@ pub struct Opened<S: Service<Command: Codec>, D: Disk = RealDisk> {
     /// How often the members have changed.
     pub generation: u32,
     /// How far the group's time was held back.
-    pub(crate) held_back: Span,
+    pub(crate) held_back: HeldBack,
     pub(crate) present: Generation,
 }
 
@@ -90,11 +90,13 @@ fn save_generation(
     small_value::write(platform, &folder, Some(number), &bytes).map_err(StartError::Generation)
 }
 
-/// How far the group's time is behind this node's civil clock (C19). There is a record only if that clock was set forward.
-pub(crate) fn held_back(platform: &impl Platform, data: &Path) -> Result<Span, StartError> {
-    let bytes = small_value::read(platform, &data.join(HELD_BACK)).map_err(StartError::HeldBack)?;
-    let micros = bytes.map_or(Ok([0; 8]), |it| it.try_into()).map_err(|_| StartError::Record)?;
-    Ok(Span::micros(u64::from_le_bytes(micros)))
+/// How far the group's time is behind this node's civil clock (C19). There is a record only if that clock was set.
+pub(crate) fn held_back(platform: &impl Platform, data: &Path) -> Result<HeldBack, StartError> {
+    let read =
+        small_value::read_tagged(platform, &data.join(HELD_BACK)).map_err(StartError::HeldBack)?;
+    let Some((steps, bytes)) = read else { return Ok(HeldBack::default()) };
+    let micros = u64::from_le_bytes(bytes.try_into().map_err(|_| StartError::Record)?);
+    Ok(HeldBack { by: Span::micros(micros), steps: steps.cast_signed() })
 }
 
 /// The address book of a node, with these members. The log of such a group has no roster, and the book on the disk names
@@ -199,8 +201,9 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
         .map_or_else(|| Ok(Rules::new(members, &limits)), |it| it.charter(members, &limits))?;
     let is_empty = replica.raft().log().last() == EntryId::ZERO;
     let held_back = held_back(platform, &config.council.data)?;
+    let by = clock.held_back(now, held_back, replica.clock().last());
     let group = Group::new(replica).map_err(StartError::Group)?;
-    let mut group = group.with_time_held_back(now, clock.held_back(held_back));
+    let mut group = group.with_time_held_back(now, by);
     if let Some(newest) = newest {
         group = group.with_snapshot(&newest);
     }

@@ -13,7 +13,6 @@ use crate::server::Io;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::asides::Records;
 use crate::storage::hybrid_replica::{self, Store};
-use crate::storage::records::Record;
 use quorate::id::{GroupId, Members, Slot};
 use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now, Span};
@@ -102,13 +101,7 @@ impl Groups {
         };
         it.add(DIRECTORY, first);
         for (group, slot) in it.seats(out) {
-            let (mut store, mut stored) = open(group, slot)?;
-            let held_back = io.clock.held_back(stored.held_back);
-            if held_back != stored.held_back && !stored.log.is_empty() {
-                stored.held_back = held_back;
-                store.record(&mut out.journal, Record::HeldBack(held_back));
-            }
-            it.found(group, slot, (store, stored));
+            it.found(group, slot, open(group, slot)?);
         }
         for ((group, slot), records) in records {
             let (store, _) = Store::open(group, slot, records).ok_or(StartError::Record)?;

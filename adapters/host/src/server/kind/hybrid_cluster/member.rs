@@ -124,8 +124,10 @@ impl<S: Service<Command: Codec>> Recipe for Of<S> {
         (stored, left): (Stored, Left),
         now: Now,
     ) -> Result<Box<dyn Member>, StartError> {
-        let (group, mut lifecycle) =
-            (GroupId::new(seat.config.node.group.id), Lifecycle::new(stored.held_back));
+        let (group, mut lifecycle) = (
+            GroupId::new(seat.config.node.group.id),
+            Lifecycle::new(stored.held_back, own.wall_clock),
+        );
         if group == GroupId::ZERO {
             // A node that was away has nothing but these proofs to learn who the nodes are.
             lifecycle = lifecycle.in_generation(seat.generation.clone());
