@@ -51,7 +51,9 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
             }
         }
         for (by, removed) in self.history.all() {
-            if copy.has_value(removed) {
+            // Before rules 3, a group refuses the removal of a value that it has never seen.
+            let is_lost = !group.is_new && removed.actor == Actor::LOG && !group.seen.has(removed);
+            if is_lost || copy.has_value(removed) {
                 copy.history.take_back(by, removed);
             }
         }

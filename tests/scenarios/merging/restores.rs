@@ -26,6 +26,21 @@ fn a_merge_into_a_restored_group_leaves_no_text_missing() {
     assert!(group.data.text(name("address")).is_some(), "no client has deleted the text");
 }
 
+#[test]
+fn a_group_with_the_first_rules_takes_a_change_that_replaces_a_value_of_the_lost_log() {
+    for to in [RulesNumber::FIRST, RulesNumber::NEWEST] {
+        let mut group = Log { data: Data::with_rules(RulesNumber::FIRST), ..Log::new() };
+        group.commit(&write("address", "first"));
+        let backup = group.data.clone();
+        group.commit(&data::Command::RaiseRules { to });
+        group.commit(&write("address", "second"));
+        let node = group.alone(&[write("address", "third")]);
+        group.restore(backup);
+        group.merge(&node);
+        assert_eq!(group.data.text(name("address")).map(Text::as_str), Some("third"), "{to}");
+    }
+}
+
 /// The node has forgotten who removed what, so it names all values that it has.
 #[test]
 fn a_merge_into_a_restored_group_removes_nothing_of_the_backup() {
