@@ -163,8 +163,9 @@ pub fn run(seed: u64, with_log: bool) -> Report {
 /// Runs a seed with nodes of this kind. In every third run of a cluster, nodes come and go during the faults.
 #[must_use]
 pub fn run_kind(seed: u64, kind: Kind, with_log: bool) -> Report {
-    let deployment = Deployment::new(seed, kind, with_log);
+    let mut deployment = Deployment::new(seed, kind, with_log);
     if kind == Kind::Cluster && seed % 3 == 2 {
+        deployment.settings = deployment.settings.of_turnover(&mut deployment.world.rng);
         return report_of(seed, deployment, &Deployment::turn_over);
     }
     report(seed, deployment)

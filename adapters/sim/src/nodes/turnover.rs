@@ -44,7 +44,6 @@ impl Deployment {
     }
 
     pub(super) fn turn_over(&mut self) -> Verdict {
-        self.settings = self.settings.of_turnover(&mut self.world.rng);
         self.turnover().foreign = self.other_cluster()?;
         self.found_cluster()?;
         self.contest_leases()?;
@@ -179,10 +178,12 @@ impl Deployment {
     fn add_newcomer(&mut self) -> Verdict {
         let mut places = usize::from(self.settings.nodes)..PLACES;
         let Some(at) = places.find(|at| self.nodes[*at].is_gone) else { return Ok(()) };
+        // The operator may still replace the earlier node with this id.
+        let damage = self.turnover().weak.contains(&at).then_some(Damage::Emptied);
         let Node { id, address, ref file, .. } = self.nodes[at];
         // A request to leave may still be under way.
         let is_leaving = self.nodes[at].is_leaving;
-        self.nodes[at] = Node { is_leaving, ..Node::new(0, id, address, file.clone()) };
+        self.nodes[at] = Node { is_leaving, damage, ..Node::new(0, id, address, file.clone()) };
         self.marks.note(ServerMark::Arrived);
         self.start_with_join(at)
     }
