@@ -131,7 +131,8 @@ mod nodes {
     #[test]
     fn cluster_nodes_come_and_go_and_violate_no_guarantee() {
         use {Mark::*, ServerMark::*};
-        meets(Kind::Cluster, &[2, 5, 8], &[Emptied, TookAddress], &[Arrived, Departed]);
+        // In the first seed a repeated replacement admits one data folder twice.
+        meets(Kind::Cluster, &[932, 2, 5], &[Emptied, TookAddress], &[Arrived, Departed]);
     }
 
     /// N4 fails if a leader accepts a follower with fewer entries than it has acknowledged.

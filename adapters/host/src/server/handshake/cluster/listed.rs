@@ -197,7 +197,8 @@ impl Nodes {
         self.dismissed_by.remove(&from);
         let is_admitted = view.membership().is_none() && own.since > 0;
         view.adopt(&theirs);
-        if is_admitted {
+        // A replacement that was repeated can admit the same data folder again.
+        if is_admitted || view.record(self.me).is_some_and(|it| it.slot != self.life.slot) {
             // Its failure detector needs the slot that it has got.
             self.end = Some(Stopped(HAS_MOVED.to_owned()));
             return Err(Failure::SILENT);
