@@ -48,9 +48,7 @@ impl<S: StateMachine> Replica<S> {
     ) -> Result<Command, Refused> {
         const NO_SLOT: Refused = Refused::Unfit(Unfit::NoSeat);
         let free = self.free_slots();
-        // A founder's slot comes last, because the files of founders go on naming its first owner.
-        let slot = free.minus(self.raft.config().voters).iter().chain(free.iter()).next();
-        let admission = slot.map(admit).ok_or(NO_SLOT);
+        let admission = free.iter().next().map(admit).ok_or(NO_SLOT);
         let silence = self.raft.config().election_timeout;
         let Some(sight) = self.raft.sight(Some(silence)) else { return admission };
         if self.may_not_know_a_kept_slot() {
@@ -65,7 +63,7 @@ impl<S: StateMachine> Replica<S> {
         }
         // With an older roster, this leader could vacate a second slot.
         let is_current = self.applied.entry.index >= self.raft.log().configured().at;
-        let vacate = self.roster.vacate_to_replace(slot, &sight);
+        let vacate = self.roster.vacate_to_replace(slot, self.raft.config().voters, &sight);
         admission.or(vacate.filter(|_| is_current).ok_or(NO_SLOT))
     }
 
@@ -77,17 +75,20 @@ impl<S: StateMachine> Replica<S> {
             && waiting.any(|it| matches!(it.body, Body::Roster(Command::Vacate { .. })))
     }
 
-    /// The free slots. A member that has left stays in the roster until all others know that, so none takes the next owner for it.
+    /// The free slots. A founder's slot is never reused: a member that has received nothing since the
+    /// group was founded would take the new member for the founder.
     fn free_slots(&self) -> Members {
-        let listed: Members = self.roster.members().map(|(slot, _)| slot).collect();
-        let taken = listed.and(self.raft.configuration().members());
-        Members::first(self.raft.config().limits.members).minus(taken)
+        let config = self.raft.config();
+        let taken: Members = self.roster.members().map(|(slot, _)| slot).collect();
+        let taken = taken.and(config.voters).and(self.raft.configuration().members());
+        Members::first(config.limits.members).minus(taken)
     }
 
     /// Refuses to leave the group to one member that no slot could replace, unless that member answers and is the only other one.
     ///
-    /// If it were lost, the voters that keep the quorum could never leave. A silent member or a learner need not wait for the others,
-    /// because they may be unable to leave before it.
+    /// If it were lost, the voters that keep the quorum could never leave, and the slots of founders are never reused. A silent member
+    /// or a learner need not wait for the others, because they may be unable to leave before it. Of two silent members, one that is
+    /// no founder goes first, because only its slot can serve to replace the other.
     fn check_dismissal(&self, life: MemberId) -> Result<(), Refused> {
         let config = self.raft.config();
         let Some(sight) = self.raft.sight(Some(config.election_timeout)) else { return Ok(()) };
@@ -95,10 +96,13 @@ impl<S: StateMachine> Replica<S> {
             return Ok(());
         };
         let others = sight.configuration.members().with(leaver).without(last);
-        let reusable = Members::first(config.limits.members).minus(others);
+        let reusable = Members::first(config.limits.members).minus(config.voters).minus(others);
+        let is_wrong_order = sight.silent.contains(last)
+            && config.voters.contains(leaver)
+            && !config.voters.contains(last);
         let need_not_wait = others.len() == 1 || sight.configuration.learners().contains(leaver);
         // A replacement needs one of the reusable slots, and may be lost too. Then the two take turns.
-        if reusable.len() >= 2 || sight.silent.contains(leaver) {
+        if reusable.len() >= 2 || (sight.silent.contains(leaver) && !is_wrong_order) {
             Ok(())
         } else if sight.silent.contains(last) {
             Err(Refused::Unfit(Unfit::NoSeat))

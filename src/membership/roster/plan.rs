@@ -152,9 +152,14 @@ impl Roster {
 
     /// Vacates a slot for the node that replaces the member at `replaced`, when all other members know of the removal. The
     /// replaced member need not know: only its own node gets that slot, and a node ignores its other incarnations.
-    pub(crate) fn vacate_to_replace(&self, replaced: Slot, sight: &Sight) -> Option<Command> {
+    pub(crate) fn vacate_to_replace(
+        &self,
+        replaced: Slot,
+        founders: Members,
+        sight: &Sight,
+    ) -> Option<Command> {
         let sight = Sight { informed: sight.informed.with(replaced), ..*sight };
-        match self.vacate(self.slots(|member| member.leaves), &sight)? {
+        match self.vacate(self.slots(|member| member.leaves).minus(founders), &sight)? {
             Step::Propose(command) => Some(command),
             _ => None,
         }

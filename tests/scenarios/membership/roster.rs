@@ -314,7 +314,7 @@ fn a_slot_is_reused_only_after_all_members_know_of_the_removal() {
 }
 
 #[test]
-fn the_slot_of_a_founder_is_not_reused_while_another_is_free() {
+fn the_slot_of_a_founder_is_never_reused() {
     let (mut c, leads) = group(3, 4);
     let gone = follower(&c);
     c.ask(leads, Ask::Dismiss(first_of(u64::from(gone) + 1))).unwrap();
@@ -322,7 +322,11 @@ fn the_slot_of_a_founder_is_not_reused_while_another_is_free() {
     assert_eq!(slot_of(&c, first_of(u64::from(gone) + 1)), None);
     c.ask(leads, admit(first_of(9))).unwrap();
     c.settle();
-    assert_eq!(slot_of(&c, first_of(9)), Some(3));
+    assert_eq!(
+        slot_of(&c, first_of(9)),
+        Some(3),
+        "a founder without the newer log would confuse the two"
+    );
 }
 
 #[test]
@@ -480,6 +484,7 @@ fn a_full_group_refuses_a_join_without_any_change() {
 }
 
 /// Replaces a member's disk by an empty one.
+#[cfg(feature = "alloc")]
 fn wipe(group: &mut Group, slot: u8) {
     group.crash(Slot::new(slot), 0);
     let disk = &mut group.nodes[usize::from(slot)].disk;

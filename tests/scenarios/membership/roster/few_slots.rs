@@ -1,4 +1,4 @@
-//! A group with few slots replaces its members, or shrinks to one member, which may lose its disk.
+//! A group with few slots besides those of its founders shrinks to one member, which may lose its disk.
 
 use super::last_member::{NO_SLOT, dismiss, join, with_slots};
 use super::*;
@@ -29,25 +29,14 @@ fn assert_escapes(c: &mut Group, node: u8) {
 
 #[test]
 fn the_group_is_not_left_to_a_lost_member_that_no_slot_can_replace() {
-    for founders in [1, 2, 3] {
-        let mut c = full(founders, 3);
-        c.crash(Slot::new(2), 0);
-        c.pass(Span::secs(1));
-        dismiss(&mut c, [1]);
-        let answer = ask_to_dismiss(&mut c, 2);
-        assert_escapes(&mut c, 3);
-        assert_eq!(answer, NO_SLOT);
-    }
-}
-
-#[test]
-fn the_slot_of_a_founder_that_has_left_serves_to_replace_the_lost_last_member() {
-    for founders in [2, 3, 4] {
+    for founders in [2, 3] {
         let mut c = full(founders, 4);
         c.crash(Slot::new(3), 0);
         c.pass(Span::secs(1));
-        dismiss(&mut c, [1, 2, 3]);
+        dismiss(&mut c, [1, 2]);
+        let answer = ask_to_dismiss(&mut c, 3);
         assert_escapes(&mut c, 4);
+        assert_eq!(answer, NO_SLOT);
     }
 }
 
@@ -102,20 +91,11 @@ fn a_silent_member_is_dismissed_while_another_one_waits_to_leave() {
 }
 
 #[test]
-fn a_group_whose_slots_all_belong_to_founders_replaces_its_nodes_without_end() {
+fn a_group_whose_slots_all_belong_to_founders_says_that_no_node_can_join() {
     let mut c = full(3, 3);
-    for old in 1..=30 {
-        let slot = slot_of(&c, first_of(old)).unwrap();
-        dismiss(&mut c, [old]);
-        c.crash(Slot::new(slot), 0);
-        join(&mut c, [old + 3]);
-        let (given, member) = c.machine(leader(&c)).roster().find(first_of(old + 3)).unwrap();
-        assert_eq!(given.number(), slot);
-        c.setup.raft.since = member.since;
-        wipe(&mut c, slot);
-        c.pass(Span::secs(2));
-        assert_eq!(voters(&c), Members::first(3), "after node {old}");
-    }
+    dismiss(&mut c, [3]);
+    let refused = c.ask(leader(&c), admit(first_of(4))).unwrap_err();
+    assert!(refused.to_string().contains("recover"), "{refused}");
 }
 
 /// The voter that leaves waits for the spare for as long as that answers.
@@ -131,12 +111,20 @@ fn a_spare_that_answers_but_never_catches_up_can_be_dismissed() {
     assert_eq!((voters(&c), learners(&c)), (members(&[leads]), Members::NONE));
 }
 
+/// Only the slot of the one that is no founder can serve to replace the other.
 #[test]
-fn the_slot_of_a_lost_founder_serves_to_replace_the_lost_last_member() {
+fn of_two_lost_last_members_the_founder_is_not_dismissed_first() {
     let (mut c, _) = founded(3, 4, wanting(3), with_slots(4, 3));
     join(&mut c, [4]);
     [2, 3].into_iter().for_each(|it| c.crash(Slot::new(it), 0));
     c.pass(Span::secs(1));
-    dismiss(&mut c, [1, 2, 3]);
-    assert_escapes(&mut c, 4);
+    dismiss(&mut c, [1, 2]);
+    let answer = ask_to_dismiss(&mut c, 3);
+    let _ = ask_to_dismiss(&mut c, 4);
+    for node in [3, 3, 4, 4] {
+        c.pass(Span::secs(2));
+        let _ = c.ask(leader(&c), replace(member_id(node, 2), 1));
+    }
+    let replaced = [3, 4].map(|node| slot_of(&c, member_id(node, 2)));
+    assert_eq!((replaced, answer), ([Some(3), None], NO_SLOT));
 }

@@ -147,7 +147,7 @@ impl<H: Hosted> SimulatedGroup<H> {
         let Some((since, life)) = self.owners.register.since(at).last().copied() else {
             return Ok(());
         };
-        if at.number() < self.setup.founders && life == founder_at(at) {
+        if at.number() < self.setup.founders {
             return Ok(()); // The founder is running already.
         }
         let agreed = self.books.agreed();
@@ -155,17 +155,8 @@ impl<H: Hosted> SimulatedGroup<H> {
         let is_replaced = |slot: usize| {
             self.members[slot].is_lost && self.owner_of(slot).is_some_and(|it| it.node == life.node)
         };
-        // A newcomer's log begins with the founders. It counts no votes by a configuration from before it joined.
-        let is_catching_up = |slot: usize| {
-            let own = Slot::new(slot as u8);
-            self.owners.register.since(own).last().is_some_and(|(since, life)| {
-                *life != founder_at(own) && self.books.configured_at(slot) < *since
-            })
-        };
         let late = agreed.members().iter().map(Slot::position).find(|member| {
-            self.books.in_force(*member).members().contains(at)
-                && !is_replaced(*member)
-                && !is_catching_up(*member)
+            self.books.in_force(*member).members().contains(at) && !is_replaced(*member)
         });
         ensure(late.is_none(), "M4", || {
             format!("{at} is given to {life} at {since}, but n{late:?} still uses its last owner")

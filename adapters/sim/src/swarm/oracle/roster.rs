@@ -156,10 +156,8 @@ impl Register {
             ensure(earlier.is_none_or(|earlier| earlier < life), "M3", || {
                 format!("{life} is given a slot at {since}, after {earlier:?}")
             })?;
-            let is_taken = self.strangers(changed).contains(*slot) && founder_at(*slot) != life;
-            ensure(!is_taken, "M4", || {
-                format!("the slot n{slot} of a founder is given to {life}")
-            })?;
+            let is_own = *slot >= Slot::new(self.founders.len() as u8) || founder_at(*slot) == life;
+            ensure(is_own, "M4", || format!("the slot n{slot} of a founder is given to {life}"))?;
             self.given.entry(*slot).or_default().push((since, life));
             new = new.with(*slot);
         }

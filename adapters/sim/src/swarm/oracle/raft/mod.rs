@@ -159,11 +159,6 @@ impl<E: Clone + std::hash::Hash + std::fmt::Debug> RaftOracle<E> {
         self.newest(slot, u64::MAX).configuration
     }
 
-    /// The index of that configuration's entry.
-    pub(crate) fn configured_at(&self, slot: usize) -> u64 {
-        self.newest(slot, u64::MAX).at
-    }
-
     /// The newest configuration in a member's log up to an index.
     fn newest(&self, slot: usize, up_to: u64) -> InForce {
         self.configurations.in_force(slot, &self.members[slot].trail, &self.canon, up_to)
