@@ -4,9 +4,11 @@
 mod backup;
 mod closing;
 mod members;
+mod pause;
 mod queue;
 mod requests;
 
+pub(super) use pause::Pause;
 pub use requests::{Answer, Decree, Report};
 
 use super::clients::Clients;
@@ -73,6 +75,9 @@ pub struct Charter<C, H> {
     idle: Members,
     returned_in: u32,
     seats: Seats,
+    /// The members whose report is in doubt, and what has followed from such reports.
+    in_doubt: Members,
+    pause: Pause,
     hash: PhantomData<fn() -> H>,
 }
 
@@ -104,6 +109,8 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             idle: Members::NONE,
             returned_in: 0,
             seats: Seats::new(),
+            in_doubt: Members::NONE,
+            pause: Pause::NONE,
             hash: PhantomData,
         }
     }
@@ -166,6 +173,10 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         self.returned_in
     }
 
+    pub(super) const fn pause(&self) -> Pause {
+        self.pause
+    }
+
     /// The members that have reported for this epoch.
     #[must_use]
     pub fn reported(&self) -> Members {
@@ -184,12 +195,13 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         &self.queue
     }
 
-    /// Whether the epoch should end: a critical command or a change of the members waits, or at least one correct member
-    /// wishes it or has left it.
+    /// Whether the epoch should end: a critical command or a change of the members waits, the time stands still, or at least one
+    /// correct member wishes it or has left it.
     #[must_use]
     pub fn is_closing(&self) -> bool {
         !self.queue.is_empty()
             || self.change.is_some()
+            || self.pause.is_stopped
             || self.wishes.and(self.reported()).len() >= self.weak()
     }
 
@@ -232,6 +244,9 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             }
             (Decree::Wish { epoch }, Some(member)) => self.take_wish(member, *epoch),
             (Decree::Report(report), Some(member)) => self.take_report(member, report),
+            (Decree::ReportInDoubt(report), Some(member)) if self.rules >= RulesNumber::SEVENTH => {
+                self.take_report_in_doubt(member, report)
+            }
             (Decree::IdleReport(report), Some(member)) if self.rules >= RulesNumber::THIRD => {
                 self.take_idle_report(member, report)
             }
@@ -322,6 +337,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             Decree::EarlyReport { .. } => RulesNumber::SECOND,
             Decree::List(_) | Decree::Offer(_) | Decree::IdleReport(_) => RulesNumber::THIRD,
             Decree::Seat { .. } => RulesNumber::FOURTH,
+            Decree::ReportInDoubt(_) => RulesNumber::SEVENTH,
             _ => RulesNumber::FIRST,
         }
     }
@@ -348,6 +364,9 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         }
         if self.rules >= RulesNumber::FOURTH {
             encode_list(&self.seats, sink)?;
+        }
+        if self.rules >= RulesNumber::SEVENTH {
+            (self.in_doubt, self.pause).encode(sink)?;
         }
         self.rules.encode_at_end(sink)
     }
@@ -376,10 +395,13 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         };
         let has_seats = bytes.len() > 1;
         let seats = if has_seats { decode_list(bytes)? } else { Seats::new() };
+        let has_pause = bytes.len() > 1;
+        let doubts = if has_pause { Codec::decode(bytes)? } else { (Members::NONE, Pause::NONE) };
         let rules = RulesNumber::decode_at_end(bytes)?;
         if is_numbered != (rules > RulesNumber::FIRST)
             || has_clients != (rules >= RulesNumber::THIRD)
             || has_seats != (rules >= RulesNumber::FOURTH)
+            || has_pause != (rules >= RulesNumber::SEVENTH)
             || due > queue.len()
         {
             return Err(Malformed);
@@ -387,7 +409,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         ((self.own_sequence, self.idle, self.returned_in), self.clients) = listed;
         (self.rules, self.raise, self.cause) = (rules, raise, cause);
         (self.members, self.generation, self.change) = (members, generation, change);
-        (self.former, self.seats) = (former, seats);
+        (self.former, self.seats, (self.in_doubt, self.pause)) = (former, seats, doubts);
         (self.opening, self.checkpoints) = (opening, checkpoints);
         (self.queue, self.due) = (queue, due);
         (self.wishes, self.reports) = (wishes, reports);

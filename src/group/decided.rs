@@ -1,5 +1,6 @@
 //! What the charter has decided, as far as this member has learned it.
 
+use super::charter::Pause;
 use super::{Charter, Checkpoint, Command, HashFunction, Opening, Point};
 use crate::id::{EntryId, Members, Slot};
 use crate::quorum;
@@ -27,6 +28,9 @@ pub(super) struct Decided<C> {
     /// The newest certified state, and the one before it.
     checkpoints: [Checkpoint; 2],
     rules: RulesNumber,
+    pause: Pause,
+    /// The last epoch with which the group has returned to civil time.
+    returned_in: u32,
     is_closing: bool,
     /// Whether so many critical commands wait that the next opening is full.
     is_crowded: bool,
@@ -40,6 +44,7 @@ pub(super) struct Decided<C> {
 pub(super) struct News {
     pub(super) has_opening: bool,
     pub(super) has_checkpoint: bool,
+    pub(super) has_resumed: bool,
 }
 
 impl<C: Command> Decided<C> {
@@ -51,6 +56,8 @@ impl<C: Command> Decided<C> {
             opening: Opening::first(),
             checkpoints: [Checkpoint::FIRST; 2],
             rules: RulesNumber::FIRST,
+            pause: Pause::NONE,
+            returned_in: 0,
             is_closing: false,
             is_crowded: false,
             is_deserted: false,
@@ -63,6 +70,8 @@ impl<C: Command> Decided<C> {
     pub(super) fn learn<H: HashFunction>(&mut self, charter: &Charter<C, H>, me: Slot) -> News {
         let has_opening = charter.opening().epoch != self.opening.epoch;
         let has_checkpoint = *charter.checkpoints() != self.checkpoints;
+        let has_resumed = charter.pause().resumed_in != self.pause.resumed_in;
+        (self.pause, self.returned_in) = (charter.pause(), charter.returned_in());
         if has_opening {
             self.opening = charter.opening().clone();
         }
@@ -73,7 +82,7 @@ impl<C: Command> Decided<C> {
         self.is_deserted = charter.reported().len() > quorum::liars(self.members.len());
         self.has_wished = charter.wishes().contains(me);
         self.has_reported = charter.reported().contains(me);
-        News { has_opening, has_checkpoint }
+        News { has_opening, has_checkpoint, has_resumed }
     }
 
     /// The members of this epoch.
@@ -97,6 +106,15 @@ impl<C: Command> Decided<C> {
 
     pub(super) const fn rules(&self) -> RulesNumber {
         self.rules
+    }
+
+    pub(super) const fn pause(&self) -> Pause {
+        self.pause
+    }
+
+    /// The last epoch whose opening has moved the time of all members.
+    pub(super) fn time_moved_in(&self) -> u32 {
+        self.returned_in.max(self.pause.resumed_in)
     }
 
     /// Whether the epoch is to end.

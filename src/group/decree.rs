@@ -1,5 +1,6 @@
 //! What a member tells the council: that it wishes the epoch to end, and what its log holds when it has left it.
 
+use super::doubt::wall_stamp;
 use super::outbox::GroupOutbox;
 use super::{Command, Decree, Group, HashFunction, Mode, Output, Report};
 use crate::bounded::List;
@@ -64,7 +65,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     #[must_use]
     pub fn decree(&self, sequence: u64) -> Decree<S::Command> {
         let epoch = self.opening().epoch;
-        match self.epoch.expected().filter(|_| self.mode() == Mode::Closed) {
+        match self.epoch.expected().filter(|_| self.mode() == Mode::Closed && self.doubt.is_none())
+        {
+            _ if sequence == report_number(epoch) && self.doubt.is_some() => {
+                Decree::ReportInDoubt(self.report())
+            }
             _ if sequence == report_number(epoch) && self.idleness.is_idle() => {
                 Decree::IdleReport(self.report())
             }
@@ -105,6 +110,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let (raft, epoch) = (self.replica.raft(), self.opening().epoch);
         let (is_closing, has_wished) = (self.decided.is_closing(), self.decided.has_wished());
         match self.mode() {
+            _ if self.awaits_answers() => None,
             // The report leaves only when this member cannot return to the epoch, not even by a restart (C4).
             Mode::Closed if !self.decided.has_reported() && raft.has_durable_ballot() => {
                 // A plain report counts for every command that is due, so it waits until the charter has fixed these (C16).
@@ -127,7 +133,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let Some(sequence) = self.next_decree() else { return };
         if self.decrees.take_due(now.mono, sequence, self.election_timeout()) {
             if self.mode() == Mode::Closed {
-                self.decrees.raise_time(self.replica.report_time(now));
+                let wall = wall_stamp(now).filter(|_| self.decided.pause().is_stopped);
+                self.decrees.raise_time(wall.unwrap_or_else(|| self.replica.report_time(now)));
             }
             out.out.push(Output::Decree { sequence });
         }

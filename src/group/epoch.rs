@@ -145,6 +145,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let longest = self.election_timeout().times(PATIENCE).min(LONGEST_KEPT);
         let latest = opened_at.after(longest).max(earliest);
         match self.epoch.start {
+            _ if self.decided.pause().is_stopped => opened_at,
             _ if !self.decided.is_kept() => earliest,
             // No normal command can be committed before the next opening.
             _ if self.decided.is_deserted() || self.uses_log(1) => earliest,
@@ -179,8 +180,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if !self.epoch.take_campaign(now.mono) {
             return Ok(());
         }
-        if self.mode() != Mode::Open || self.replica.raft().term() != self.opening().term() {
-            return Ok(()); // The epoch has ended, or another member was faster.
+        if !self.takes_part() || self.replica.raft().term() != self.opening().term() {
+            return Ok(()); // The epoch has ended, the time is in doubt, or another member was faster.
         }
         self.replica.campaign(now, self.decided.sender(self.me()), out)
     }

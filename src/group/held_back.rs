@@ -3,12 +3,14 @@
 //! A member that was down, or no member yet, has not seen the wall clocks jump. It cannot learn that from a leader, which may lie. So it goes
 //! back to the time of `f + 1` others, because one of them is correct.
 
-use super::{Command, Group, HashFunction};
+use super::outbox::GroupOutbox;
+use super::{Command, Group, HashFunction, Output};
 use crate::bounded::Map;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
 use crate::id::Slot;
 use crate::limits::MOST;
+use crate::machine::Outbox;
 use crate::quorum;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span, Wall};
@@ -16,7 +18,7 @@ use crate::time::{Instant, Now, Span, Wall};
 /// How long a word counts. The monotonic clocks of two members drift apart by a few milliseconds meanwhile.
 const FRESH: Span = Span::secs(10);
 
-/// A member's word that the group's time is behind its wall clock.
+/// A member's word on how far the group's time is behind its wall clock.
 ///
 /// ```
 /// # use quorate::group::{Group, HashFunction, Input};
@@ -30,19 +32,42 @@ const FRESH: Span = Span::secs(10);
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct HeldBack {
     /// The sender's epoch. The next opening may move its time.
-    epoch: u32,
+    pub(super) epoch: u32,
     /// Its wall clock, and how far its time is behind that, in milliseconds. A delay does not change the second.
-    wall: u64,
-    by: u64,
+    pub(super) wall: u64,
+    pub(super) by: u64,
+    pub(super) reason: Reason,
+}
+
+/// Why a member sends a word.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) enum Reason {
+    /// It holds the time back.
+    Notice,
+    /// It is [in doubt](super::doubt).
+    Question,
+    /// The receiver is.
+    Answer,
+}
+
+impl HeldBack {
+    /// The sender's time.
+    pub(super) const fn time(self) -> Stamp {
+        Stamp::at_millis(self.wall.saturating_sub(self.by))
+    }
 }
 
 impl Codec for HeldBack {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        (self.epoch, self.wall, self.by).encode(sink)
+        (self.epoch, self.wall, self.by).encode(sink)?;
+        (self.reason as u8).encode(sink)
     }
 
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Codec::decode(bytes).map(|(epoch, wall, by)| Self { epoch, wall, by })
+        let (epoch, wall, by) = Codec::decode(bytes)?;
+        let reasons = [Reason::Notice, Reason::Question, Reason::Answer];
+        let reason = *reasons.get(usize::from(u8::decode(bytes)?)).ok_or(Malformed)?;
+        Ok(Self { epoch, wall, by, reason })
     }
 }
 
@@ -54,12 +79,29 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// new epoch, and otherwise every 100 ms. Without it, a member that has missed a step of the wall clocks counts among the `f`.
     #[must_use]
     pub fn held_back(&self, now: Now) -> Option<HeldBack> {
+        self.word(now, Reason::Notice).filter(|it| it.by > 0 && self.doubt.is_none())
+    }
+
+    pub(super) fn word(&self, now: Now, reason: Reason) -> Option<HeldBack> {
         let (wall, by) = (now.wall?.as_millis(), self.replica.held_back(now).as_millis());
-        (by > 0).then_some(HeldBack { epoch: self.opening().epoch, wall, by })
+        Some(HeldBack { epoch: self.opening().epoch, wall, by, reason })
+    }
+
+    pub(super) fn hear_word<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        (from, word): (Slot, HeldBack),
+        out: &mut GroupOutbox<'_, X>,
+    ) {
+        match word.reason {
+            Reason::Notice => self.hear_notice(now, from, word),
+            Reason::Question => self.answer_doubt(now, (from, word), out),
+            Reason::Answer => self.hear_answer(now, from, word),
+        }
     }
 
     /// Keeps a word, unless the sender's wall clock was set and this one not yet.
-    pub(super) fn hear_held_back(&mut self, now: Now, from: Slot, word: HeldBack) {
+    fn hear_notice(&mut self, now: Now, from: Slot, word: HeldBack) {
         let Some(wall) = now.wall.map(Wall::as_millis) else { return };
         if S::MEASURES_TIME
             && Span::millis(word.wall.saturating_sub(wall)) <= self.replica.max_offset()

@@ -54,7 +54,7 @@ pub enum Input<'a, C, H> {
         /// The epoch.
         epoch: u32,
     },
-    /// Another member [holds the group's time back](super::Group::held_back).
+    /// Another member [holds the group's time back](super::Group::held_back), or has output [`Output::HeldBack`].
     HeldBack {
         /// The member.
         from: Slot,

@@ -18,7 +18,7 @@
 //! **State:** the replica; the last opening, the certified states and whether the epoch is to end, as the charter says;
 //! the last certified point of the log. Nothing is durable except the logs of Raft and PBFT, and the snapshots.
 //!
-//! **Modes:** see [`Mode`]. A member hears Raft's messages only while it is [`Mode::Open`].
+//! **Modes:** see [`Mode`]. A member hears Raft's messages only while it is [`Mode::Open`], and knows the time.
 //!
 //! **Rules,** each in one place:
 //!
@@ -50,6 +50,8 @@
 //! - **C21** A signed read shows the state at an opening, which no liar can change: [`CertifiedState`].
 //! - **C22** Only the operator lists a member, and a slot changes its node and its key only while it is no member: `Charter::seat`.
 //! - **C23** A member that has missed a step of the wall clocks takes the time of `f + 1` others: [`Group::held_back`].
+//! - **C24** A member that cannot tell an outage from such a step takes no part in Raft until `f + 1` others or an opening have told it
+//!   the time: [`Group::with_time_in_doubt`].
 //!
 //! **Changing the members** ends an epoch, and the opening of the next one puts the new members into force. The council
 //! ends there too ([`Council::has_ended`](crate::council::Council::has_ended)). The next council has the new members, and
@@ -65,6 +67,7 @@ mod clients;
 mod decided;
 mod decree;
 pub mod degraded;
+mod doubt;
 mod epoch;
 mod fetch;
 mod forged;
@@ -109,6 +112,7 @@ use core::fmt;
 use core::marker::PhantomData;
 use decided::Decided;
 use decree::Decrees;
+use doubt::Doubt;
 use epoch::Epoch;
 use fetch::Fetcher;
 use held_back::Words;
@@ -188,6 +192,7 @@ pub struct Group<S: StateMachine, H> {
     progress: Progress,
     idleness: Idleness,
     words: Words,
+    doubt: Option<Doubt>,
     schedule: Schedule,
     hash: PhantomData<fn() -> H>,
 }
@@ -239,6 +244,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             progress: Progress::UNWATCHED,
             idleness: Idleness::BUSY,
             words: Words::new(),
+            doubt: None,
             schedule: Schedule::EMPTY,
             hash: PhantomData,
         })

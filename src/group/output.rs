@@ -1,9 +1,9 @@
 //! What a member of a group tells its host to do.
 
-use super::{Checkpoint, Fetch, Segment};
+use super::{Checkpoint, Fetch, HeldBack, Segment};
 #[cfg(doc)]
 use super::{Group, Input, client_of};
-use crate::id::Slot;
+use crate::id::{Members, Slot};
 use crate::replica;
 
 /// What a host must do.
@@ -39,4 +39,12 @@ pub enum Output {
     /// Call [`Council::end_turn`](crate::council::Council::end_turn). The epoch does not end although this
     /// member has reported. A correct member may be alone in a later view, and learn nothing until the others follow.
     EndTurn,
+    /// Send this word, which the receivers take as [`Input::HeldBack`]. It is a question or an answer, because a member's
+    /// [time is in doubt](Group::with_time_in_doubt).
+    HeldBack {
+        /// The members.
+        to: Members,
+        /// What this member says.
+        word: HeldBack,
+    },
 }

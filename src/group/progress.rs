@@ -100,6 +100,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Whether this member wishes the epoch to end. If the state is too large, the next epoch cannot shorten the log. A long log is
     /// no reason then, and the room for openings is left to critical commands.
     pub(super) fn wishes_to_close(&self) -> bool {
+        if self.doubt.is_some() {
+            return true;
+        }
         let is_too_large = self.snapshots.is_state_too_large();
         if is_too_large && self.uses_log(1) {
             return false;

@@ -1,5 +1,6 @@
 //! When a member must act by itself, and until when it only passes inputs on to its replica.
 
+use super::doubt::Doubt;
 use super::{Command, Group, HashFunction, Input, Mode};
 use crate::id::{Index, Term};
 use crate::raft::Raft;
@@ -90,7 +91,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let is_open = self.mode() == Mode::Open;
         let decree = self.next_decree();
         let (raft, is_leaving) = (self.replica.raft(), is_open && self.must_leave());
-        let has_ticks = is_open && self.has_room();
+        let has_ticks = self.takes_part() && self.has_room();
         let is_steady = has_ticks
             && !is_leaving
             && !self.awaits_first_commit()
@@ -110,6 +111,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.progress.impatient_at(self.election_timeout()).filter(|at| *at > now.mono),
             self.progress.suspects_at(),
             self.epoch.campaign_at(),
+            self.doubt.as_ref().map(Doubt::ask_at),
         ];
         let wakes_at = timers.into_iter().flatten().min();
         self.schedule = Schedule { steady, wakes_at, has_ticks, ..self.schedule };

@@ -31,19 +31,20 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
             self.schedule.unsettle();
         }
         let mode = if is_steady { Mode::Open } else { self.mode() };
-        let out = &mut GroupOutbox { out, is_silent: mode != Mode::Open };
+        let takes_part = mode == Mode::Open && self.doubt.is_none();
+        let out = &mut GroupOutbox { out, is_silent: !takes_part };
         match (&input, mode) {
             (Input::Charter(charter), _) => self.learn(now, charter),
             (&Input::Request { client, sequence }, _) => self.expect(client, sequence),
             (Input::Wish, _) => self.epoch.ask_to_close(),
             (&Input::Certify { epoch }, _) => self.want_state(epoch),
-            (&Input::HeldBack { from, word }, _) => self.hear_held_back(now, from, word),
+            (&Input::HeldBack { from, word }, _) => self.hear_word(now, (from, word), out),
             (&Input::Fetch { from, request }, _) => self.send_segment(from, request, out),
             (&Input::Segment { from, segment, entries }, Mode::Behind) => {
                 self.receive_segment(now, from, (segment, entries), out)?;
             }
             (Input::State(bytes), Mode::Behind) => self.receive_state(now, bytes, out),
-            (Input::Tick | Input::Replica(replica::Input::Tick), Mode::Open) => {
+            (Input::Tick | Input::Replica(replica::Input::Tick), _) if takes_part => {
                 // After too many leaders that failed, one more would leave entries that no report can show (C6).
                 if self.has_room() {
                     self.replica.step(now, replica::Input::Tick, out)?;
@@ -58,7 +59,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
                 | Input::Replica(replica::Input::Tick),
                 _,
             ) => {}
-            (Input::Replica(input), _) => self.step_replica(now, mode, input, out)?,
+            (Input::Replica(input), _) => self.step_replica(now, takes_part, input, out)?,
         }
         if let Some(held) = self.replica.take_held() {
             self.commit_proposals(now, held, out)?;
@@ -78,7 +79,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
     }
 
     fn max_outputs(&self) -> usize {
-        self.replica.max_outputs().saturating_mul(SUBSTEPS).saturating_add(5)
+        self.replica.max_outputs().saturating_mul(SUBSTEPS).saturating_add(7)
     }
 }
 
@@ -93,6 +94,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.decrees.forget_time();
             self.progress.trust_council();
         }
+        self.follow_pause(now, news.has_resumed);
         if news.has_checkpoint {
             self.fetcher.stop_waiting_for_state();
         }
@@ -103,7 +105,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     fn step_replica<X: Outbox<replica::Output> + ?Sized>(
         &mut self,
         now: Now,
-        mode: Mode,
+        takes_part: bool,
         input: &replica::Input<'_, S::Command>,
         out: &mut X,
     ) -> Result<(), Refused> {
@@ -120,7 +122,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                     out.event(Event::Ignored { from, why: Ignored::Impossible });
                 } else if !entries.is_empty() && !self.schedule.is_steady() && !self.has_room() {
                     out.event(Event::Ignored { from, why: Ignored::NoRoom });
-                } else if mode == Mode::Open {
+                } else if takes_part {
                     self.replica.take_step(now, input, out)?;
                 }
                 Ok(())
@@ -131,7 +133,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             {
                 Err(Refused::Meaningless)
             }
-            _ if mode != Mode::Open => Err(Refused::NotLeader { leader: None }),
+            _ if !takes_part => Err(Refused::NotLeader { leader: None }),
             In::Submit { requests } => self.propose(now, (input, requests.len()), out),
             _ => self.replica.take_step(now, input, out),
         }
@@ -144,7 +146,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         now: Now,
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
-        out.is_silent = self.mode() != Mode::Open;
+        out.is_silent = !self.takes_part();
         if self.replica.raft().term().epoch() < self.opening().epoch {
             // First, so that this member proposes nothing more in the epoch before.
             self.replica.enter_epoch(now, self.opening().epoch, out)?;
@@ -159,6 +161,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
         self.take_checkpoint(out);
         self.certified.hash::<S, H>(&self.replica);
+        self.watch_doubt(now, out);
         self.follow_words(now);
         self.watch_start(now);
         self.close(now, out)?;

@@ -33,6 +33,13 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         answer
     }
 
+    pub(super) fn take_report_in_doubt(&mut self, member: Slot, report: &Report) -> Answer {
+        let before = self.reported();
+        let answer = self.take_report(member, report);
+        self.in_doubt = self.in_doubt.and(self.reported().minus(before));
+        answer
+    }
+
     /// The entry from which the next epoch continues: the highest that at least one correct member has. If there is
     /// none, nothing after the last opening was committed, and that opening itself must stay (C1).
     #[must_use]
@@ -95,6 +102,8 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             let _ = commands.push(first);
         }
         let epoch = self.opening.epoch.saturating_add(1);
+        let is_doubted = core::mem::take(&mut self.in_doubt).len() >= self.weak();
+        let time = self.pause.open(epoch, time, is_doubted);
         if core::mem::take(&mut self.idle) == self.reported() && commands.is_empty() {
             self.returned_in = epoch;
         }

@@ -66,6 +66,9 @@ pub enum Decree<C> {
         /// a slot that is [given again](crate::group::Seat).
         seats: Seats,
     },
+    /// A report of a member whose [time is in doubt](crate::group::Group::with_time_in_doubt). If `f + 1` reports are such, the time
+    /// since the last entry does not count. It needs rules 7.
+    ReportInDoubt(Report),
 }
 
 /// What a member's log holds when it leaves an epoch.
@@ -77,7 +80,7 @@ pub struct Report {
     pub epoch: u32,
     /// The entries that may be uncommitted, and the one before them. With rules 6, a long list has only the last entry of each proposal.
     pub points: List<Point, POINTS>,
-    /// The time of the group as the member knows it.
+    /// The time of the group as the member knows it. While that time stands still, it is the member's wall clock.
     pub time: Stamp,
     /// If the epoch's opening is a checkpoint: the digest of the member's state there.
     pub state: Option<Digest>,

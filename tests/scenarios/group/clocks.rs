@@ -9,15 +9,15 @@ use quorate::lease::{self, Custody, custody::Command};
 use quorate::replica::Body;
 use quorate::time::Span;
 
-const HOUR: i64 = 3_600_000;
+pub(super) const HOUR: i64 = 3_600_000;
 
-fn grant_to_ann(world: &mut World<Custody>, secs: u64) {
+pub(super) fn grant_to_ann(world: &mut World<Custody>, secs: u64) {
     let anns = world.critical(ANN, acquire("door", "ann", secs));
     world.run(1_000);
     assert!(is_granted(world.response(0, ANN, anns)));
 }
 
-fn is_bob_granted(world: &mut World<Custody>) -> bool {
+pub(super) fn is_bob_granted(world: &mut World<Custody>) -> bool {
     let bobs = world.critical(BOB, acquire("door", "bob", 600));
     world.run(500);
     let response = world.response(0, BOB, bobs);
@@ -72,7 +72,7 @@ fn is_granted_by(
 }
 
 /// Bob asks while the liar and the first member report the latest times that they can.
-fn assert_first_member_holds_back(world: &mut World<Custody>) {
+pub(super) fn assert_first_member_holds_back(world: &mut World<Custody>) {
     let civil = world.stamp();
     assert!(!is_granted_by(world, [0, 1], civil, (BOB, acquire("door", "bob", 10))));
 }
@@ -182,7 +182,7 @@ fn the_group_returns_to_civil_time_when_the_last_lease_has_ended() {
     assert!(is_bob_granted(&mut world));
 }
 
-fn has_door(world: &World<Custody>) -> bool {
+pub(super) fn has_door(world: &World<Custody>) -> bool {
     world.groups[1].replica().state().table().lease(&name("door")).is_some()
 }
 

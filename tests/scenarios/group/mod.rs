@@ -4,6 +4,7 @@ mod base;
 mod clients;
 mod clocks;
 mod council_sessions;
+mod doubt;
 mod epochs;
 mod fetching;
 mod leases;

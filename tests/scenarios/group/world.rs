@@ -2,8 +2,8 @@
 
 use quorate::codec::{NoRoom, Sink};
 use quorate::group::{
-    Charter, Checkpoint, Command, Decree, Fetch, Group, HashFunction, Input, Mode, Output, Segment,
-    client_of,
+    Charter, Checkpoint, Command, Decree, Fetch, Group, HashFunction, HeldBack, Input, Mode,
+    Output, Segment, client_of,
 };
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, Digest, EntryId, Index, Members, Slot, Term};
@@ -58,6 +58,7 @@ pub(super) enum Packet<C> {
     Segment(Segment, Vec<Entry<C>>),
     NeedState(Checkpoint),
     State(Vec<u8>),
+    Word(HeldBack),
     /// From the member's own disk.
     Stored(raft::Snapshot),
 }
@@ -153,7 +154,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
         Now::both(Instant::from_micros(self.millis * 1_000), wall)
     }
 
-    fn now_of(&self, at: usize) -> Now {
+    pub(super) fn now_of(&self, at: usize) -> Now {
         let (now, more) = (self.now(), if at == 0 { self.first_clock_set_by * 1_000 } else { 0 });
         Now::both(
             now.mono,
@@ -163,6 +164,15 @@ impl<S: StateMachine<Command: Command>> World<S> {
 
     /// A member starts again from what its host has stored.
     pub(super) fn restart(&mut self, at: usize, state: S) {
+        self.start(at, state, self.groups[at].is_time_in_doubt());
+    }
+
+    /// The same after a reboot.
+    pub(super) fn reboot(&mut self, at: usize, state: S) {
+        self.start(at, state, true);
+    }
+
+    fn start(&mut self, at: usize, state: S, is_in_doubt: bool) {
         let old = self.groups[at].replica();
         let (raft, mut start) = (old.raft(), self.charter.checkpoints()[0]);
         start.at.entry = raft.log().start();
@@ -176,7 +186,10 @@ impl<S: StateMachine<Command: Command>> World<S> {
             replica.replay(&write, &entries).unwrap();
         }
         let (now, charter) = (self.now_of(at), self.charter.clone());
-        self.groups[at] = Group::new(replica).unwrap().with_time_held_back(now, old.held_back(now));
+        // No member has seen what has happened to its clock since it was up.
+        let by = if is_in_doubt { Span::ZERO } else { old.held_back(now) };
+        let group = Group::new(replica).unwrap().with_time_held_back(now, by);
+        self.groups[at] = if is_in_doubt { group.with_time_in_doubt(now) } else { group };
         self.step(at, Input::Charter(&charter));
     }
 
@@ -310,6 +323,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
                 }
             }
             Packet::State(bytes) => self.step(to, Input::State(&bytes)),
+            Packet::Word(word) => self.step(to, Input::HeldBack { from, word }),
             Packet::Stored(it) => self.step(to, Input::Replica(replica::Input::Stored(it))),
         }
     }
@@ -354,6 +368,9 @@ impl<S: StateMachine<Command: Command>> World<S> {
                     for to in (0..4).filter(|it| *it != at) {
                         self.send(at, to, Packet::NeedState(checkpoint));
                     }
+                }
+                Output::HeldBack { to, word } => {
+                    to.iter().for_each(|to| self.send(at, to.position(), Packet::Word(word)));
                 }
                 Output::EndTurn => self.turns_ended[at] += 1,
                 _ => {}

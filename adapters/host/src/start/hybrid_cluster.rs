@@ -276,9 +276,8 @@ fn group<S: Service<Command: Codec>>(
     {
         return Err(StartError::Node(OpenError::Clock { behind }));
     }
-    let held_back = own.wall_clock.held_back(now, stored.held_back, replica.clock().last());
-    let group =
-        Group::quiescing(replica).map_err(StartError::Group)?.with_time_held_back(now, held_back);
+    let group = Group::quiescing(replica).map_err(StartError::Group)?;
+    let group = own.wall_clock.start(now, stored.held_back, group);
     Ok(newest
         .filter(|it| Some(it.0) != base)
         .into_iter()

@@ -5,12 +5,16 @@
 //!
 //! - A member of a Raft group counts the time since its last entry only if the boot time has not changed since.
 //! - A member of a hybrid group must have the same time as the others. It holds the time back by the size of the step, as if it had seen
-//!   it. After a reboot that size is unknown, and the member relies on the others (C23).
+//!   it. After a reboot that size is unknown, so the member is in doubt until others have told it the time (C24).
 
 use super::platform::{Platform, read_file, replace_file};
 use super::sealed;
 use crate::disk::{self, Disk};
+use crate::observer::recording::Recorder;
+use quorate::StateMachine;
+use quorate::group::{Command, Group, HashFunction};
 use quorate::hlc::Stamp;
+use quorate::replica::Replica;
 use quorate::time::{Now, Span, Wall};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
@@ -38,7 +42,13 @@ impl Boot {
 
     fn reading(self, now: Now) -> Option<Reading> {
         let boot_time = offset(now)?.wrapping_sub(self.lead);
-        Some(Reading { boot: self.id, boot_time, since: now.wall?.as_micros(), steps: 0 })
+        Some(Reading {
+            boot: self.id,
+            boot_time,
+            since: now.wall?.as_micros(),
+            steps: 0,
+            reboot: 0,
+        })
     }
 }
 
@@ -59,13 +69,22 @@ pub(crate) struct Reading {
     since: u64,
     /// The sum of all steps that this data folder has met.
     steps: i64,
+    /// When it has last met a reboot, or zero.
+    reboot: u64,
 }
 
 impl Reading {
     /// A later reading, with the step that lies between the two. Across a reboot no step is known.
     const fn followed_by(self, later: Self) -> Self {
-        let step = if self.boot == later.boot { self.change_to(later) } else { 0 };
-        Self { steps: self.steps.wrapping_add(step), ..later }
+        if self.boot == later.boot {
+            Self {
+                steps: self.steps.wrapping_add(self.change_to(later)),
+                reboot: self.reboot,
+                ..later
+            }
+        } else {
+            Self { steps: self.steps, reboot: later.since, ..later }
+        }
     }
 
     const fn change_to(self, later: Self) -> i64 {
@@ -96,9 +115,27 @@ impl Reading {
 pub(crate) struct HeldBack {
     pub(crate) by: Span,
     pub(crate) steps: i64,
+    /// The last reboot after which the member has known the time, or [`IN_DOUBT`]. It is zero below rules 7.
+    pub(crate) known_after: u64,
 }
 
+/// No reboot has this time.
+const IN_DOUBT: u64 = u64::MAX;
+
 impl HeldBack {
+    /// The value of the record in a node's own folder. Earlier releases read only the short form.
+    pub(crate) fn to_bytes(self) -> Vec<u8> {
+        let long = (self.known_after > 0).then_some(self.known_after);
+        [self.by.as_micros()].into_iter().chain(long).flat_map(u64::to_le_bytes).collect()
+    }
+
+    pub(crate) fn from_bytes(steps: i64, bytes: &[u8]) -> Option<Self> {
+        let (by, rest) = bytes.split_first_chunk()?;
+        let known_after =
+            if rest.is_empty() { 0 } else { u64::from_le_bytes(rest.try_into().ok()?) };
+        Some(Self { by: Span::micros(u64::from_le_bytes(*by)), steps, known_after })
+    }
+
     /// Whether the clock was set between the two.
     pub(crate) const fn has_step_to(self, later: Self) -> bool {
         is_step(later.steps.wrapping_sub(self.steps))
@@ -137,14 +174,45 @@ impl ClockWatch {
         self.present.map(|it| Wall::from_micros(it.1.since))
     }
 
+    /// Tells that to a member of a Raft group that starts, and to its recording.
+    pub(crate) fn tell<S: StateMachine>(
+        &self,
+        now: Now,
+        replica: &mut Replica<S>,
+        recorder: Option<&mut Recorder>,
+    ) {
+        if let Some(since) = self.steady_since() {
+            replica.trust_wall_clock_since(now, since);
+            recorder.into_iter().for_each(|it| it.trust_wall_clock_since(now, since));
+        }
+    }
+
     /// The sum of the steps until now, in microseconds.
     pub(crate) fn steps(&self, now: Now) -> Option<i64> {
         let (boot, last) = self.present?;
         Some(last.followed_by(boot.reading(now)?).steps)
     }
 
-    /// How far a hybrid member that starts must hold the time back. Its log ends with the timestamp `last`.
-    pub(crate) fn held_back(&self, now: Now, stored: HeldBack, last: Stamp) -> Span {
+    /// What a hybrid member stores as [`HeldBack::known_after`].
+    pub(crate) fn known_after(&self, is_in_doubt: bool) -> u64 {
+        if is_in_doubt { IN_DOUBT } else { self.present.map_or(0, |it| it.1.reboot) }
+    }
+
+    /// Gives a hybrid member that starts its time. It is in doubt if it is new, if its computer has rebooted, or if its host cannot tell.
+    pub(crate) fn start<S: StateMachine<Command: Command>, H: HashFunction>(
+        &self,
+        now: Now,
+        stored: HeldBack,
+        group: Group<S, H>,
+    ) -> Group<S, H> {
+        let last = group.replica().clock().last();
+        let is_known = self.present.is_some_and(|it| it.1.reboot == stored.known_after);
+        let group = group.with_time_held_back(now, self.held_back(now, stored, last));
+        if is_known && last > Stamp::ZERO { group } else { group.with_time_in_doubt(now) }
+    }
+
+    /// How far such a member must hold the time back. Its log ends with the timestamp `last`.
+    fn held_back(&self, now: Now, stored: HeldBack, last: Stamp) -> Span {
         let missed = self.steps(now).map(|it| it.wrapping_sub(stored.steps));
         // A member without a log has no time yet.
         let missed = missed.filter(|it| is_step(*it) && last > Stamp::ZERO);

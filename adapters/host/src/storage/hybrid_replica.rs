@@ -155,9 +155,9 @@ impl Store {
                 part::HELD_BACK => {
                     let (by, rest) = postcard::take_from_bytes(records.last()?).ok()?;
                     // Earlier releases neither write nor read the rest.
-                    let steps =
-                        if rest.is_empty() { 0 } else { postcard::from_bytes(rest).ok()? };
-                    it.held_back = HeldBack { by: Span::micros(by), steps };
+                    let (steps, known_after) =
+                        if rest.is_empty() { (0, 0) } else { postcard::from_bytes(rest).ok()? };
+                    it.held_back = HeldBack { by: Span::micros(by), steps, known_after };
                 }
                 part::SEEN => it.seen.push((Slot::new(u8::try_from(list.1).ok()?), records.pop()?)),
                 _ => return None,
@@ -312,7 +312,7 @@ impl Store {
             Record::HeldBack(it) => self.set(
                 journal,
                 (part::HELD_BACK, 0),
-                with_head(&(it.by.as_micros(), it.steps), &[]),
+                with_head(&(it.by.as_micros(), it.steps, it.known_after), &[]),
             ),
             Record::Generation(_, bytes) => self.set(journal, (part::GENERATION, 0), bytes),
             // A member of a hybrid group makes none of these.

@@ -81,7 +81,7 @@ impl<P: Platform> Records<P> {
             Record::Evidence(it, liar) => return Ok(evidence::keep(platform, folder, &it, &liar)),
             Record::Clock(it) => it.write(disk).map_err(|error| DiskFailed(error.to_string()))?,
             Record::HeldBack(it) => {
-                let value = (it.steps.cast_unsigned(), &it.by.as_micros().to_le_bytes()[..]);
+                let value = (it.steps.cast_unsigned(), &it.to_bytes()[..]);
                 small_value::write_tagged(platform, &folder.join(HELD_BACK), None, value)
                     .map_err(|error| failed("the record of the group's time", &error))?;
             }

@@ -56,8 +56,6 @@ fn is_free_after(kind: Kind, reboots: bool, outage: u64, step: u64) -> Result<bo
 fn a_step_of_the_clocks_while_all_nodes_are_down_ends_no_lease() {
     for &kind in Kind::REPLACEABLE {
         assert!(!is_free_after(kind, false, 1, 7_200).unwrap(), "{kind}");
-    }
-    for kind in [Kind::Raft, Kind::Cluster] {
         assert!(!is_free_after(kind, true, 1, 7_200).unwrap(), "{kind}, with a reboot");
     }
 }
@@ -67,12 +65,6 @@ fn an_outage_counts_if_the_uptime_confirms_it() {
     for &kind in Kind::REPLACEABLE {
         assert!(is_free_after(kind, false, 3_700, 0).unwrap(), "{kind}");
     }
-}
-
-#[test]
-fn too_many_clocks_that_are_set_across_a_reboot_give_a_lease_among_liars_to_two_holders() {
-    let violation = is_free_after(Kind::Hybrid, true, 1, 7_200).unwrap_err();
-    assert!(violation.what.starts_with("two holders"), "{violation}");
 }
 
 #[test]

@@ -8,7 +8,9 @@ use crate::service::Service;
 use crate::signing::LogHash;
 use crate::wire::diagnostics;
 use quorate::codec::Codec;
-use quorate::group::{Charter, Checkpoint, Decree, Fetch, Group, Input, Mode, Output, Segment};
+use quorate::group::{
+    Charter, Checkpoint, Decree, Fetch, Group, HeldBack, Input, Mode, Output, Segment,
+};
 use quorate::id::{EntryId, Index, Members, Slot, View};
 use quorate::replica::{self, Entry, Replica};
 use quorate::time::{Instant, Now, Span};
@@ -26,6 +28,8 @@ pub(super) enum GroupEffect<C> {
     State(Checkpoint),
     /// Ask the council for its next view.
     EndTurn,
+    /// Ask for the group's time, or tell it.
+    HeldBack(Members, HeldBack),
 }
 
 /// A group, for a [`Driver`](crate::group::raft::driver::Driver).
@@ -191,6 +195,7 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
                 }
                 Output::State(checkpoint) => GroupEffect::State(checkpoint),
                 Output::EndTurn => GroupEffect::EndTurn,
+                Output::HeldBack { to, word } => GroupEffect::HeldBack(to, word),
                 _ => continue,
             });
         }
@@ -214,6 +219,9 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
             count => format!("at entry {first}, with {count} critical commands"),
         };
         match self.group.mode() {
+            Mode::Open if self.group.is_time_in_doubt() => format!(
+                "waits in epoch {epoch} until other members have told it the time, because its computer has restarted or it is new"
+            ),
             Mode::Open => format!("takes part in epoch {epoch}, which began {why}"),
             Mode::Closed => format!("has left epoch {epoch}; PBFT decides how the next one begins"),
             Mode::Removed => format!("is no member any more since epoch {epoch}"),

@@ -7,6 +7,7 @@ use crate::service::Service;
 use crate::signing::words::REPLACE;
 use crate::storage::clock_file::{ClockWatch, HeldBack};
 use crate::storage::records::Record;
+use quorate::StateMachine;
 use quorate::codec::Codec;
 use quorate::id::GroupId;
 use quorate::time::{Instant, Now, Span};
@@ -15,6 +16,8 @@ use quorate::time::{Instant, Now, Span};
 const STAYS: Span = Span::millis(500);
 /// A smaller change of how far the group's time is held back is not written. The time catches up by so much in 100 s.
 const PRECISION: Span = Span::millis(25);
+/// The rules number from which members can be in doubt about the time.
+const DOUBTS_FROM: u8 = 7;
 /// What a node says once it was removed.
 const REMOVED: &str = "this node is no member any more; stop it once `quorate status` shows that the others take part in the newest epoch";
 
@@ -118,10 +121,18 @@ impl Lifecycle {
     ) -> Result<Option<&'static str>, Stopped> {
         let (stored, by) = (self.held_back, member.group().replica().held_back(now));
         let steps = self.clock.steps(now).filter(|_| S::MEASURES_TIME);
-        let held_back = HeldBack { by, steps: steps.unwrap_or(stored.steps) };
+        let rules = member.council.council().state().charter().rules_number();
+        let known_after = if S::MEASURES_TIME && rules.is_some_and(|it| it.number() >= DOUBTS_FROM)
+        {
+            self.clock.known_after(member.group().is_time_in_doubt())
+        } else {
+            stored.known_after
+        };
+        let held_back = HeldBack { by, steps: steps.unwrap_or(stored.steps), known_after };
         let mut write = |record| member.council.records().put(record).map_err(|it| Stopped(it.0));
         if stored.by.as_micros().abs_diff(by.as_micros()) >= PRECISION.as_micros()
             || stored.has_step_to(held_back)
+            || stored.known_after != known_after
         {
             write(Record::HeldBack(held_back))?;
             self.held_back = held_back;

@@ -68,10 +68,7 @@ pub(super) fn open_with<S: Service, P: Platform, M: Working<S>>(
         start::raft::open(platform, (config, &settings), state, now, choices.recorder.as_mut());
     let (mut inner, store, record) = opened.map_err(StartError::Open)?;
     let clock = ClockWatch::open(platform, data, choices.boot, now);
-    if let Some(since) = clock.steady_since() {
-        inner.trust_wall_clock_since(now, since);
-        choices.recorder.iter_mut().for_each(|it| it.trust_wall_clock_since(now, since));
-    }
+    clock.tell(now, &mut inner, choices.recorder.as_mut());
     let (book, syncs) = (store.book().clone(), store.syncs());
     let mut disks =
         Disks::new(platform, data, data).map_err(|it| StartError::Open(unusable(it)))?;

@@ -29,7 +29,6 @@ use quorate::limits::Limits;
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use quorate::time::Now;
-use quorate::time::Span;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -90,13 +89,12 @@ fn save_generation(
     small_value::write(platform, &folder, Some(number), &bytes).map_err(StartError::Generation)
 }
 
-/// How far the group's time is behind this node's civil clock (C19). There is a record only if that clock was set.
+/// How far the group's time is behind this node's civil clock (C19). There is a record only if that clock was set, or was in doubt.
 pub(crate) fn held_back(platform: &impl Platform, data: &Path) -> Result<HeldBack, StartError> {
     let read =
         small_value::read_tagged(platform, &data.join(HELD_BACK)).map_err(StartError::HeldBack)?;
     let Some((steps, bytes)) = read else { return Ok(HeldBack::default()) };
-    let micros = u64::from_le_bytes(bytes.try_into().map_err(|_| StartError::Record)?);
-    Ok(HeldBack { by: Span::micros(micros), steps: steps.cast_signed() })
+    HeldBack::from_bytes(steps.cast_signed(), &bytes).ok_or(StartError::Record)
 }
 
 /// The address book of a node, with these members. The log of such a group has no roster, and the book on the disk names
@@ -201,9 +199,7 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
         .map_or_else(|| Ok(Rules::new(members, &limits)), |it| it.charter(members, &limits))?;
     let is_empty = replica.raft().log().last() == EntryId::ZERO;
     let held_back = held_back(platform, &config.council.data)?;
-    let by = clock.held_back(now, held_back, replica.clock().last());
-    let group = Group::new(replica).map_err(StartError::Group)?;
-    let mut group = group.with_time_held_back(now, by);
+    let mut group = clock.start(now, held_back, Group::new(replica).map_err(StartError::Group)?);
     if let Some(newest) = newest {
         group = group.with_snapshot(&newest);
     }

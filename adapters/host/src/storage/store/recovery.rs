@@ -12,6 +12,7 @@ use crate::logging::{Level, Line};
 use crate::observer::recording::{Head, Recorder};
 use crate::service::{Service, rules};
 use crate::storage::backup::positions;
+use crate::storage::clock_file::{Boot, ClockWatch};
 use crate::storage::files;
 use crate::storage::platform::{Os, Platform};
 use crate::wire::protocol::LogWrite;
@@ -75,12 +76,20 @@ fn open_to_run<S: Service>(
     (disks, accept_copy): (Disks<RealDisk>, bool),
     state: S,
     now: Now,
-    recorder: Option<&mut Recorder>,
+    mut recorder: Option<&mut Recorder>,
 ) -> Result<(Replica<S>, Store), OpenError> {
-    let (replica, store) = open_on(config, disks, state, now, recorder)?;
-    positions::check(&replica, now, &config.node.data)?;
+    let data = &config.node.data;
+    let (mut replica, store) = open_on(config, disks, state, now, recorder.as_deref_mut())?;
+    positions::check(&replica, now, data)?;
+    let boot = Boot::of(&Os, now).filter(|_| S::MEASURES_TIME);
+    let mut clock = ClockWatch::open(&Os, data, boot, now);
+    clock.tell(now, &mut replica, recorder);
+    if let Some(reading) = clock.follow(now) {
+        let written = Os.open(data).and_then(|disk| reading.write(&disk));
+        written.map_err(|error| OpenError::Folder(error.into()))?;
+    }
     // A copy opens. The record of the group keeps its node from voting.
-    origin::check(&config.node.data, accept_copy);
+    origin::check(data, accept_copy);
     Ok((replica, store))
 }
 
@@ -156,6 +165,7 @@ fn recover<S: Service, D: Disk>(
     }
     let mut replica =
         Replica::recover(setup, rules::at_first(state), named).map_err(OpenError::Recover)?;
+    replica.reuse_founders_slots();
     for (write, entries) in writes {
         if let Some(recorder) = &mut recorder {
             recorder.write(&write, &entries);

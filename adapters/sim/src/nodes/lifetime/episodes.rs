@@ -57,9 +57,16 @@ impl Deployment {
         let (until, down) = (self.world.now + duration, self.any_member());
         let told = 4 * election + SECOND / 4;
         if self.world.rng.below(4) == 0 {
-            // Among liars, a member whose clock is set across a reboot counts as faulty.
-            let reboots = !self.settings.kind.is_signed() && self.world.rng.below(2) == 0;
-            self.members().into_iter().for_each(|at| self.stop(at, reboots));
+            // Below rules 7, a member among liars trusts its wall clock after a reboot.
+            let may_reboot = !self.settings.kind.is_signed() || self.rules == Policy::Raise;
+            if may_reboot && self.settings.kind.is_signed() {
+                self.await_rules(7)?;
+            }
+            let one_in = self.world.rng.pick([1, 2, u64::MAX]);
+            for at in self.members() {
+                let reboots = may_reboot && self.world.rng.below(one_in) == 0;
+                self.stop(at, reboots);
+            }
         } else if self.may_lose(down, 0) && self.world.rng.below(2) == 0 {
             self.stop(down, true);
             self.nodes[down].absent_until = self.world.now + 2 * told;

@@ -26,6 +26,13 @@ pub(super) struct Told {
 }
 
 impl<C> Packet<C> {
+    pub(super) fn of_word(word: HeldBack) -> Self {
+        let mut bytes = MARK.to_vec();
+        // Encoding into memory cannot fail.
+        let _ = word.encode(&mut bytes);
+        Self::State(bytes)
+    }
+
     /// The word that this packet is.
     pub(crate) fn held_back(&self) -> Option<HeldBack> {
         let Self::State(bytes) = self else { return None };
@@ -52,10 +59,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         }
         self.told.heard = self.told.heard.and(from);
         if !to.is_empty() {
-            let mut bytes = MARK.to_vec();
-            // Encoding into memory cannot fail.
-            let _ = word.encode(&mut bytes);
-            effects.push(Effect::Send(to, Packet::State(bytes)));
+            effects.push(Effect::Send(to, Packet::of_word(word)));
         }
     }
 }

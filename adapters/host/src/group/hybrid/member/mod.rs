@@ -344,6 +344,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
                         effects.push(Effect::Send(Members::only(to), packet));
                     }
                     GroupEffect::EndTurn => self.council.end_turn(),
+                    GroupEffect::HeldBack(to, word) => {
+                        effects.push(Effect::Send(to, Packet::of_word(word)));
+                    }
                     GroupEffect::State(checkpoint) => {
                         if let Some(state) =
                             self.node.step_core(|core, _| core.inner_mut().first_state.take())

@@ -1,0 +1,42 @@
+//! How the charter leaves an outage out of the group's time, if too many members are in doubt about its length (C24).
+
+use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::hlc::Stamp;
+
+/// Whether the group's time stands still, and when it has resumed last.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(in crate::group) struct Pause {
+    pub(in crate::group) is_stopped: bool,
+    /// The last epoch with which the time has resumed, or zero.
+    pub(in crate::group) resumed_in: u32,
+    /// When the wall clocks showed this, the time was the timestamp of that epoch's opening.
+    pub(in crate::group) resumed_at: Stamp,
+}
+
+impl Pause {
+    pub(in crate::group) const NONE: Self =
+        Self { is_stopped: false, resumed_in: 0, resumed_at: Stamp::ZERO };
+
+    /// Returns the time for the opening of `epoch`. That is zero if no time passes, so that the opening follows its base at once.
+    pub(super) const fn open(&mut self, epoch: u32, reported: Stamp, is_doubted: bool) -> Stamp {
+        if self.is_stopped {
+            *self = Self { is_stopped: false, resumed_in: epoch, resumed_at: reported };
+        } else if is_doubted {
+            self.is_stopped = true;
+        } else {
+            return reported;
+        }
+        Stamp::ZERO
+    }
+}
+
+impl Codec for Pause {
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        (self.is_stopped, self.resumed_in, self.resumed_at).encode(sink)
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        let (is_stopped, resumed_in, resumed_at) = Codec::decode(bytes)?;
+        Ok(Self { is_stopped, resumed_in, resumed_at })
+    }
+}
