@@ -49,8 +49,8 @@ impl fmt::Display for Unfit {
             }
             Self::NoSeat => f.write_str(
                 "no slot is free; let a member leave first, beginning with one that does not answer, or \
-                 replace the one that has lost its disk; the slots of founders are never reused, so if no \
-                 other can be freed, recover the group",
+                 replace the one that has lost its disk; the slots of founders are reused only from rules 7 \
+                 on and if the host allows it; if no slot can be freed, recover the group",
             ),
             Self::NotHere => f.write_str("the node is no member; ask for the list of members"),
             Self::LastMember => f.write_str(

@@ -7,6 +7,7 @@ use crate::machine::{Outbox, Refused};
 use crate::membership::Address;
 use crate::membership::roster::{Command, MemberId, Step, Unfit};
 use crate::raft;
+use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::Now;
 
@@ -14,6 +15,28 @@ use crate::time::Now;
 const TRANSFER_PAUSE: u64 = 8;
 
 impl<S: StateMachine> Replica<S> {
+    /// Lets this member, when it leads, give the slot of a founder that has left to a new member if no other slot is free. So a group
+    /// with few slots can replace its members without end. A state with a [rules number](crate::rules) needs rules 7 for that.
+    ///
+    /// The host of every member that joins must then set [`Config::since`](raft::Config::since). Otherwise that member takes itself for
+    /// the founder, and can found a second group.
+    ///
+    /// ```
+    /// # use quorate::{lease::Table, replica::Replica};
+    /// fn after_each_start(replica: &mut Replica<Table>) {
+    ///     replica.reuse_founders_slots();
+    /// }
+    /// ```
+    pub const fn reuse_founders_slots(&mut self) {
+        self.reuses_founders_slots = true;
+    }
+
+    /// The slots that get no second owner.
+    fn reserved_slots(&self) -> Members {
+        let is_new = self.state.rules_number().is_none_or(|it| it >= RulesNumber::SEVENTH);
+        if self.reuses_founders_slots && is_new { Members::NONE } else { self.raft.config().voters }
+    }
+
     /// Proposes to admit a member. It gets the slot that it already has, or had as a founder, or a free one.
     pub(super) fn admit_member<X: Outbox<Output> + ?Sized>(
         &mut self,
@@ -48,7 +71,9 @@ impl<S: StateMachine> Replica<S> {
     ) -> Result<Command, Refused> {
         const NO_SLOT: Refused = Refused::Unfit(Unfit::NoSeat);
         let free = self.free_slots();
-        let admission = free.iter().next().map(admit).ok_or(NO_SLOT);
+        // A founder's slot comes last, because the files of founders go on naming its first owner.
+        let slot = free.minus(self.raft.config().voters).iter().chain(free.iter()).next();
+        let admission = slot.map(admit).ok_or(NO_SLOT);
         let silence = self.raft.config().election_timeout;
         let Some(sight) = self.raft.sight(Some(silence)) else { return admission };
         if self.may_not_know_a_kept_slot() {
@@ -63,7 +88,7 @@ impl<S: StateMachine> Replica<S> {
         }
         // With an older roster, this leader could vacate a second slot.
         let is_current = self.applied.entry.index >= self.raft.log().configured().at;
-        let vacate = self.roster.vacate_to_replace(slot, self.raft.config().voters, &sight);
+        let vacate = self.roster.vacate_to_replace(slot, self.reserved_slots(), &sight);
         admission.or(vacate.filter(|_| is_current).ok_or(NO_SLOT))
     }
 
@@ -75,20 +100,19 @@ impl<S: StateMachine> Replica<S> {
             && waiting.any(|it| matches!(it.body, Body::Roster(Command::Vacate { .. })))
     }
 
-    /// The free slots. A founder's slot is never reused: a member that has received nothing since the
-    /// group was founded would take the new member for the founder.
+    /// The free slots. A member that has left stays in the roster until all others know that, so none takes the next owner for it.
     fn free_slots(&self) -> Members {
         let config = self.raft.config();
         let taken: Members = self.roster.members().map(|(slot, _)| slot).collect();
-        let taken = taken.and(config.voters).and(self.raft.configuration().members());
+        let taken = taken.and(self.reserved_slots()).and(self.raft.configuration().members());
         Members::first(config.limits.members).minus(taken)
     }
 
     /// Refuses to leave the group to one member that no slot could replace, unless that member answers and is the only other one.
     ///
-    /// If it were lost, the voters that keep the quorum could never leave, and the slots of founders are never reused. A silent member
-    /// or a learner need not wait for the others, because they may be unable to leave before it. Of two silent members, one that is
-    /// no founder goes first, because only its slot can serve to replace the other.
+    /// If it were lost, the voters that keep the quorum could never leave, and the slots of founders may be reserved. A silent member
+    /// or a learner need not wait for the others, because they may be unable to leave before it. Of two silent members, one whose
+    /// slot is not reserved goes first, because only that slot can serve to replace the other.
     fn check_dismissal(&self, life: MemberId) -> Result<(), Refused> {
         let config = self.raft.config();
         let Some(sight) = self.raft.sight(Some(config.election_timeout)) else { return Ok(()) };
@@ -96,10 +120,10 @@ impl<S: StateMachine> Replica<S> {
             return Ok(());
         };
         let others = sight.configuration.members().with(leaver).without(last);
-        let reusable = Members::first(config.limits.members).minus(config.voters).minus(others);
-        let is_wrong_order = sight.silent.contains(last)
-            && config.voters.contains(leaver)
-            && !config.voters.contains(last);
+        let reserved = self.reserved_slots();
+        let reusable = Members::first(config.limits.members).minus(reserved).minus(others);
+        let is_wrong_order =
+            sight.silent.contains(last) && reserved.contains(leaver) && !reserved.contains(last);
         let need_not_wait = others.len() == 1 || sight.configuration.learners().contains(leaver);
         // A replacement needs one of the reusable slots, and may be lost too. Then the two take turns.
         if reusable.len() >= 2 || (sight.silent.contains(leaver) && !is_wrong_order) {

@@ -166,6 +166,7 @@ pub struct Replica<S: StateMachine> {
     /// The roster as of the last applied entry, and its aims.
     roster: Roster,
     roster_config: roster::Config,
+    reuses_founders_slots: bool,
     /// Until when this leader, which is to leave the group, does not transfer leadership again.
     no_transfer_until: Instant,
     /// The latest time that the host passed.
@@ -236,6 +237,7 @@ impl<S: StateMachine> Replica<S> {
             applied: Position { entry: EntryId::ZERO, stamp: Stamp::ZERO },
             roster: Roster::new(),
             roster_config: roster,
+            reuses_founders_slots: false,
             no_transfer_until: Instant::ORIGIN,
             now: Instant::ORIGIN,
             from_raft: FromRaft::default(),

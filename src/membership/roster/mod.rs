@@ -46,7 +46,8 @@
 //! its second request gets it. The old incarnation may still take that slot for its former owner's,
 //! so a host must drop all messages between two incarnations of one node.
 //!
-//! That needs a slot that is not a founder's, and whose member the group can remove. If such slots
+//! That needs a slot whose member the group can remove, and a founder's slot serves only if the host
+//! [allows that](crate::replica::Replica::reuse_founders_slots). If such slots
 //! are scarce, the leader dismisses the last member but one only when all others have left and the
 //! last one answers. A learner does not wait for the others. A silent member is dismissed at once,
 //! unless it is a founder and the last one is silent too and is no founder (`Replica::check_dismissal`).

@@ -155,11 +155,11 @@ impl Roster {
     pub(crate) fn vacate_to_replace(
         &self,
         replaced: Slot,
-        founders: Members,
+        reserved: Members,
         sight: &Sight,
     ) -> Option<Command> {
         let sight = Sight { informed: sight.informed.with(replaced), ..*sight };
-        match self.vacate(self.slots(|member| member.leaves).minus(founders), &sight)? {
+        match self.vacate(self.slots(|member| member.leaves).minus(reserved), &sight)? {
             Step::Propose(command) => Some(command),
             _ => None,
         }

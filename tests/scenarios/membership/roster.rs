@@ -484,7 +484,6 @@ fn a_full_group_refuses_a_join_without_any_change() {
 }
 
 /// Replaces a member's disk by an empty one.
-#[cfg(feature = "alloc")]
 fn wipe(group: &mut Group, slot: u8) {
     group.crash(Slot::new(slot), 0);
     let disk = &mut group.nodes[usize::from(slot)].disk;

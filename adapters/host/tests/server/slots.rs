@@ -1,11 +1,13 @@
 //! A slot of a Raft group gets its next owner while a member is down.
 
 use crate::harness::files::{raft_config, raft_file};
-use crate::harness::{Computer, Elsewhere, GROUP, World};
+use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
 use quorate::id::NodeId;
+use quorate::limits::Limits;
 use quorate_host::client::admin::Next;
 use quorate_host::client::join::Joining;
 use quorate_host::config::settings::Settings;
+use quorate_host::disk::Disk as _;
 use quorate_host::disk::folder::Identity;
 use quorate_host::server::Builder;
 use quorate_host::service::lease;
@@ -35,7 +37,18 @@ fn start(world: &mut World, id: u8, computer: Computer) {
 
 /// Returns the node's slot.
 fn join(world: &mut World, id: u8) -> u8 {
-    let (config, computer) = (raft_config(&raft_file(id, 0)), Computer::new(id));
+    join_on(world, id, Computer::new(id))
+}
+
+fn join_on(world: &mut World, id: u8, computer: Computer) -> u8 {
+    admit(world, id, &computer);
+    start(world, id, computer);
+    world.pass(3_000);
+    world[id].server.raft().unwrap().config().me.number()
+}
+
+fn admit(world: &mut World, id: u8, computer: &Computer) {
+    let config = raft_config(&raft_file(id, 0));
     let identity = Identity { group: 1, node: id.into() };
     let folder = computer.data_folder(&config.node.data, identity).unwrap();
     let joining = Joining::open_on(&config, folder, |_| unreachable!()).unwrap().unwrap();
@@ -49,9 +62,6 @@ fn join(world: &mut World, id: u8) -> u8 {
         }
     };
     joining.settle(answer).unwrap();
-    start(world, id, computer);
-    world.pass(3_000);
-    world[id].server.raft().unwrap().config().me.number()
 }
 
 /// The member crashes at each of several moments of the removal. Then it is started twice, and hears only the new owner.
@@ -87,4 +97,112 @@ fn a_member_that_was_down_follows_the_next_owner_of_a_slot() {
         assert_eq!((back.commit(), &world[away].stopped), (leader.commit(), &None), "{after} ms");
     }
     assert!(reused > 0);
+}
+
+fn with_slots<const N: usize>(seed: u8) -> Computer {
+    let computer = Computer::new(seed);
+    computer.state().limits = |it| Limits { members: N, ..it };
+    computer
+}
+
+fn remove(world: &mut World, id: u8) {
+    ask_leader(world, Ask::Leave { node: NodeId::new(id.into()) });
+    world.pass(3_000);
+}
+
+fn lose_hints(computer: &Computer) {
+    let folder = computer.open(&raft_config(&raft_file(1, 0)).node.data).unwrap();
+    folder.remove("members").and_then(|()| folder.sync_folder()).unwrap();
+}
+
+/// A group with three slots and the lease 7 has removed founder 3, whose computer does not know that.
+fn without_third_founder() -> (World, Computer) {
+    let mut world = World::new(Elsewhere::Refuses);
+    (1..=3).for_each(|id| start(&mut world, id, with_slots::<3>(id)));
+    world.pass(3_000);
+    let removed = world.crash(3);
+    world.pass(3_000);
+    assert!(world.grants(world.leader(), 7, 7));
+    remove(&mut world, 3);
+    (world, removed)
+}
+
+#[test]
+fn a_removed_founder_that_returns_does_not_disturb_the_next_owner_of_its_slot() {
+    let (mut world, removed) = without_third_founder();
+    assert_eq!(join_on(&mut world, 4, with_slots::<3>(4)), 2);
+    let [first, _, joiner] = [1, 2, 4].map(|id| world.crash(id));
+    [&first, &joiner].into_iter().for_each(lose_hints);
+    start(&mut world, 1, first);
+    start(&mut world, 3, removed);
+    world.pass(3_000);
+    assert!(world.live().iter().all(|id| !world[*id].server.raft().unwrap().leads()));
+    start(&mut world, 4, joiner);
+    world.pass(5_000);
+    assert!(world.has_lease(GROUP, 7));
+}
+
+#[test]
+fn a_removed_founder_joins_at_its_old_slot_with_an_empty_disk() {
+    let (mut world, _) = without_third_founder();
+    assert_eq!(join_on(&mut world, 3, with_slots::<3>(33)), 2);
+    world.crash(1);
+    world.restart(Of::Raft(3), 3);
+    world.pass(5_000);
+    assert!(world.has_lease(GROUP, 7));
+}
+
+#[test]
+fn the_next_owner_of_the_only_founders_slot_does_not_lead_alone() {
+    let mut world = World::new(Elsewhere::Refuses);
+    world.start(Of::Raft(1), 1, with_slots::<2>(1));
+    world.pass(3_000);
+    assert!(world.grants(1, 7, 7));
+    assert_eq!(join_on(&mut world, 4, with_slots::<2>(4)), 1);
+    remove(&mut world, 1);
+    let computer = with_slots::<2>(5);
+    admit(&mut world, 5, &computer);
+    world.cut(5, [4]);
+    start(&mut world, 5, computer);
+    world.pass(3_000);
+    assert!(!world[5].server.raft().unwrap().leads());
+    world.cuts.clear();
+    world.pass(5_000);
+    remove(&mut world, 4);
+    assert!(world.has_lease_at(5, GROUP, 7));
+}
+
+/// Founder 1 is down while node 5 takes the slot of founder 4. Then the group needs both for a quorum.
+fn serves_with_a_member_that_missed_the_next_owner(damage: fn(&Computer)) {
+    let mut world = World::new(Elsewhere::Refuses);
+    (1..=4).for_each(|id| world.start(Of::Raft(4), id, with_slots::<4>(id)));
+    world.pass(3_000);
+    remove(&mut world, 4);
+    let [away, _] = [1, 4].map(|id| world.crash(id));
+    world.pass(3_000);
+    assert_eq!(join_on(&mut world, 5, with_slots::<4>(5)), 3);
+
+    // Only node 5 reaches a quorum, so it leads and has the longest log.
+    world.cut(2, [3]);
+    world.pass(10_000);
+    assert_eq!(world.leader(), 5);
+    let [second, _] = [2, 3].map(|id| world.crash(id));
+    assert!(!world.grants(5, 7, 7));
+
+    damage(&away);
+    world.start(Of::Raft(4), 1, away);
+    world.start(Of::Raft(4), 2, second);
+    world.pass(30_000);
+    let serves = [1, 2, 5].into_iter().any(|id| world.grants(id, 8, 8));
+    assert!(serves, "{:#?}", world[1].log);
+}
+
+#[test]
+fn a_member_that_was_down_follows_the_next_owner_of_a_founders_slot() {
+    serves_with_a_member_that_missed_the_next_owner(|_| {});
+}
+
+#[test]
+fn a_member_that_has_lost_its_hints_follows_the_next_owner_of_a_founders_slot() {
+    serves_with_a_member_that_missed_the_next_owner(lose_hints);
 }

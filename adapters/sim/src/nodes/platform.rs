@@ -47,6 +47,7 @@ pub(super) struct Computer {
     pub(super) data: DataFolder,
     pub(super) kind: Kind,
     pub(super) node: u64,
+    pub(super) slots: Option<usize>,
     /// The incarnation that a new data folder gets.
     pub(super) incarnation: u64,
     /// The number of the machine's boot, and its wall clock less its uptime.
@@ -120,7 +121,8 @@ impl Platform for Computer {
     }
 
     fn limits(&self, usual: Limits) -> Limits {
-        let low = Limits { entries: 256, batch: 32, window: 64, ..usual };
+        let members = self.slots.unwrap_or(usual.members);
+        let low = Limits { members, entries: 256, batch: 32, window: 64, ..usual };
         if self.databases.is_some() {
             return Limits { entries: 96, runs: 32, batch: 8, window: 32, chunk: 256, ..low };
         }

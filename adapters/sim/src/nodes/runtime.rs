@@ -87,6 +87,7 @@ impl Deployment {
             data: node.data.clone(),
             kind: self.settings.kind,
             node: node.id,
+            slots: self.settings.slots,
             incarnation,
             boot: (node.booted_at, node.clocks.show(node.booted_at).wall.unwrap_or_default()),
             rng,

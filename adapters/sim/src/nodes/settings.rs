@@ -34,6 +34,8 @@ pub(super) struct Settings {
     /// How many nodes there are, and how many of them have each group.
     pub(super) nodes: u8,
     pub(super) replicas: u8,
+    /// How many slots a Raft group has, if it has few.
+    pub(super) slots: Option<usize>,
     /// How many groups have clients.
     pub(super) used: u64,
     /// Over how many zones the nodes of a cluster are spread, if any, and whether it evicts silent nodes.
@@ -61,6 +63,7 @@ impl Settings {
             request: REQUEST,
             nodes,
             replicas: if kind == Kind::HybridCluster { rng.pick([4, nodes]) } else { nodes },
+            slots: None,
             zones: 0,
             evicts: false,
             used: match kind {
@@ -98,6 +101,7 @@ impl Settings {
             request: if kind.is_signed() { request } else { election },
             nodes,
             replicas,
+            slots: (kind == Kind::Raft && rng.below(2) == 0).then_some(usize::from(nodes) + 1),
             used: if kind == Kind::HybridCluster { rng.pick([1, 1, 2]) } else { usual.used },
             ..usual
         }

@@ -101,8 +101,11 @@ impl<S: Service, R: Read> Replay<S, R> {
             return Err(Error::OtherKind { found: head.kind, wanted: S::KIND });
         }
         let recover = |snapshot: Option<(Snapshot, &[u8])>| {
-            Replica::recover(head.setup.clone(), crate::service::rules::at_first(state), snapshot)
-                .map_err(Error::Recover)
+            let state = crate::service::rules::at_first(state);
+            let mut replica =
+                Replica::recover(head.setup.clone(), state, snapshot).map_err(Error::Recover)?;
+            replica.reuse_founders_slots();
+            Ok::<_, Error>(replica)
         };
         let (mut at, mut record) = next::<S, _>(&mut reader)?;
         let (mut snapshot, mut writes, mut entries) = (None, 0_u64, 0_u64);

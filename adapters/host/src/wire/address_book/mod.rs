@@ -158,6 +158,12 @@ impl Book {
         let addresses = roster.members().map(|(_, member)| (member.life.node, member.address));
         self.in_roster = addresses.collect();
         let mut page = self.page_for_others(&roster, self.page.as_of, belong);
+        // A restart forgets which removals are committed. The log still shows whose slot was vacated.
+        let configured = replica.raft().configuration().members();
+        for (slot, entry) in &mut page.members {
+            let is_listed = configured.contains(*slot) || roster.member(*slot).is_some();
+            entry.leaves |= !is_listed && entry.since < roster.changed();
+        }
         self.expected.retain(|_, entry| entry.since > page.as_of);
         for (slot, entry) in &self.expected {
             if page.members.get(slot).is_none_or(|it| it.leaves && it.since < entry.since) {

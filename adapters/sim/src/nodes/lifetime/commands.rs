@@ -72,17 +72,23 @@ impl Deployment {
     }
 
     /// Gives each of these nodes a successor, and switches it off. All successors come first, because a replica moves only to a node
-    /// that runs.
+    /// that runs. A group with few slots first removes the nodes that are dead.
     pub(super) fn succeed(&mut self, all: &[u64]) -> Verdict {
         let place = |it: &Self, id| it.members().into_iter().find(|at| it.nodes[*at].id == id);
-        let mut is_replaced = false;
+        let mut removed = Vec::new();
+        for &old in all {
+            if self.settings.slots.is_some() && place(self, old).is_none() {
+                self.insist(&format!("removing node {old}"), &|it| it.remove(old))?;
+                removed.push(old);
+            }
+        }
         for &old in all {
             place(self, old).into_iter().for_each(|at| self.expect_to_leave(at));
             let at = self.provide_node()?;
             let [old, new] = [old, self.nodes[at].id].map(NodeId::new);
             match self.nodes[at].file.clone() {
                 File::HybridCluster(file) if all.len() == 1 && self.world.rng.below(3) > 0 => {
-                    is_replaced = true;
+                    removed.push(old.number());
                     self.insist(&format!("replacing node {old} by node {new}"), &|it| {
                         it.operate_cluster(&file, &|it| {
                             it.replace_node(old, new, &mut drop).map(drop)
@@ -93,7 +99,7 @@ impl Deployment {
             }
         }
         for &old in all {
-            if !is_replaced {
+            if !removed.contains(&old) {
                 self.insist(&format!("removing node {old}"), &|it| it.remove(old))?;
             }
             place(self, old).into_iter().for_each(|at| self.give_back(at));

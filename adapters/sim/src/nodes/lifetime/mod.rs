@@ -87,7 +87,8 @@ impl Deployment {
         // Below rules 6, all nodes of a cluster have all groups.
         let may_hold =
             self.settings.kind != Kind::Cluster || self.settings.nodes == self.settings.replicas;
-        let holds_rules = may_hold && self.world.rng.below(4) == 0;
+        // Below rules 7, a Raft group with few slots cannot replace all its founders.
+        let holds_rules = may_hold && self.settings.slots.is_none() && self.world.rng.below(4) == 0;
         self.rules = if holds_rules { Policy::Keep } else { Policy::Raise };
         self.add_group(0, self.settings.nodes.into());
         let founders = Vec::from_iter(self.nodes.iter().map(|it| (it.id, it.address)));
