@@ -284,10 +284,11 @@ impl Deployment {
         Ok(true)
     }
 
-    /// Waits until the first node says that its group, or its directory, has at least these rules.
+    /// Waits until a node says that its group, or its directory, has at least these rules.
     pub(super) fn await_rules(&mut self, least: u8) -> Verdict {
         let until = self.world.now + self.settings.patience();
-        let address = self.nodes[0].address.to_string();
+        let at = self.any_honest_member();
+        let address = self.nodes[at].address.to_string();
         let rules = |it: String| it.lines().find_map(|it| it.strip_prefix("rules ")?.parse().ok());
         while self.question(&address, FIGURES)?.and_then(rules) < Some(least) {
             ensure(self.world.now < until, "N6", || format!("the rules stay below {least}"))?;

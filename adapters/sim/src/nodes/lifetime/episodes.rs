@@ -104,12 +104,23 @@ impl Deployment {
         if !self.may_lose(at, 0) {
             return Ok(());
         }
+        // A group may have no free slot just after a removal. The operator then removes the lost node first, as the refusal advises.
+        let leaves_first = self.settings.slots.is_some() && self.world.rng.below(2) == 0;
+        if self.settings.slots.is_some() && !leaves_first {
+            self.sleep(10 * self.settings.election)?;
+        }
         self.stop(at, true);
         self.counter.forget_changes_of(at);
         self.marks.hit(Mark::Emptied);
         let via = self.members().into_iter().find(|it| *it != at).map(|it| self.nodes[it].address);
         self.nodes[at].join = Vec::from_iter(via.map(|it| self.settings.written(it)));
         self.nodes[at].damage = Some(Damage::Emptied);
+        if leaves_first {
+            let id = self.nodes[at].id;
+            self.nodes[at].data = Default::default();
+            self.insist(&format!("removing node {id}"), &|it| it.remove(id))?;
+            self.nodes[at].damage = Some(Damage::New);
+        }
         self.replace(at);
         self.insist("replacing a lost disk", &|it| {
             if it.nodes[at].damage.is_some() && !it.is_operating() {
