@@ -5,6 +5,7 @@ mod clients;
 mod clocks;
 mod council_sessions;
 mod doubt;
+mod doubt_races;
 mod epochs;
 mod fetching;
 mod leases;

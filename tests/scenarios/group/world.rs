@@ -65,6 +65,7 @@ pub(super) enum Packet<C> {
 
 pub(super) type Passes<C> = Box<dyn Fn(usize, usize, &Packet<C>) -> bool>;
 pub(super) type Rewrite<C> = Box<dyn Fn(usize, &mut Packet<C>) -> bool>;
+type Journal<C> = Vec<(raft::Write, Vec<Entry<C>>)>;
 
 pub(super) struct World<S: StateMachine> {
     pub(super) groups: Vec<Group<S, Sip>>,
@@ -91,6 +92,10 @@ pub(super) struct World<S: StateMachine> {
     pub(super) stores: [usize; 4],
     pub(super) turns_ended: [usize; 4],
     pub(super) sequence: u64,
+    /// Whether members that hold the time back say so every 100 ms, as those of a host do.
+    pub(super) has_notices: bool,
+    /// The writes that each member replays, if a test keeps those of replaced entries too. Such a test must not compact the log.
+    pub(super) journals: Option<[Journal<S::Command>; 4]>,
 }
 
 impl<S: StateMachine<Command: Command>> World<S> {
@@ -143,6 +148,8 @@ impl<S: StateMachine<Command: Command>> World<S> {
             stores: [0; 4],
             turns_ended: [0; 4],
             sequence: 0,
+            has_notices: false,
+            journals: None,
         };
         world.tell_charter();
         world
@@ -160,6 +167,12 @@ impl<S: StateMachine<Command: Command>> World<S> {
             now.mono,
             Wall::from_micros(now.wall.unwrap().as_micros().saturating_add_signed(more)),
         )
+    }
+
+    /// From now on, a member that starts replays every write, as a host does until it compacts its log.
+    pub(super) fn keep_journals(&mut self) {
+        let image = |it: &Replica<S>| it.image().map(|write| with_entries(it, write)).collect();
+        self.journals = Some(std::array::from_fn(|at| image(self.groups[at].replica())));
     }
 
     /// A member starts again from what its host has stored.
@@ -180,9 +193,8 @@ impl<S: StateMachine<Command: Command>> World<S> {
         let (clock, roster) = Default::default();
         let config = replica::Config { raft: raft.config().clone(), clock, roster };
         let mut replica = Replica::recover(config, state, snapshot).unwrap();
-        for write in old.image() {
-            let range = write.entries().into_iter();
-            let entries: Vec<_> = range.flat_map(|(a, b)| old.entries(a, b)).cloned().collect();
+        let image = || old.image().map(|it| with_entries(old, it)).collect();
+        for (write, entries) in self.journals.as_ref().map_or_else(image, |it| it[at].clone()) {
             replica.replay(&write, &entries).unwrap();
         }
         let (now, charter) = (self.now_of(at), self.charter.clone());
@@ -290,10 +302,19 @@ impl<S: StateMachine<Command: Command>> World<S> {
                 if self.groups[at].deadline().is_some_and(|it| it <= self.now().mono) {
                     self.step(at, Input::Tick);
                 }
+                if self.has_notices && self.is_up[at] && self.millis.is_multiple_of(100) {
+                    self.send_notice(at);
+                }
             }
             if self.is_ordering {
                 self.order_what_waits();
             }
+        }
+    }
+
+    fn send_notice(&mut self, from: usize) {
+        if let Some(word) = self.groups[from].held_back(self.now_of(from)) {
+            (0..4).filter(|to| *to != from).for_each(|to| self.send(from, to, Packet::Word(word)));
         }
     }
 
@@ -337,7 +358,12 @@ impl<S: StateMachine<Command: Command>> World<S> {
         for output in out {
             let group = &self.groups[at];
             match output {
-                Output::Replica(replica::Output::Persist { receipt, .. }) => receipts.push(receipt),
+                Output::Replica(replica::Output::Persist { receipt, write }) => {
+                    if let Some(journals) = &mut self.journals {
+                        journals[at].push(with_entries(group.replica(), write));
+                    }
+                    receipts.push(receipt);
+                }
                 Output::Replica(replica::Output::Store { snapshot }) => {
                     self.stores[at] += 1;
                     let done = self.millis + self.store_delay[at];
@@ -380,4 +406,12 @@ impl<S: StateMachine<Command: Command>> World<S> {
             self.step(at, Input::Replica(replica::Input::Persisted(receipt)));
         }
     }
+}
+
+fn with_entries<S: StateMachine>(
+    replica: &Replica<S>,
+    write: raft::Write,
+) -> (raft::Write, Vec<Entry<S::Command>>) {
+    let range = write.entries().into_iter();
+    (write, range.flat_map(|(a, b)| replica.entries(a, b)).cloned().collect())
 }

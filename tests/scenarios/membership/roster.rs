@@ -11,6 +11,7 @@ use quorate_sim::raft::Setup as RaftSetup;
 use quorate_sim::replica::Ask;
 
 mod few_slots;
+mod founders_slots;
 mod last_member;
 
 type Request = Ask<u64>;
