@@ -41,10 +41,15 @@ pub(super) struct Decided<C> {
 }
 
 /// What is new to a member that has learned the charter.
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of the charter")]
 pub(super) struct News {
     pub(super) has_opening: bool,
     pub(super) has_checkpoint: bool,
+    /// Whether the member has skipped an opening.
+    pub(super) has_gap: bool,
+    /// Whether the time has resumed, and whether it has returned to civil time.
     pub(super) has_resumed: bool,
+    pub(super) has_returned: bool,
 }
 
 impl<C: Command> Decided<C> {
@@ -70,6 +75,8 @@ impl<C: Command> Decided<C> {
     pub(super) fn learn<H: HashFunction>(&mut self, charter: &Charter<C, H>, me: Slot) -> News {
         let has_opening = charter.opening().epoch != self.opening.epoch;
         let has_checkpoint = *charter.checkpoints() != self.checkpoints;
+        let has_gap = charter.opening().epoch > self.opening.epoch.saturating_add(1);
+        let has_returned = charter.returned_in() != self.returned_in;
         let has_resumed = charter.pause().resumed_in != self.pause.resumed_in;
         (self.pause, self.returned_in) = (charter.pause(), charter.returned_in());
         if has_opening {
@@ -82,7 +89,7 @@ impl<C: Command> Decided<C> {
         self.is_deserted = charter.reported().len() > quorum::liars(self.members.len());
         self.has_wished = charter.wishes().contains(me);
         self.has_reported = charter.reported().contains(me);
-        News { has_opening, has_checkpoint, has_resumed }
+        News { has_opening, has_checkpoint, has_gap, has_resumed, has_returned }
     }
 
     /// The members of this epoch.
@@ -110,6 +117,10 @@ impl<C: Command> Decided<C> {
 
     pub(super) const fn pause(&self) -> Pause {
         self.pause
+    }
+
+    pub(super) const fn returned_in(&self) -> u32 {
+        self.returned_in
     }
 
     /// The last epoch whose opening has moved the time of all members.

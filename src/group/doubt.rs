@@ -1,20 +1,19 @@
 //! What a member does that cannot tell an outage from a step of its wall clock (C24).
 //!
 //! Such a member is *in doubt*. It takes no part in Raft, and asks the others for the time. If `f + 1` of them agree, it takes their time.
-//! Otherwise more than `f` members are in doubt, and the charter lets the outage not count:
+//! If too few know the time, the charter lets the outage not count:
 //!
-//! 1. If `f + 1` reports are in doubt, the opening *stops* the group's time at its last entry. Every member is then in doubt.
+//! 1. If the time of an opening would depend on reports that are in doubt, the opening *stops* the time. Every member is then in doubt.
 //! 2. The members report their wall clocks. The next opening *resumes* the time, and names the wall clock at which it does.
 //!
 //! No correct member appends an entry between the two, so the time resumes at a timestamp that a correct member had reached before.
 
-use super::held_back::{HeldBack, Reason};
+use super::decided::News;
+use super::held_back::{HeldBack, Reason, Words};
 use super::outbox::GroupOutbox;
 use super::{Command, Group, HashFunction, Mode, Output};
-use crate::bounded::Map;
 use crate::hlc::Stamp;
 use crate::id::{EntryId, Members, Slot};
-use crate::limits::MOST;
 use crate::machine::Outbox;
 use crate::quorum;
 use crate::rules::RulesNumber;
@@ -26,15 +25,20 @@ use crate::time::{Instant, Now, Span};
 pub(super) struct Doubt {
     since: Instant,
     ask_at: Instant,
-    /// The time of each member that has answered, at an instant of this member.
-    answers: Map<Slot, (Stamp, Instant), { MOST.members }>,
-    /// The last epoch in which the time stood still, and this member's clocks when it learned that.
-    stop: Option<(u32, Stamp, Instant)>,
+    /// The last answer of each member: its epoch, and its time at an instant of this member.
+    answers: Words,
+}
+
+/// Since when a member's wall clock has not been set, as far as this process has seen it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct SteadyClock {
+    since: Stamp,
+    last: (Stamp, Instant),
 }
 
 impl Doubt {
     const fn new(now: Instant) -> Self {
-        Self { since: now, ask_at: now, answers: Map::new(), stop: None }
+        Self { since: now, ask_at: now, answers: Words::new() }
     }
 
     pub(super) const fn ask_at(&self) -> Instant {
@@ -50,9 +54,16 @@ impl Doubt {
         is_due
     }
 
-    /// The earliest and the latest of more than `liars` answers that differ by at most `max_offset`.
-    fn agreed(&self, now: Instant, liars: usize, max_offset: Span) -> Option<(Stamp, Stamp)> {
-        let times = || self.answers.iter().map(|(_, (time, at))| time.after(now.since(*at)));
+    /// The earliest and the latest of more than `liars` answers that differ by at most `max_offset`. None of them is before `epoch`.
+    fn agreed(
+        &self,
+        now: Instant,
+        epoch: u32,
+        liars: usize,
+        max_offset: Span,
+    ) -> Option<(Stamp, Stamp)> {
+        let valid = || self.answers.iter().map(|it| it.1).filter(|it| it.0 >= epoch);
+        let times = || valid().map(|(_, time, at)| time.after(now.since(*at)));
         let near =
             |first: Stamp| times().filter(move |it| first <= *it && *it <= first.after(max_offset));
         let first = times().find(|it| near(*it).count() > liars)?;
@@ -76,6 +87,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// ```
     #[must_use]
     pub fn with_time_in_doubt(mut self, now: Now) -> Self {
+        self.watch_wall_clock(now);
         self.begin_doubt(now);
         self
     }
@@ -89,8 +101,20 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// A member without a wall clock takes the time from entries in any case.
     fn begin_doubt(&mut self, now: Now) {
         if S::MEASURES_TIME && now.wall.is_some() {
-            self.doubt.get_or_insert(Doubt::new(now.mono)).answers.clear();
+            self.doubt.get_or_insert(Doubt::new(now.mono));
         }
+    }
+
+    /// Returns since when the wall clock has not been set. Each full step looks.
+    fn watch_wall_clock(&mut self, now: Now) -> Option<Stamp> {
+        let wall = wall_stamp(now).filter(|_| S::MEASURES_TIME)?;
+        let is_steady = |it: &SteadyClock| {
+            let expected = it.last.0.after(now.mono.since(it.last.1));
+            wall.since(expected).max(expected.since(wall)) <= self.replica.max_offset()
+        };
+        let since = self.wall_clock.filter(is_steady).map_or(wall, |it| it.since);
+        self.wall_clock = Some(SteadyClock { since, last: (wall, now.mono) });
+        Some(since)
     }
 
     /// Whether this member takes part in Raft.
@@ -107,80 +131,81 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.doubt.as_ref().is_some_and(waits) && !self.decided.pause().is_stopped
     }
 
-    /// Follows what the charter says about the time. `has_resumed` says whether it names another resumption than before.
-    pub(super) fn follow_pause(&mut self, now: Now, has_resumed: bool) {
+    /// Follows what the charter says about the time.
+    pub(super) fn follow_time(&mut self, now: Now, news: &News) {
         let (pause, epoch) = (self.decided.pause(), self.opening().epoch);
         let last = self.replica.raft().log().last();
-        let is_founder = epoch == 0 && last == EntryId::ZERO;
-        if self.decided.rules() < RulesNumber::SEVENTH || is_founder {
+        // A restarted member that has the opening may hold the time back for a later reason, and so may one that was told since.
+        let known = last.term.epoch().max(self.told_in);
+        let has_returned = news.has_returned && known < self.decided.returned_in();
+        let has_resumed = news.has_resumed && known < pause.resumed_in;
+        if has_returned {
+            self.replica.return_to_civil_time();
+        }
+        // A member that has skipped openings may have missed a step of the clocks too.
+        let is_late = news.has_gap && (has_returned || last == EntryId::ZERO);
+        if self.decided.rules() < RulesNumber::SEVENTH {
             // A charter that is older than the log may have lower rules than the group.
             self.doubt.take_if(|_| last.term.epoch() <= epoch);
-        } else if pause.is_stopped {
-            self.note_stop(now, epoch);
-        } else if let Some(time) = self.resumed_time(now) {
-            self.end_doubt(now, time);
-        } else if has_resumed && last.term.epoch() < pause.resumed_in {
+        } else if let Some(time) = self.resumed_time(now).filter(|_| has_resumed) {
+            self.end_doubt(now, time, epoch);
+        } else if pause.is_stopped || has_resumed || is_late {
             self.begin_doubt(now);
         }
     }
 
-    fn note_stop(&mut self, now: Now, epoch: u32) {
-        self.begin_doubt(now);
-        if let Some((doubt, wall)) = self.doubt.as_mut().zip(wall_stamp(now)) {
-            doubt.stop = doubt.stop.filter(|it| it.0 == epoch).or(Some((epoch, wall, now.mono)));
-        }
+    /// The time, if the present opening has resumed it. The wall clock tells how long ago that was, unless it may have been set since.
+    fn resumed_time(&mut self, now: Now) -> Option<Stamp> {
+        let (pause, steady_since) = (self.decided.pause(), self.watch_wall_clock(now)?);
+        let is_steady = steady_since.since(pause.resumed_at) <= self.replica.max_offset();
+        let passed = wall_stamp(now)?.since(pause.resumed_at);
+        let opening = self.opening();
+        (is_steady && opening.epoch == pause.resumed_in).then(|| opening.stamp.after(passed))
     }
 
-    /// The time, if the present opening has resumed it. The wall clock tells how long ago that was, unless it may have been set
-    /// since the reports: this member has not seen the stop by then, or has seen a step afterwards.
-    fn resumed_time(&self, now: Now) -> Option<Stamp> {
-        let (epoch, then, at) = self.doubt.as_ref()?.stop?;
-        let (pause, opening, wall) = (self.decided.pause(), self.opening(), wall_stamp(now)?);
-        let (max_offset, expected) = (self.replica.max_offset(), then.after(now.mono.since(at)));
-        let is_next = epoch.checked_add(1) == Some(opening.epoch);
-        let is_steady = wall.since(expected).max(expected.since(wall)) <= max_offset;
-        (is_next && is_steady && then.since(pause.resumed_at) <= max_offset)
-            .then(|| opening.stamp.after(wall.since(pause.resumed_at)))
-    }
-
-    fn end_doubt(&mut self, now: Now, time: Stamp) {
-        self.doubt = None;
+    /// Takes the time of this epoch.
+    fn end_doubt(&mut self, now: Now, time: Stamp, epoch: u32) {
+        (self.doubt, self.told_in) = (None, epoch);
         self.words.clear();
         self.replica.follow_members(now, time);
         self.decrees.lower_time(time);
     }
 
-    /// Tells a member in doubt how far the group's time is behind its wall clock, or behind this one if the two agree.
+    /// Tells a member in doubt the time. The founders of a new group tell it to each other, because none of them knows more.
     pub(super) fn answer_doubt<X: Outbox<Output> + ?Sized>(
         &self,
         now: Now,
         (from, question): (Slot, HeldBack),
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let Some(word) = self.word(now, Reason::Answer).filter(|_| self.doubt.is_none()) else {
-            return;
-        };
-        let ahead = question.wall.saturating_sub(word.wall);
-        let ahead = if Span::millis(ahead) > self.replica.max_offset() { ahead } else { 0 };
-        let (wall, by) = (word.wall.saturating_add(ahead), word.by.saturating_add(ahead));
-        if self.decided.sources(self.me()).contains(from) {
-            out.out.push(Output::HeldBack {
-                to: Members::only(from),
-                word: HeldBack { wall, by, ..word },
-            });
+        let is_blank =
+            self.opening().epoch == 0 && self.replica.raft().log().last() == EntryId::ZERO;
+        let may_answer =
+            (self.doubt.is_none() || is_blank) && self.decided.sources(self.me()).contains(from);
+        if let Some(word) = self.word(now, Reason::Answer(question.wall)).filter(|_| may_answer) {
+            out.out.push(Output::HeldBack { to: Members::only(from), word });
         }
     }
 
-    /// Keeps an answer, unless an opening has moved the time since.
-    pub(super) fn hear_answer(&mut self, now: Now, from: Slot, word: HeldBack) {
-        let is_valid = word.epoch >= self.decided.time_moved_in()
+    /// Keeps the answer to a question that this member has sent at `asked`, unless its wall clock was set since.
+    ///
+    /// If the two wall clocks agree, this member holds the time back as far as the sender, so no delay or skew adds up over many reboots.
+    /// Otherwise it takes the sender's time.
+    pub(super) fn hear_answer(&mut self, now: Now, from: Slot, word: HeldBack, asked: u64) {
+        let asked = Stamp::at_millis(asked);
+        let is_valid = self.watch_wall_clock(now).is_some_and(|since| since <= asked)
             && self.decided.members().without(self.me()).contains(from);
-        let Some((doubt, wall)) = self.doubt.as_mut().zip(now.wall).filter(|_| is_valid) else {
+        let max_offset = self.replica.max_offset();
+        let Some((doubt, wall)) = self.doubt.as_mut().zip(wall_stamp(now)).filter(|_| is_valid)
+        else {
             return;
         };
-        let time = wall.as_millis().max(word.wall).saturating_sub(word.by).min(wall.as_millis());
+        let theirs = Stamp::at_millis(word.wall);
+        let clocks_agree = asked.since(theirs).max(theirs.since(wall)) <= max_offset;
+        let own = HeldBack { wall: wall.millis(), ..word };
+        let time = if clocks_agree { own.time() } else { word.time().min(wall) };
         // There is room for each slot that a member can have.
-        let _ = doubt.answers.insert(from, (Stamp::at_millis(time), now.mono));
+        let _ = doubt.answers.insert(from, (word.epoch, time, now.mono));
     }
 
     /// Takes the time on which `f + 1` members agree, or asks for it.
@@ -189,14 +214,17 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         now: Now,
         out: &mut GroupOutbox<'_, X>,
     ) {
+        self.watch_wall_clock(now);
         let Some(doubt) = &self.doubt else { return };
-        let members = self.decided.members();
-        let agreed =
-            doubt.agreed(now.mono, quorum::liars(members.len()), self.replica.max_offset());
+        let (members, moved_in) = (self.decided.members(), self.decided.time_moved_in());
+        let liars = quorum::liars(members.len());
+        let agreed = doubt.agreed(now.mono, moved_in, liars, self.replica.max_offset());
         let question =
             self.word(now, Reason::Question).filter(|_| !self.decided.pause().is_stopped);
         if let Some(((first, last), own)) = agreed.zip(question.map(HeldBack::time)) {
-            return self.end_doubt(now, own.max(first).min(last));
+            // The latest answer may be a liar's, who could otherwise move the time forward with each reboot.
+            let time = if own <= last { own.max(first) } else { first };
+            return self.end_doubt(now, time, moved_in);
         }
         let pauses = (self.replica.raft().config().heartbeat, self.election_timeout());
         if self.doubt.as_mut().is_some_and(|it| it.take_question(now.mono, pauses))

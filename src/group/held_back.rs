@@ -46,8 +46,8 @@ pub(super) enum Reason {
     Notice,
     /// It is [in doubt](super::doubt).
     Question,
-    /// The receiver is.
-    Answer,
+    /// The receiver is, and has asked when its wall clock showed so many milliseconds.
+    Answer(u64),
 }
 
 impl HeldBack {
@@ -60,13 +60,21 @@ impl HeldBack {
 impl Codec for HeldBack {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         (self.epoch, self.wall, self.by).encode(sink)?;
-        (self.reason as u8).encode(sink)
+        match self.reason {
+            Reason::Notice => 0_u8.encode(sink),
+            Reason::Question => 1_u8.encode(sink),
+            Reason::Answer(asked) => (2_u8, asked).encode(sink),
+        }
     }
 
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         let (epoch, wall, by) = Codec::decode(bytes)?;
-        let reasons = [Reason::Notice, Reason::Question, Reason::Answer];
-        let reason = *reasons.get(usize::from(u8::decode(bytes)?)).ok_or(Malformed)?;
+        let reason = match u8::decode(bytes)? {
+            0 => Reason::Notice,
+            1 => Reason::Question,
+            2 => Reason::Answer(u64::decode(bytes)?),
+            _ => return Err(Malformed),
+        };
         Ok(Self { epoch, wall, by, reason })
     }
 }
@@ -96,7 +104,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         match word.reason {
             Reason::Notice => self.hear_notice(now, from, word),
             Reason::Question => self.answer_doubt(now, (from, word), out),
-            Reason::Answer => self.hear_answer(now, from, word),
+            Reason::Answer(asked) => self.hear_answer(now, from, word, asked),
         }
     }
 

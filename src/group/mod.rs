@@ -112,7 +112,7 @@ use core::fmt;
 use core::marker::PhantomData;
 use decided::Decided;
 use decree::Decrees;
-use doubt::Doubt;
+use doubt::{Doubt, SteadyClock};
 use epoch::Epoch;
 use fetch::Fetcher;
 use held_back::Words;
@@ -193,6 +193,9 @@ pub struct Group<S: StateMachine, H> {
     idleness: Idleness,
     words: Words,
     doubt: Option<Doubt>,
+    wall_clock: Option<SteadyClock>,
+    /// The epoch up to which this member was told the time, when its last doubt ended.
+    told_in: u32,
     schedule: Schedule,
     hash: PhantomData<fn() -> H>,
 }
@@ -245,6 +248,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             idleness: Idleness::BUSY,
             words: Words::new(),
             doubt: None,
+            wall_clock: None,
+            told_in: 0,
             schedule: Schedule::EMPTY,
             hash: PhantomData,
         })

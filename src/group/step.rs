@@ -88,13 +88,13 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     #[inline(never)]
     fn learn(&mut self, now: Now, charter: &Charter<S::Command, H>) {
         let news = self.decided.learn(charter, self.me());
+        self.follow_time(now, &news);
         if news.has_opening {
-            self.follow_opening(now, charter.returned_in());
+            self.follow_opening(now);
             self.epoch.end();
             self.decrees.forget_time();
             self.progress.trust_council();
         }
-        self.follow_pause(now, news.has_resumed);
         if news.has_checkpoint {
             self.fetcher.stop_waiting_for_state();
         }

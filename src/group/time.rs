@@ -45,12 +45,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self
     }
 
-    /// Takes the time of a new opening. `returned_in` is the last epoch with which the group has returned to civil time.
-    pub(super) fn follow_opening(&mut self, now: Now, returned_in: u32) {
-        // A restarted member that has the opening of that epoch may hold the time back for a later reason.
-        if self.replica.raft().log().last().term.epoch() < returned_in {
-            self.replica.return_to_civil_time();
-        }
+    /// Takes the time of a new opening.
+    pub(super) fn follow_opening(&mut self, now: Now) {
         // Otherwise the timestamp follows from that of the base, which may be a liar's.
         if self.opening().stamp > self.opening().base.stamp.plus(1) {
             self.replica.follow_reports(now, self.opening().stamp);

@@ -18,6 +18,10 @@ impl<S: StateMachine> Replica<S> {
         self.raft = self.raft.among_liars();
         self.evicted = Some(Evicted::new());
         self.timestamps.ignore_marks();
+        if S::MEASURES_TIME {
+            // Higher timestamps are of entries that were replaced, perhaps by an opening that has stopped the time.
+            self.clock.lower(self.last_stamp());
+        }
         self
     }
 

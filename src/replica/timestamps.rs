@@ -289,7 +289,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// The timestamp with which the log ends.
-    fn last_stamp(&self) -> Stamp {
+    pub(super) fn last_stamp(&self) -> Stamp {
         let last = self.window.get(self.raft.log().last().index);
         last.map_or(Stamp::ZERO, |it| it.stamp).max(self.applied.stamp)
     }

@@ -69,9 +69,12 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
 
     /// The time of the group: a report's, with at most as many earlier ones as there may be liars. So it is neither
     /// before nor after that of all correct members, and leases do not run out early because PBFT orders by civil
-    /// time.
-    fn time(&self) -> Stamp {
-        let times = || self.reports.iter().map(|(_, it)| it.time);
+    /// time. Reports in doubt count with the time `in_doubt`, if there is one.
+    fn time(&self, in_doubt: Option<Stamp>) -> Stamp {
+        let time_of = |(member, it): (&Slot, &Report)| {
+            in_doubt.filter(|_| self.in_doubt.contains(*member)).unwrap_or(it.time)
+        };
+        let times = || self.reports.iter().map(time_of);
         let liars = quorum::liars(self.members.len());
         let is_meant = |time: &Stamp| {
             times().filter(|it| it < time).count() <= liars
@@ -90,7 +93,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         }
         let is_checkpoint =
             self.reports.iter().filter(|(_, it)| it.is_log_long).count() >= self.weak();
-        let (base, time) = (self.select_base(), self.time());
+        let (base, time) = (self.select_base(), self.time(None));
         let (mut commands, mut bytes) = (List::new(), 0_usize);
         while let Some(first) = self.queue.first().filter(|_| commands.len() < self.due) {
             bytes = bytes.saturating_add(Count::of(&first.command));
@@ -102,8 +105,9 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             let _ = commands.push(first);
         }
         let epoch = self.opening.epoch.saturating_add(1);
-        let is_doubted = core::mem::take(&mut self.in_doubt).len() >= self.weak();
-        let time = self.pause.open(epoch, time, is_doubted);
+        let bounds = [Stamp::ZERO, Stamp::MAX].map(|it| self.time(Some(it)));
+        let time = self.pause.open(epoch, time, bounds);
+        self.in_doubt = Members::NONE;
         if core::mem::take(&mut self.idle) == self.reported() && commands.is_empty() {
             self.returned_in = epoch;
         }

@@ -2,6 +2,10 @@
 
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
+use crate::time::Span;
+
+/// How far reports in doubt may move the time of an opening. Members may not notice such a step of their clocks either.
+const HARMLESS: Span = Span::millis(250);
 
 /// Whether the group's time stands still, and when it has resumed last.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -17,16 +21,20 @@ impl Pause {
     pub(in crate::group) const NONE: Self =
         Self { is_stopped: false, resumed_in: 0, resumed_at: Stamp::ZERO };
 
-    /// Returns the time for the opening of `epoch`. That is zero if no time passes, so that the opening follows its base at once.
-    pub(super) const fn open(&mut self, epoch: u32, reported: Stamp, is_doubted: bool) -> Stamp {
+    /// Returns the time for the opening of `epoch`. The reports have decided `reported`. Those that are in doubt could have made it
+    /// anything from `earliest` to `latest`. An opening with the time zero follows its base at once.
+    pub(super) fn open(
+        &mut self,
+        epoch: u32,
+        reported: Stamp,
+        [earliest, latest]: [Stamp; 2],
+    ) -> Stamp {
         if self.is_stopped {
             *self = Self { is_stopped: false, resumed_in: epoch, resumed_at: reported };
-        } else if is_doubted {
-            self.is_stopped = true;
-        } else {
-            return reported;
+            return Stamp::ZERO;
         }
-        Stamp::ZERO
+        self.is_stopped = latest.since(earliest) > HARMLESS;
+        if self.is_stopped { earliest } else { reported }
     }
 }
 

@@ -66,8 +66,8 @@ pub enum Decree<C> {
         /// a slot that is [given again](crate::group::Seat).
         seats: Seats,
     },
-    /// A report of a member whose [time is in doubt](crate::group::Group::with_time_in_doubt). If `f + 1` reports are such, the time
-    /// since the last entry does not count. It needs rules 7.
+    /// A report of a member whose [time is in doubt](crate::group::Group::with_time_in_doubt). If the time of the next opening would
+    /// depend on such reports, the time since the last entry may not count. It needs rules 7.
     ReportInDoubt(Report),
 }
 

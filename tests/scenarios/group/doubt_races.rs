@@ -32,7 +32,7 @@ fn time_of(world: &World<Custody>, at: usize) -> u64 {
 /// The liar answers a member that this is the time.
 fn answer_falsely(world: &mut World<Custody>, to: usize, time: u64) {
     let (wall, mut bytes) = (world.stamp().millis(), Vec::new());
-    ((world.charter.opening().epoch, wall, wall - time), 2_u8).encode(&mut bytes).unwrap();
+    ((world.charter.opening().epoch, wall, wall - time), 2_u8, wall).encode(&mut bytes).unwrap();
     world.deliver(LIAR, to, Packet::Word(decode_all(&bytes).unwrap()));
 }
 
