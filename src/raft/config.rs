@@ -25,7 +25,7 @@ pub struct Config {
     pub voters: Members,
     /// The index of the entry that gave this member its slot. Zero for a founder, or if slots are never
     /// reused. A configuration from before that entry means the slot's previous owner, so this member does
-    /// not campaign while its log has no newer one.
+    /// not campaign while its log has no newer one, and votes for no candidate whose log ends earlier.
     pub since: Index,
     /// The boot number: it must differ each time this member starts. Receipts carry it.
     pub boot: u64,

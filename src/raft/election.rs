@@ -141,10 +141,12 @@ impl Raft {
         self.leads() || (self.now < self.promised_until && self.leader() != Some(candidate))
     }
 
-    /// Whether a log that ends in `last` is at least as up to date as this one (3.6.1).
+    /// Whether a log that ends in `last` is at least as up to date as this one (3.6.1). A candidate that lacks the entry which gave this
+    /// member its slot takes it for the previous owner.
     fn is_up_to_date(&self, last: EntryId) -> bool {
         let mine = self.log.last();
         (last.term, last.index) >= (mine.term, mine.index)
+            && (last.index >= self.config.since || self.has_liars())
     }
 
     pub(super) fn on_pre_vote(&self, from: Slot, proposed: Term, last: EntryId) -> Message {

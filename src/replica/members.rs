@@ -19,7 +19,8 @@ impl<S: StateMachine> Replica<S> {
     /// with few slots can replace its members without end. A state with a [rules number](crate::rules) needs rules 7 for that.
     ///
     /// The host of every member that joins must then set [`Config::since`](raft::Config::since). Otherwise that member takes itself for
-    /// the founder, and can found a second group.
+    /// the founder, and can found a second group. Founders must leave through the [roster](crate::membership::roster), and hosts must drop
+    /// all messages between a new member and a node that has left, as for any slot that is given again.
     ///
     /// ```
     /// # use quorate::{lease::Table, replica::Replica};

@@ -98,24 +98,6 @@ fn a_group_whose_slots_all_belong_to_founders_says_that_no_node_can_join() {
     assert!(refused.to_string().contains("recover"), "{refused}");
 }
 
-#[test]
-fn a_group_that_reuses_the_slots_of_its_founders_replaces_its_nodes_without_end() {
-    let mut c = full(3, 3);
-    for old in 1..=30 {
-        let slot = slot_of(&c, first_of(old)).unwrap();
-        dismiss(&mut c, [old]);
-        c.crash(Slot::new(slot), 0);
-        c.nodes.iter_mut().flat_map(|it| &mut it.machine).for_each(|it| it.reuse_founders_slots());
-        join(&mut c, [old + 3]);
-        let (given, member) = c.machine(leader(&c)).roster().find(first_of(old + 3)).unwrap();
-        assert_eq!(given.number(), slot);
-        c.setup.raft.since = member.since;
-        wipe(&mut c, slot);
-        c.pass(Span::secs(2));
-        assert_eq!(voters(&c), Members::first(3), "after node {old}");
-    }
-}
-
 /// The voter that leaves waits for the spare for as long as that answers.
 #[test]
 fn a_spare_that_answers_but_never_catches_up_can_be_dismissed() {

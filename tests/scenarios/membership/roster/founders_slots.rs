@@ -1,10 +1,10 @@
-//! A founder's slot gets its next owner while another founder is away.
+//! A founder's slot gets its next owner, also while another founder is away.
 
 use super::last_member::{dismiss, join, with_slots};
 use super::*;
 use quorate::Machine;
-use quorate::raft::Change;
-use quorate::replica::{Input, Output};
+use quorate::raft::{self, Change};
+use quorate::replica::{self, Input, Output, Replica};
 use quorate_sim::cluster::Effect;
 use quorate_sim::replica::Record;
 
@@ -15,9 +15,28 @@ fn allow_reuse(c: &mut Group) {
 /// Starts an admitted node with an empty disk.
 fn start_newcomer(c: &mut Group, node: u64) {
     let (slot, member) = c.machine(leader(c)).roster().find(first_of(node)).unwrap();
-    c.setup.raft.since = member.since;
+    let since = member.since;
     wipe(c, slot.number());
-    c.setup.raft.since = Index::ZERO;
+    // The simulator takes every owner of a founder's slot for the founder.
+    let raft = raft::Config { since, ..c.machine(slot.number()).raft().config().clone() };
+    let config = replica::Config { raft, clock: c.setup.clock, roster: c.setup.roster };
+    c.nodes[slot.position()].machine = Some(Replica::new(config, c.setup.state.clone()).unwrap());
+}
+
+#[test]
+fn a_group_that_reuses_the_slots_of_its_founders_replaces_its_nodes_without_end() {
+    let (mut c, _) = founded(3, 3, Config::default(), with_slots(3, 3));
+    for old in 1..=30 {
+        let slot = slot_of(&c, first_of(old)).unwrap();
+        dismiss(&mut c, [old]);
+        c.crash(Slot::new(slot), 0);
+        allow_reuse(&mut c);
+        join(&mut c, [old + 3]);
+        assert_eq!(slot_of(&c, first_of(old + 3)), Some(slot));
+        start_newcomer(&mut c, old + 3);
+        c.pass(Span::secs(2));
+        assert_eq!(voters(&c), Members::first(3), "after node {old}");
+    }
 }
 
 #[test]
