@@ -40,6 +40,8 @@ fn one_liar_too_many_gives_a_lease_to_two_holders() {
 fn is_free_after(kind: Kind, reboots: bool, outage: u64, step: u64) -> Result<bool, Violation> {
     let mut it = founded(kind, 0);
     assert!(it.hold(BATON, 3_600 * SECOND)?);
+    // A group of a hybrid cluster takes rules 7 with its first lease.
+    it.sleep(5 * SECOND)?;
     (0..4).for_each(|at| it.stop(at, reboots));
     it.run(outage * SECOND)?;
     it.step_clocks(step * SECOND);

@@ -284,16 +284,29 @@ impl Deployment {
         Ok(true)
     }
 
-    /// Waits until a node says that its group, or its directory, has at least these rules.
-    pub(super) fn await_rules(&mut self, least: u8) -> Verdict {
+    /// Waits until the correct nodes say that this group has at least these rules.
+    pub(super) fn await_rules(&mut self, group: GroupId, least: u8) -> Verdict {
         let until = self.world.now + self.settings.patience();
-        let at = self.any_honest_member();
-        let address = self.nodes[at].address.to_string();
-        let rules = |it: String| it.lines().find_map(|it| it.strip_prefix("rules ")?.parse().ok());
-        while self.question(&address, FIGURES)?.and_then(rules) < Some(least) {
-            ensure(self.world.now < until, "N6", || format!("the rules stay below {least}"))?;
+        loop {
+            let mut said = Vec::<u8>::new();
+            for at in self.members() {
+                let reply =
+                    self.call((at, group), &[Request { number: FIGURES, ask: Ask::Status }])?;
+                if let Some(ReplyBody::Busy(text)) =
+                    reply.map(|it| it.body).filter(|_| !self.nodes[at].lies)
+                {
+                    said.extend(
+                        text.lines().find_map(|it| it.strip_prefix("rules ")?.parse::<u8>().ok()),
+                    );
+                }
+            }
+            if said.into_iter().min() >= Some(least) {
+                return Ok(());
+            }
+            ensure(self.world.now < until, "N6", || {
+                format!("the rules of group {group} stay below {least}")
+            })?;
             self.sleep(self.settings.pace())?;
         }
-        Ok(())
     }
 }

@@ -26,7 +26,7 @@ impl Deployment {
         if kind == Kind::Cluster && self.rules == Policy::Keep {
             // Below rules 6 a new node waits, and no command is refused.
             self.raise_rules()?;
-            self.await_rules(6)?;
+            self.await_rules(GroupId::ZERO, 6)?;
         }
         match self.world.rng.below(24) {
             0..=3 => self.set_clocks()?,
@@ -59,8 +59,11 @@ impl Deployment {
         if self.world.rng.below(4) == 0 {
             // Below rules 7, a member among liars trusts its wall clock after a reboot.
             let may_reboot = !self.settings.kind.is_signed() || self.rules == Policy::Raise;
-            if may_reboot && self.settings.kind.is_signed() {
-                self.await_rules(7)?;
+            let among_liars = may_reboot && self.settings.kind.is_signed();
+            for group in self.settings.groups().filter(|_| among_liars) {
+                // A group of a cluster takes these rules with its first lease.
+                self.hold(Tenancy { group, scope: "key", ..of }, self.settings.longest_lease())?;
+                self.await_rules(group, 7)?;
             }
             let one_in = self.world.rng.pick([1, 2, u64::MAX]);
             for at in self.members() {

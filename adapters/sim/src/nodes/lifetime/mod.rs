@@ -108,7 +108,7 @@ impl Deployment {
             self.send_too_new_command()?;
         } else if self.settings.kind.is_signed() && self.world.rng.below(3) == 0 {
             // Only these rules protect a lease from a liar.
-            self.await_rules(3)?;
+            self.await_rules(self.own_group(), 3)?;
             let at = self.any_member();
             self.make_liar(at);
             self.stop(at, false);

@@ -29,9 +29,11 @@ const SHARING: Span = Span::millis(100);
 /// How many groups are admitted in one turn. A start takes about a millisecond, and the messages of the others wait meanwhile.
 const STARTS: usize = 4;
 
-/// A group takes the rules of the directory once it has used so many seats. Until the seats run out, rules 7 change nothing in it, and a
-/// raise costs an epoch.
+/// A group takes the rules of the directory once it has used so many seats, or measures time (C24). Until then rules 7 change nothing in
+/// it, and a raise costs an epoch.
 const RAISES_AT: usize = Members::MOST - 4;
+/// The time between the raises of two groups: on a node with little work, and on one that is loaded.
+const BETWEEN_RAISES: [Span; 2] = [Span::millis(100), Span::secs(1)];
 
 struct Entry {
     replica: Replica,
@@ -47,6 +49,9 @@ pub(super) struct Groups {
     pub(super) directory: Directory,
     /// The highest rules number that its charter has had. All nodes know those rules.
     rules: RulesNumber,
+    /// The groups that wait to take these rules, and when the next one may. All nodes take them in the same order.
+    to_raise: SortedSet<GroupId>,
+    raise_at: Instant,
     all: SortedMap<GroupId, Entry>,
     stirred: SortedSet<GroupId>,
     /// By the node's clock, and by that of the councils.
@@ -90,6 +95,8 @@ impl Groups {
             recipe,
             directory,
             rules: RulesNumber::FIRST,
+            to_raise: SortedSet::default(),
+            raise_at: Instant::ORIGIN,
             all,
             stirred,
             timers,
@@ -267,6 +274,7 @@ impl Groups {
         silent: Members,
     ) -> Result<(), Stopped> {
         self.sweep(io.now);
+        self.raise_next(io.now);
         for (timers, now) in self.timers.iter().zip([io.now.mono, self.gate.council_time()]) {
             self.stirred.extend(timers.iter().take_while(|it| it.0 <= now).map(|it| it.1));
         }
@@ -300,6 +308,17 @@ impl Groups {
         Ok(())
     }
 
+    fn raise_next(&mut self, now: Now) {
+        if now.mono >= self.raise_at
+            && let Some(group) = self.to_raise.pop_first()
+        {
+            self.raise_at = now.mono.after(BETWEEN_RAISES[usize::from(self.is_loaded())]);
+            let member = self.all.get_mut(&group).and_then(|it| it.replica.member_mut());
+            member.into_iter().for_each(|it| it.raise_rules(now, self.rules));
+            self.stirred.insert(group);
+        }
+    }
+
     fn turn_of(
         &mut self,
         group: GroupId,
@@ -322,6 +341,9 @@ impl Groups {
             replica.member_mut().into_iter().for_each(|it| it.raise_rules(io.now, self.rules));
         }
         replica.turn(io, out, how)?;
+        if replica.member().is_some_and(|it| it.measures_time_below(self.rules)) {
+            self.to_raise.insert(group);
+        }
         let (mut deadlines, wants_election) = (
             replica.deadlines(),
             replica.member().is_some_and(|it| it.wants_election(io.now.mono)),
@@ -351,6 +373,7 @@ impl Groups {
             own,
             of_councils.map(|it| self.gate.when(it)),
             self.gate.deadline(),
+            self.to_raise.first().map(|_| self.raise_at),
         ];
         times.into_iter().flatten().fold(self.sweep_at, Instant::min)
     }

@@ -213,6 +213,8 @@ pub(super) trait Member: Send {
     fn standing(&self) -> Standing;
     /// The rules number of its charter.
     fn rules(&self) -> RulesNumber;
+    /// Whether its state measures time, and it has not begun to raise that number to this one.
+    fn measures_time_below(&self, rules: RulesNumber) -> bool;
     /// Lets it raise that number to one that all nodes know.
     fn raise_rules(&mut self, now: Now, to: RulesNumber);
     fn report(&mut self) -> Option<Report>;
@@ -523,6 +525,12 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
 
     fn rules(&self) -> RulesNumber {
         self.it.council.rules().unwrap_or_default().number
+    }
+
+    fn measures_time_below(&self, rules: RulesNumber) -> bool {
+        S::MEASURES_TIME
+            && self.it.council.rules().is_some_and(|it| it.known < rules)
+            && self.it.group().replica().state().due().is_some()
     }
 
     fn raise_rules(&mut self, now: Now, to: RulesNumber) {
