@@ -60,14 +60,15 @@ fn is_held(world: &mut World, kind: Of) -> bool {
 }
 
 #[test]
-fn an_outage_counts_unless_a_raft_node_has_rebooted_and_a_step_never_does() {
+fn an_outage_counts_unless_the_nodes_have_rebooted_and_a_step_never_does() {
     for kind in [RAFT, CLUSTER, Of::Hybrid] {
         let is_raft = kind != Of::Hybrid;
         for (outage, step, reboots, lasts) in [
             (TWO_HOURS, 0, false, false),
             (0, TWO_HOURS, false, true),
             (TWO_HOURS, TWO_HOURS, false, is_raft),
-            (TWO_HOURS, 0, true, is_raft),
+            (TWO_HOURS, 0, true, true),
+            (0, TWO_HOURS, true, true),
         ] {
             let mut world = with_lease(kind);
             let computers = crash_all(&mut world);
