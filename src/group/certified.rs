@@ -165,7 +165,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.fetcher.stop();
         if end == self.opening().end {
             let first = self.decided.first_leader(self.me());
-            let leads_first = first == self.me() && self.opening().epoch > 0;
+            let leads_first =
+                first == self.me() && self.opening().epoch > 0 && self.decided.leader().is_none();
             // Give the others the time to install the opening too: they ignore candidates until then. A third of the
             // epoch for normal commands must remain.
             let config = self.replica.raft().config();

@@ -3,13 +3,14 @@
 
 mod backup;
 mod closing;
+mod leader;
 mod members;
 mod pause;
 mod queue;
 mod requests;
 
 pub(super) use pause::Pause;
-pub use requests::{Answer, Decree, Report};
+pub use requests::{Answer, Decree, Notes, Report};
 
 use super::clients::Clients;
 use super::opening::{
@@ -55,7 +56,7 @@ pub struct Charter<C, H> {
     checkpoints: [Checkpoint; 2],
     /// The critical commands that wait.
     queue: List<Critical<C>, REQUESTS>,
-    /// How many of them the next opening may contain: those that were accepted while the epoch was open and no member had
+    /// How many of them the next opening may contain in any case: those that were accepted while the epoch was open and no member had
     /// reported. A report counts only if its member knew of them (C16). So the timestamp of a command is not before its client has
     /// sent it, and a lease that it grants does not run out early.
     due: usize,
@@ -75,9 +76,13 @@ pub struct Charter<C, H> {
     idle: Members,
     returned_in: u32,
     seats: Seats,
-    /// The members whose report is in doubt, and what has followed from such reports.
-    in_doubt: Members,
+    /// The notes of those reports that have some.
+    notes: Map<Slot, Notes, { MOST.members }>,
     pause: Pause,
+    /// The leader of this epoch's first term after the opening, if it needs no election (C25).
+    leader: Option<Slot>,
+    /// If there is one: the members that have reported the opening's base.
+    holders: Members,
     hash: PhantomData<fn() -> H>,
 }
 
@@ -109,8 +114,10 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             idle: Members::NONE,
             returned_in: 0,
             seats: Seats::new(),
-            in_doubt: Members::NONE,
+            notes: Map::new(),
             pause: Pause::NONE,
+            leader: None,
+            holders: Members::NONE,
             hash: PhantomData,
         }
     }
@@ -173,8 +180,18 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         self.returned_in
     }
 
+    pub(super) const fn holders(&self) -> Members {
+        self.holders
+    }
+
     pub(super) const fn pause(&self) -> Pause {
         self.pause
+    }
+
+    /// The member that leads first in this epoch, without an election. There is none below rules 7, or if the members have just changed.
+    #[must_use]
+    pub const fn leader(&self) -> Option<Slot> {
+        self.leader
     }
 
     /// The members that have reported for this epoch.
@@ -244,8 +261,10 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             }
             (Decree::Wish { epoch }, Some(member)) => self.take_wish(member, *epoch),
             (Decree::Report(report), Some(member)) => self.take_report(member, report),
-            (Decree::ReportInDoubt(report), Some(member)) if self.rules >= RulesNumber::SEVENTH => {
-                self.take_report_in_doubt(member, report)
+            (Decree::AnnotatedReport { report, notes }, Some(member))
+                if self.rules >= RulesNumber::SEVENTH =>
+            {
+                self.take_annotated_report(member, report, *notes)
             }
             (Decree::IdleReport(report), Some(member)) if self.rules >= RulesNumber::THIRD => {
                 self.take_idle_report(member, report)
@@ -337,7 +356,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             Decree::EarlyReport { .. } => RulesNumber::SECOND,
             Decree::List(_) | Decree::Offer(_) | Decree::IdleReport(_) => RulesNumber::THIRD,
             Decree::Seat { .. } => RulesNumber::FOURTH,
-            Decree::ReportInDoubt(_) => RulesNumber::SEVENTH,
+            Decree::AnnotatedReport { .. } => RulesNumber::SEVENTH,
             _ => RulesNumber::FIRST,
         }
     }
@@ -366,7 +385,8 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             encode_list(&self.seats, sink)?;
         }
         if self.rules >= RulesNumber::SEVENTH {
-            (self.in_doubt, self.pause).encode(sink)?;
+            (self.pause, self.leader, self.holders).encode(sink)?;
+            self.reported().iter().try_for_each(|it| self.notes.get(&it).copied().encode(sink))?;
         }
         self.rules.encode_at_end(sink)
     }
@@ -396,7 +416,14 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         let has_seats = bytes.len() > 1;
         let seats = if has_seats { decode_list(bytes)? } else { Seats::new() };
         let has_pause = bytes.len() > 1;
-        let doubts = if has_pause { Codec::decode(bytes)? } else { (Members::NONE, Pause::NONE) };
+        let (pause, leader, holders) =
+            if has_pause { Codec::decode(bytes)? } else { (Pause::NONE, None, Members::NONE) };
+        let mut notes = Map::new();
+        for (slot, _) in reports.iter().filter(|_| has_pause) {
+            if let Some(it) = Codec::decode(bytes)? {
+                notes.insert(*slot, it).map_err(|_| Malformed)?;
+            }
+        }
         let rules = RulesNumber::decode_at_end(bytes)?;
         if is_numbered != (rules > RulesNumber::FIRST)
             || has_clients != (rules >= RulesNumber::THIRD)
@@ -409,7 +436,8 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         ((self.own_sequence, self.idle, self.returned_in), self.clients) = listed;
         (self.rules, self.raise, self.cause) = (rules, raise, cause);
         (self.members, self.generation, self.change) = (members, generation, change);
-        (self.former, self.seats, (self.in_doubt, self.pause)) = (former, seats, doubts);
+        (self.former, self.seats) = (former, seats);
+        (self.notes, self.pause, self.leader, self.holders) = (notes, pause, leader, holders);
         (self.opening, self.checkpoints) = (opening, checkpoints);
         (self.queue, self.due) = (queue, due);
         (self.wishes, self.reports) = (wishes, reports);

@@ -8,7 +8,7 @@ use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::Span;
 
-/// How long an epoch usually lasts at least, so that normal commands progress and critical ones form batches.
+/// How long an epoch that begins with an election usually lasts at least, so that normal commands progress and critical ones form batches.
 const SHORTEST: Span = Span::millis(100);
 /// The longest that critical commands wait for the epoch that is kept for normal ones.
 pub(super) const LONGEST_KEPT: Span = Span::secs(1);
@@ -29,6 +29,9 @@ pub(super) struct Decided<C> {
     checkpoints: [Checkpoint; 2],
     rules: RulesNumber,
     pause: Pause,
+    leader: Option<Slot>,
+    /// How many critical commands wait.
+    queued: u32,
     /// The last epoch with which the group has returned to civil time.
     returned_in: u32,
     is_closing: bool,
@@ -62,6 +65,8 @@ impl<C: Command> Decided<C> {
             checkpoints: [Checkpoint::FIRST; 2],
             rules: RulesNumber::FIRST,
             pause: Pause::NONE,
+            leader: None,
+            queued: 0,
             returned_in: 0,
             is_closing: false,
             is_crowded: false,
@@ -84,6 +89,8 @@ impl<C: Command> Decided<C> {
         }
         (self.members, self.former) = (charter.members(), charter.former());
         self.checkpoints = *charter.checkpoints();
+        self.leader = charter.leader();
+        self.queued = u32::try_from(charter.queue().len()).unwrap_or(0);
         self.rules = charter.rules_number().unwrap_or_default();
         (self.is_closing, self.is_crowded) = (charter.is_closing(), charter.is_crowded());
         self.is_deserted = charter.reported().len() > quorum::liars(self.members.len());
@@ -117,6 +124,19 @@ impl<C: Command> Decided<C> {
 
     pub(super) const fn pause(&self) -> Pause {
         self.pause
+    }
+
+    /// The leader that the opening has appointed.
+    pub(super) const fn leader(&self) -> Option<Slot> {
+        self.leader
+    }
+
+    pub(super) const fn queued(&self) -> u32 {
+        self.queued
+    }
+
+    pub(super) const fn is_crowded(&self) -> bool {
+        self.is_crowded
     }
 
     pub(super) const fn returned_in(&self) -> u32 {
@@ -155,7 +175,7 @@ impl<C: Command> Decided<C> {
         (self.opening.epoch as usize).is_multiple_of(period)
     }
 
-    /// How long this epoch lasts at least. It may end at once if the next opening is full.
+    /// How long this epoch lasts at least, if it begins with an election. It may end at once if the next opening is full.
     pub(super) fn shortest_epoch(&self, election_timeout: Span) -> Span {
         if self.is_kept() {
             kept_epoch(election_timeout)
@@ -172,10 +192,10 @@ impl<C: Command> Decided<C> {
         if last == EntryId::ZERO { Some(Point::ORIGIN) } else { known.find(|it| it.entry == last) }
     }
 
-    /// The member that stands for the leader of the epoch's first term, and that campaigns first.
+    /// The member that stands for the leader of the epoch's first term, and that leads or campaigns first.
     pub(super) fn first_leader(&self, me: Slot) -> Slot {
         let nth = (self.opening.epoch as usize).checked_rem(self.members.len()).unwrap_or(0);
-        self.members.iter().nth(nth).unwrap_or(me)
+        self.leader.or_else(|| self.members.iter().nth(nth)).unwrap_or(me)
     }
 
     /// The sender that the replica is told for entries that PBFT has ordered. No member can send messages to itself.

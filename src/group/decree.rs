@@ -2,11 +2,12 @@
 
 use super::doubt::wall_stamp;
 use super::outbox::GroupOutbox;
-use super::{Command, Decree, Group, HashFunction, Mode, Output, Report};
+use super::{Command, Decree, Group, HashFunction, Mode, Notes, Output, Report};
 use crate::bounded::List;
 use crate::hlc::Stamp;
 use crate::id::Index;
 use crate::machine::Outbox;
+use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
 
@@ -26,11 +27,13 @@ pub(super) struct Decrees {
     repeat_at: Instant,
     /// The time of the group when this member left the epoch. No wall clock lowers it within an epoch.
     left_at: Stamp,
+    /// How many critical commands the charter had accepted when this member last read that time.
+    known: u32,
 }
 
 impl Decrees {
     pub(super) const NONE: Self =
-        Self { last: 0, repeat_at: Instant::ORIGIN, left_at: Stamp::ZERO };
+        Self { last: 0, repeat_at: Instant::ORIGIN, left_at: Stamp::ZERO, known: 0 };
 
     /// Whether this decree is to be sent now. If so, it is due again after `timeout`.
     fn take_due(&mut self, now: Instant, sequence: u64, timeout: Span) -> bool {
@@ -45,8 +48,8 @@ impl Decrees {
         self.repeat_at
     }
 
-    fn raise_time(&mut self, time: Stamp) {
-        self.left_at = self.left_at.max(time);
+    fn raise_time(&mut self, time: Stamp, known: u32) {
+        (self.left_at, self.known) = (self.left_at.max(time), known);
     }
 
     /// The member has learned that this is the time.
@@ -56,7 +59,7 @@ impl Decrees {
 
     /// Forgets the time of the report, because another epoch has begun.
     pub(super) const fn forget_time(&mut self) {
-        self.left_at = Stamp::ZERO;
+        (self.left_at, self.known) = (Stamp::ZERO, 0);
     }
 }
 
@@ -64,18 +67,23 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// The decree of [`Output::Decree`].
     #[must_use]
     pub fn decree(&self, sequence: u64) -> Decree<S::Command> {
-        let epoch = self.opening().epoch;
-        match self.epoch.expected().filter(|_| self.mode() == Mode::Closed && self.doubt.is_none())
-        {
-            _ if sequence == report_number(epoch) && self.doubt.is_some() => {
-                Decree::ReportInDoubt(self.report())
+        let (epoch, is_in_doubt) = (self.opening().epoch, self.doubt.is_some());
+        let request = match self.epoch.expected() {
+            _ if sequence == report_number(epoch) => None,
+            Some(request) if self.mode() == Mode::Closed && !is_in_doubt => Some(request),
+            _ => return Decree::Wish { epoch },
+        };
+        let is_idle = request.is_none() && !is_in_doubt && self.idleness.is_idle();
+        let (report, known) = (self.report(), self.decrees.known);
+        match request {
+            _ if self.decided.rules() >= RulesNumber::SEVENTH || is_in_doubt => {
+                let (leader, unfit) = self.leaders.nomination();
+                let notes = Notes { request, is_idle, is_in_doubt, known, leader, unfit };
+                Decree::AnnotatedReport { report, notes }
             }
-            _ if sequence == report_number(epoch) && self.idleness.is_idle() => {
-                Decree::IdleReport(self.report())
-            }
-            _ if sequence == report_number(epoch) => Decree::Report(self.report()),
-            Some(request) => Decree::EarlyReport { request, report: self.report() },
-            None => Decree::Wish { epoch },
+            Some(request) => Decree::EarlyReport { request, report },
+            None if is_idle => Decree::IdleReport(report),
+            None => Decree::Report(report),
         }
     }
 
@@ -134,7 +142,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if self.decrees.take_due(now.mono, sequence, self.election_timeout()) {
             if self.mode() == Mode::Closed {
                 let wall = wall_stamp(now).filter(|_| self.decided.pause().is_stopped);
-                self.decrees.raise_time(wall.unwrap_or_else(|| self.replica.report_time(now)));
+                let time = wall.unwrap_or_else(|| self.replica.report_time(now));
+                self.decrees.raise_time(time, self.decided.queued());
             }
             out.out.push(Output::Decree { sequence });
         }

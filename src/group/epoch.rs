@@ -4,10 +4,12 @@ use super::decided::LONGEST_KEPT;
 use super::opening::is_client;
 use super::outbox::GroupOutbox;
 use super::progress::PATIENCE;
-use super::{Command, Group, HashFunction, Mode, Output};
+use super::{Command, Group, HashFunction, Input, Mode, Output};
 use crate::event::Event;
 use crate::id::ClientId;
 use crate::machine::{Outbox, Refused};
+use crate::raft::Message;
+use crate::replica::{self, Header};
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
@@ -16,7 +18,11 @@ use crate::time::{Instant, Now, Span};
 /// many messages again to find the leader and have its command committed, and may have to try twice.
 const STAY: u64 = 2;
 
-/// How far Raft has come in an epoch that is kept for normal commands.
+/// An epoch with an appointed leader and with normal requests lasts so many times as long as it took to end the one before. So normal requests
+/// have three quarters of the time, however slow the members are. While the next opening is full, they have half.
+const SHARE: u64 = 3;
+
+/// How far Raft has come in an epoch that has an appointed leader, or is kept for normal commands.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Start {
     /// The member knows of no candidate.
@@ -32,7 +38,12 @@ enum Start {
 pub(super) struct Epoch {
     /// When this member began to take part.
     opened_at: Instant,
+    /// When it has left an epoch, until it holds the next opening; and how long that took the last time.
+    left_at: Option<Instant>,
+    closing: Span,
     start: Start,
+    /// Whether it has taken a read, which the log does not show.
+    has_reads: bool,
     /// When to ask for votes, if this is the member that leads first.
     campaign_at: Option<Instant>,
     /// The critical request that arrived first, if the epoch was not closing yet.
@@ -44,7 +55,10 @@ pub(super) struct Epoch {
 impl Epoch {
     pub(super) const FIRST: Self = Self {
         opened_at: Instant::ORIGIN,
+        left_at: None,
+        closing: Span::ZERO,
         start: Start::Idle,
+        has_reads: false,
         campaign_at: None,
         expected: None,
         is_asked_to_close: false,
@@ -52,12 +66,14 @@ impl Epoch {
 
     /// The charter has begun another epoch.
     pub(super) const fn end(&mut self) {
-        *self = Self { opened_at: self.opened_at, ..Self::FIRST };
+        let Self { opened_at, left_at, closing, .. } = *self;
+        *self = Self { opened_at, left_at, closing, ..Self::FIRST };
     }
 
     /// The member holds the opening. If it leads first, it asks for votes after `campaign_in`.
     pub(super) fn open(&mut self, now: Instant, campaign_in: Option<Span>) {
         self.opened_at = now;
+        self.closing = self.left_at.take().map_or(self.closing, |at| now.since(at));
         self.campaign_at = campaign_in.map(|it| now.after(it)).or(self.campaign_at);
     }
 
@@ -116,16 +132,59 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         ends && !self.snapshots.waits_for_disk()
     }
 
-    /// Whether this epoch is kept for normal commands, and the member still waits for a leader to commit an entry in it.
+    /// Whether the member still waits for a leader to commit an entry in this epoch. By then it knows whether normal requests have waited.
     pub(super) const fn awaits_first_commit(&self) -> bool {
-        self.decided.is_kept() && !matches!(self.epoch.start, Start::Serving(_))
+        (self.decided.is_kept() || self.decided.leader().is_some())
+            && !matches!(self.epoch.start, Start::Serving(_))
     }
 
-    /// Measures how long the election and the first commit of a kept epoch take.
+    pub(super) const fn watch_reads(&mut self, input: &Input<'_, S::Command, H>) {
+        use replica::Input as In;
+        self.epoch.has_reads |= matches!(
+            input,
+            Input::Replica(
+                In::Read
+                    | In::Message { header: Header { message: Message::ReadIndex { .. }, .. }, .. }
+            )
+        );
+    }
+
+    /// The longest that critical commands wait for normal ones. It is at most [`LONGEST_KEPT`], because a lying leader decides when
+    /// it commits. It is at most what [`PATIENCE`] allows, because a member that has left earlier would suspect the council's primary (C18).
+    fn longest_wait(&self) -> Span {
+        self.election_timeout().times(PATIENCE).min(LONGEST_KEPT)
+    }
+
+    /// How long this epoch lasts at least.
+    fn shortest_stay(&self) -> Span {
+        if self.decided.leader().is_none() {
+            return self.decided.shortest_epoch(self.election_timeout());
+        }
+        let no_op = self.opening().end.entry.index.next();
+        let may_be_used = self.awaits_first_commit()
+            || self.epoch.has_reads
+            || self.replica.raft().log().last().index > no_op;
+        let share = match may_be_used && !self.is_spent() {
+            false => 0,
+            true if self.decided.is_crowded() => 1,
+            true => SHARE,
+        };
+        self.epoch.closing.times(share).min(self.longest_wait())
+    }
+
+    /// Whether no normal command can be committed before the next opening.
+    fn is_spent(&self) -> bool {
+        self.decided.is_deserted() || self.uses_log(1)
+    }
+
+    /// Measures how long the election and the first commit take.
     pub(super) fn watch_start(&mut self, now: Now) {
         let (raft, opening) = (self.replica.raft(), self.opening());
-        if !self.awaits_first_commit() || self.mode() != Mode::Open || raft.term() <= opening.term()
-        {
+        // An appointed leader may be dead, so its term alone shows no candidate.
+        let is_appointed =
+            self.decided.leader().is_some() && opening.term().next() == Some(raft.term());
+        let heard = if is_appointed { raft.log().last().term } else { raft.term() };
+        if !self.awaits_first_commit() || self.mode() != Mode::Open || heard <= opening.term() {
             return;
         }
         let since = if let Start::Electing(since) = self.epoch.start { since } else { now.mono };
@@ -137,18 +196,13 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     /// A member stays in a kept epoch until normal commands have had their time, because no fixed time suffices for slow members.
-    /// It never stays longer than [`LONGEST_KEPT`], because a lying leader decides when it commits. Nor does it stay longer than
-    /// [`PATIENCE`] allows, because a member that has left earlier would suspect the council's primary (C18).
     pub(super) fn may_leave_at(&self) -> Instant {
         let opened_at = self.epoch.opened_at;
-        let earliest = opened_at.after(self.decided.shortest_epoch(self.election_timeout()));
-        let longest = self.election_timeout().times(PATIENCE).min(LONGEST_KEPT);
-        let latest = opened_at.after(longest).max(earliest);
+        let earliest = opened_at.after(self.shortest_stay());
+        let latest = opened_at.after(self.longest_wait()).max(earliest);
         match self.epoch.start {
             _ if self.decided.pause().is_stopped => opened_at,
-            _ if !self.decided.is_kept() => earliest,
-            // No normal command can be committed before the next opening.
-            _ if self.decided.is_deserted() || self.uses_log(1) => earliest,
+            _ if !self.decided.is_kept() || self.is_spent() => earliest,
             Start::Serving(until) => until.max(earliest).min(latest),
             Start::Idle | Start::Electing(_) => latest,
         }
@@ -168,10 +222,13 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let epoch = self.opening().epoch;
         out.event(Event::EpochLeft { epoch });
         self.epoch.leave(self.decided.is_closing());
-        self.replica.enter_epoch(now, epoch.saturating_add(1), out)
+        self.epoch.left_at = (self.decided.rules() >= RulesNumber::SEVENTH).then_some(now.mono);
+        self.replica.enter_epoch(now, epoch.saturating_add(1), out)?;
+        self.watch_interruption(now);
+        Ok(())
     }
 
-    /// Lets the member that leads first in the epoch ask for votes, so that no election timeout has to pass.
+    /// Lets one member ask for votes if the opening has appointed no leader, so that no election timeout has to pass.
     pub(super) fn campaign<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,

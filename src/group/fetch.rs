@@ -14,7 +14,9 @@ use super::forged::is_too_new;
 use super::outbox::GroupOutbox;
 use super::point::{HashFunction, Point, digest_of};
 use super::{Checkpoint, Command, Group, Output};
+use crate::bounded::Map;
 use crate::id::{EntryId, Index, Members, Slot, Term};
+use crate::limits::MOST;
 use crate::machine::{Outbox, Refused};
 use crate::raft::{Log, Raft};
 use crate::replica::Entry;
@@ -62,11 +64,13 @@ pub(super) struct Fetcher {
     fetching: Option<Fetching>,
     /// The next attempt to fetch entries begins with the member after this one.
     asked: Slot,
+    /// The last request of each member that has learned of an opening before this one holds it.
+    early: Map<Slot, Fetch, { MOST.members }>,
 }
 
 impl Fetcher {
     pub(super) const fn new(me: Slot) -> Self {
-        Self { fetching: None, asked: me }
+        Self { fetching: None, asked: me, early: Map::new() }
     }
 
     /// When to ask again. None unless the member is fetching.
@@ -86,6 +90,14 @@ impl Fetcher {
     /// Lets the next attempt begin with the member after this one.
     pub(super) const fn begin_after(&mut self, member: Slot) {
         self.asked = member;
+    }
+
+    /// Lets the first attempt begin with a member that has reported the base of this epoch. They take turns, because some may lie.
+    pub(super) fn prefer(&mut self, holders: Members, epoch: u32) {
+        let nth = (epoch as usize).checked_rem(holders.len()).filter(|_| !self.is_fetching());
+        if let Some(holder) = nth.and_then(|it| holders.iter().nth(it)) {
+            self.begin_after(Slot::new(holder.number().wrapping_sub(1)));
+        }
     }
 
     const fn is_fetching(&self) -> bool {
@@ -328,9 +340,44 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
     }
 
+    /// The last epoch whose opening this member has.
+    fn certified_epoch(&self) -> u32 {
+        self.certified.end().map_or(0, |it| it.entry.term.epoch())
+    }
+
+    /// Answers a request, now or with the next opening. Under load a member often lacks the last entries of an epoch, and would otherwise
+    /// wait for an election timeout whenever it learns of the opening first.
+    pub(super) fn hear_fetch<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        from: Slot,
+        request: Fetch,
+        out: &mut GroupOutbox<'_, X>,
+    ) {
+        let is_early = request.epoch > self.certified_epoch()
+            && self.certified.end().is_some_and(|it| it.entry.index <= request.after.index);
+        if is_early && self.decided.sources(self.me()).contains(from) {
+            // There is room for each slot that a member can have.
+            let _ = self.fetcher.early.insert(from, request);
+        } else {
+            self.send_segment(from, request, out);
+        }
+    }
+
+    pub(super) fn answer_early_fetches<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        out: &mut GroupOutbox<'_, X>,
+    ) {
+        let due = self.fetcher.early.iter().filter(|it| it.1.epoch <= self.certified_epoch());
+        for to in due.map(|it| *it.0).collect::<Members>().iter() {
+            if let Some(request) = self.fetcher.early.remove(&to) {
+                self.send_segment(to, request, out);
+            }
+        }
+    }
+
     /// Answers a request with the next certified entries of one term. An opening has a term of its own, so they do not go beyond
     /// the end of any opening.
-    pub(super) fn send_segment<X: Outbox<Output> + ?Sized>(
+    fn send_segment<X: Outbox<Output> + ?Sized>(
         &self,
         to: Slot,
         request: Fetch,
@@ -377,6 +424,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             if self.lacks_state() {
                 self.fetch_state(now, out);
             }
+        } else if self.decided.leader().is_some()
+            && after == self.opening().base.entry
+            && self.has_point(&self.opening().base)
+        {
+            // The member has the opening's own entries, and the leader waits.
+            return self.install(now, out);
         } else if after.index < goal.entry.index {
             self.ask(
                 now,

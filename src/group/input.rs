@@ -3,7 +3,7 @@
 #[cfg(doc)]
 use super::Output;
 use super::{Charter, Fetch, HeldBack, Segment};
-use crate::id::{ClientId, Slot};
+use crate::id::{ClientId, Members, Slot};
 use crate::replica::{self, Entry};
 
 /// What a host gives a group.
@@ -61,4 +61,6 @@ pub enum Input<'a, C, H> {
         /// What it says.
         word: HeldBack,
     },
+    /// All members that the council has [proved to lie](crate::pbft::Pbft::accused). This member wants none of them as its leader.
+    Accused(Members),
 }

@@ -41,7 +41,7 @@
 //! - **C14** A member reports a state only once it is on its disk: `Group::must_leave`.
 //! - **C15** A member takes entries as certified only if the digest of its own log is that of an opening's end: `Group::has_point`.
 //! - **C16** A report counts only if its member knew of the commands that are due, so none is stamped before it was sent:
-//!   `Group::next_decree`, [`Decree::EarlyReport`].
+//!   `Group::next_decree`, [`Decree::EarlyReport`], `Charter::known_to_all`.
 //! - **C17** Only openings use the last part of the log, so a state can always be certified: `Raft::last_index_with_room`.
 //! - **C18** A member that has reported and gets no opening asks for another view of the council: `Group::watch_council`.
 //! - **C19** While a lease is held, the group's time follows no civil clock that is set, also not after a restart:
@@ -52,6 +52,7 @@
 //! - **C23** A member that has missed a step of the wall clocks takes the time of `f + 1` others: [`Group::held_back`].
 //! - **C24** A member that cannot tell an outage from such a step takes no part in Raft until `f + 1` others or an opening have told it
 //!   the time: [`Group::with_time_in_doubt`].
+//! - **C25** The first term after an opening belongs to the leader that the opening appoints, and only until it restarts: `Group::appoint`.
 //!
 //! **Changing the members** ends an epoch, and the opening of the next one puts the new members into force. The council
 //! ends there too ([`Council::has_ended`](crate::council::Council::has_ended)). The next council has the new members, and
@@ -73,6 +74,8 @@ mod fetch;
 mod forged;
 mod held_back;
 mod input;
+mod interruption;
+mod leader;
 mod opening;
 mod outbox;
 mod output;
@@ -88,7 +91,7 @@ mod time;
 
 pub use crate::mergeable::Mergeable;
 pub use crate::replica::session_of;
-pub use charter::{Answer, Charter, Command, Decree, Report, WINDOW};
+pub use charter::{Answer, Charter, Command, Decree, Notes, Report, WINDOW};
 pub use clients::{Clients, Listed, Listing, OFFERED, Offer};
 pub use degraded::Degraded;
 pub use fetch::{Fetch, Segment};
@@ -116,6 +119,8 @@ use doubt::{Doubt, SteadyClock};
 use epoch::Epoch;
 use fetch::Fetcher;
 use held_back::Words;
+use interruption::Interruption;
+use leader::Leaders;
 use point::digest_of;
 use progress::Progress;
 use proposals::Proposals;
@@ -188,6 +193,8 @@ pub struct Group<S: StateMachine, H> {
     snapshots: Snapshots,
     proposals: Proposals,
     epoch: Epoch,
+    leaders: Leaders,
+    interruption: Interruption,
     decrees: Decrees,
     progress: Progress,
     idleness: Idleness,
@@ -243,6 +250,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             snapshots: Snapshots::NONE,
             proposals: Proposals::new(),
             epoch: Epoch::FIRST,
+            leaders: Leaders::NONE,
+            interruption: Interruption::Lasting,
             decrees: Decrees::NONE,
             progress: Progress::UNWATCHED,
             idleness: Idleness::BUSY,

@@ -65,13 +65,18 @@ impl Progress {
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Records whether Raft commits what waits. While the civil clock is behind the last timestamp, no other epoch would commit more.
     pub(super) fn watch_progress(&mut self, now: Now) {
-        if self.replica.take_contradiction() {
+        let is_contradicted = self.replica.take_contradiction();
+        if is_contradicted {
             self.epoch.ask_to_close();
         }
         if self.waits() && !self.replica.is_clock_set_back(now) {
             self.progress.wait_for_raft(now.mono, self.replica.raft().commit());
         } else {
             self.progress.trust_raft();
+        }
+        let impatient_at = self.progress.impatient_at(self.election_timeout());
+        if is_contradicted || impatient_at.is_some_and(|at| now.mono >= at) {
+            self.leaders.blame(self.replica.raft().leader());
         }
     }
 

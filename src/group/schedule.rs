@@ -95,6 +95,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let is_steady = has_ticks
             && !is_leaving
             && !self.awaits_first_commit()
+            && !self.is_between_epochs()
             && decree.is_none()
             && self.epoch.campaign_at().is_none()
             && !self.lacks_checkpoint();
@@ -111,6 +112,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.progress.impatient_at(self.election_timeout()).filter(|at| *at > now.mono),
             self.progress.suspects_at(),
             self.epoch.campaign_at(),
+            self.interruption.deadline(),
             self.doubt.as_ref().map(Doubt::ask_at),
         ];
         let wakes_at = timers.into_iter().flatten().min();

@@ -37,9 +37,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
             (Input::Charter(charter), _) => self.learn(now, charter),
             (&Input::Request { client, sequence }, _) => self.expect(client, sequence),
             (Input::Wish, _) => self.epoch.ask_to_close(),
+            (&Input::Accused(members), _) => self.accuse(members),
             (&Input::Certify { epoch }, _) => self.want_state(epoch),
             (&Input::HeldBack { from, word }, _) => self.hear_word(now, (from, word), out),
-            (&Input::Fetch { from, request }, _) => self.send_segment(from, request, out),
+            (&Input::Fetch { from, request }, _) => self.hear_fetch(from, request, out),
             (&Input::Segment { from, segment, entries }, Mode::Behind) => {
                 self.receive_segment(now, from, (segment, entries), out)?;
             }
@@ -67,6 +68,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
         if is_steady {
             return Ok(());
         }
+        self.watch_reads(&input);
         let now = self.schedule.advance(now);
         self.settle(now, out)
     }
@@ -79,7 +81,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
     }
 
     fn max_outputs(&self) -> usize {
-        self.replica.max_outputs().saturating_mul(SUBSTEPS).saturating_add(7)
+        let own = self.replica.raft().config().limits.members.saturating_add(7);
+        self.replica.max_outputs().saturating_mul(SUBSTEPS).saturating_add(own)
     }
 }
 
@@ -92,6 +95,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if news.has_opening {
             self.follow_opening(now);
             self.epoch.end();
+            self.leaders.forgive();
+            self.fetcher.prefer(charter.holders().without(self.me()), self.opening().epoch);
             self.decrees.forget_time();
             self.progress.trust_council();
         }
@@ -159,11 +164,15 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                 Some(_) => {}
             }
         }
+        self.answer_early_fetches(out);
         self.take_checkpoint(out);
         self.certified.hash::<S, H>(&self.replica);
         self.watch_doubt(now, out);
         self.follow_words(now);
+        self.appoint(now, out)?;
+        self.watch_leader(now);
         self.watch_start(now);
+        self.watch_interruption(now);
         self.close(now, out)?;
         self.watch_time(now);
         self.campaign(now, out)?;

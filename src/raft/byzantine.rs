@@ -3,11 +3,12 @@
 //! - One quorum of `n - f` members serves for votes, commits and reads, where `f` members may lie.
 //! - A leader commits only whole proposals.
 //! - The word of one leader stops no member: contradictions are recorded, and the group decides what holds.
-//! - PBFT decides which epoch the members take part in, and which entries are committed whatever a leader says.
+//! - PBFT decides which epoch the members take part in, and which entries are committed whatever a leader says. It may appoint a leader.
 
 use super::{Configuration, Raft, Role};
 use crate::id::{EntryId, Index, Members, Slot, Term};
 use crate::quorum::{self, Vote, majority};
+use crate::time::Instant;
 
 use super::follower::Following;
 
@@ -132,6 +133,24 @@ impl Raft {
             self.terms_without_commit = 0;
             self.set_ballot(Term::of_epoch(epoch), None);
         }
+    }
+
+    /// Enters the next term as if all members had voted for this leader, whose log has the entry `end`. The leader begins once its ballot is on disk.
+    ///
+    /// A follower acknowledges `end` unasked, because it has dropped the leader's first message if that came before the opening.
+    pub(crate) fn appoint(&mut self, now: Instant, leader: Slot, end: EntryId) {
+        let Some(term) = self.term.next() else { return };
+        self.now = self.now.max(now);
+        self.role = if leader != self.config.me {
+            Role::Follower(Following::appointed(leader, end.index, self.now))
+        } else if self.may_campaign() {
+            let granted = self.configuration().voters();
+            Role::Candidate { granted, requested: true, asked_to: false }
+        } else {
+            Role::Follower(Following::no_leader())
+        };
+        self.set_ballot(term, Some(leader));
+        self.reset_election_timer();
     }
 
     /// Replaces the members. Call it only for a member that follows no leader.

@@ -49,6 +49,11 @@ impl Following {
         }
     }
 
+    /// Follows a leader whose log is known to agree with this one up to `matched`, and tells it so.
+    pub(super) const fn appointed(leader: Slot, matched: Index, now: Instant) -> Self {
+        Self { leader: Some(leader), heard: now, matched, ack_pending: true, ..Self::no_leader() }
+    }
+
     pub(super) const fn leader(&self) -> Option<Slot> {
         self.leader
     }

@@ -114,6 +114,18 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
+    /// Enters the next term, whose leader PBFT has decided. The log of that leader has the entry `end`.
+    pub(crate) fn appoint<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        leader: Slot,
+        end: EntryId,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        self.raft.appoint(self.monotonic(now).mono, leader, end);
+        self.proceed(now, out)
+    }
+
     /// The time that this replica reports for the next opening.
     pub(crate) fn report_time(&mut self, now: Now) -> Stamp {
         // Not the clock's next timestamp, which a liar's entry has moved.

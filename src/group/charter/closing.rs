@@ -1,6 +1,6 @@
 //! How an epoch ends: the wishes and reports of the members, and the opening that follows from them.
 
-use super::{Answer, Charter, Command, Report};
+use super::{Answer, Charter, Command, Notes, Report};
 use crate::bounded::{List, Map};
 use crate::codec::Count;
 use crate::group::opening::{Checkpoint, Opening};
@@ -33,11 +33,30 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         answer
     }
 
-    pub(super) fn take_report_in_doubt(&mut self, member: Slot, report: &Report) -> Answer {
+    pub(super) fn take_annotated_report(
+        &mut self,
+        member: Slot,
+        report: &Report,
+        notes: Notes,
+    ) -> Answer {
         let before = self.reported();
-        let answer = self.take_report(member, report);
-        self.in_doubt = self.in_doubt.and(self.reported().minus(before));
+        let answer = match notes.request {
+            Some(request) if self.cause != Some(request) => self.take_wish(member, report.epoch),
+            _ if notes.is_idle => self.take_idle_report(member, report),
+            _ => self.take_report(member, report),
+        };
+        if self.reported() != before {
+            // A liar may name a slot that no snapshot can hold.
+            let leader = notes.leader.filter(|it| self.members.contains(*it));
+            let _ = self.notes.insert(member, Notes { leader, ..notes });
+        }
         answer
+    }
+
+    /// How many commands of the queue each reporting member knew when it read its time (C16).
+    fn known_to_all(&self) -> usize {
+        let known = |member| self.notes.get(&member).map_or(0, |it| it.known as usize);
+        self.reported().iter().map(known).min().unwrap_or(0).max(self.due)
     }
 
     /// The entry from which the next epoch continues: the highest that at least one correct member has. If there is
@@ -72,7 +91,9 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
     /// time. Reports in doubt count with the time `in_doubt`, if there is one.
     fn time(&self, in_doubt: Option<Stamp>) -> Stamp {
         let time_of = |(member, it): (&Slot, &Report)| {
-            in_doubt.filter(|_| self.in_doubt.contains(*member)).unwrap_or(it.time)
+            in_doubt
+                .filter(|_| self.notes.get(member).is_some_and(|it| it.is_in_doubt))
+                .unwrap_or(it.time)
         };
         let times = || self.reports.iter().map(time_of);
         let liars = quorum::liars(self.members.len());
@@ -94,8 +115,8 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         let is_checkpoint =
             self.reports.iter().filter(|(_, it)| it.is_log_long).count() >= self.weak();
         let (base, time) = (self.select_base(), self.time(None));
-        let (mut commands, mut bytes) = (List::new(), 0_usize);
-        while let Some(first) = self.queue.first().filter(|_| commands.len() < self.due) {
+        let (mut commands, mut bytes, due) = (List::new(), 0_usize, self.known_to_all());
+        while let Some(first) = self.queue.first().filter(|_| commands.len() < due) {
             bytes = bytes.saturating_add(Count::of(&first.command));
             let fits = commands.is_empty() || bytes <= self.most_bytes as usize;
             if !fits || commands.len() >= self.most {
@@ -107,7 +128,12 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         let epoch = self.opening.epoch.saturating_add(1);
         let bounds = [Stamp::ZERO, Stamp::MAX].map(|it| self.time(Some(it)));
         let time = self.pause.open(epoch, time, bounds);
-        self.in_doubt = Members::NONE;
+        (self.leader, self.notes) = (self.select_leader(), Map::new());
+        let holders = self
+            .reports
+            .iter()
+            .filter(|it| self.leader.is_some() && it.1.same_index(&base) == Some(&base));
+        self.holders = holders.map(|it| *it.0).collect();
         if core::mem::take(&mut self.idle) == self.reported() && commands.is_empty() {
             self.returned_in = epoch;
         }

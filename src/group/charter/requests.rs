@@ -8,7 +8,7 @@ use crate::group::opening::{decode_list, encode_list};
 use crate::group::point::Point;
 use crate::group::seats::Seats;
 use crate::hlc::Stamp;
-use crate::id::{ClientId, Digest, Members};
+use crate::id::{ClientId, Digest, Members, Slot};
 use crate::rules::RulesNumber;
 
 /// The most points in a report.
@@ -66,9 +66,60 @@ pub enum Decree<C> {
         /// a slot that is [given again](crate::group::Seat).
         seats: Seats,
     },
-    /// A report of a member whose [time is in doubt](crate::group::Group::with_time_in_doubt). If the time of the next opening would
-    /// depend on such reports, the time since the last entry may not count. It needs rules 7.
-    ReportInDoubt(Report),
+    /// A report of any of the three kinds, with what the member knows about the time and the leader. With rules 7 members send only this one.
+    AnnotatedReport {
+        /// The report.
+        report: Report,
+        /// The rest.
+        notes: Notes,
+    },
+}
+
+impl<C> Decree<C> {
+    /// The report of a member that has left the epoch before the council has ordered the reason. It counts only after that request.
+    #[must_use]
+    pub const fn early_report(&self) -> Option<&Report> {
+        match self {
+            Self::EarlyReport { report, .. }
+            | Self::AnnotatedReport { report, notes: Notes { request: Some(_), .. } } => {
+                Some(report)
+            }
+            _ => None,
+        }
+    }
+}
+
+/// What a member adds to its [`Report`] with rules 7.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Notes {
+    /// As in [`Decree::EarlyReport`].
+    pub request: Option<(ClientId, u64)>,
+    /// As [`Decree::IdleReport`].
+    pub is_idle: bool,
+    /// Whether the member's [time is in doubt](crate::group::Group::with_time_in_doubt). If the time of the next opening would
+    /// depend on such reports, the time since the last entry may not count.
+    pub is_in_doubt: bool,
+    /// How many commands of the [queue](super::Charter::queue) the member knew when it read its time (C16).
+    pub known: u32,
+    /// The leader that should go on in the next epoch.
+    pub leader: Option<Slot>,
+    /// The members that should not lead it.
+    pub unfit: Members,
+}
+
+impl Codec for Notes {
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        (self.request, self.is_idle, self.is_in_doubt).encode(sink)?;
+        (self.known, self.leader, self.unfit).encode(sink)
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        let (request, is_idle, is_in_doubt) = Codec::decode(bytes)?;
+        let (known, leader, unfit) = Codec::decode(bytes)?;
+        Ok(Self { request, is_idle, is_in_doubt, known, leader, unfit })
+    }
 }
 
 /// What a member's log holds when it leaves an epoch.

@@ -60,7 +60,7 @@ fn end_epoch_with_the_log_of_member_0(world: &mut World<Size>) {
     let of = |at| waiting.iter().find(|it| it.0 == client_of(Slot::new(at))).unwrap().2.clone();
     assert_eq!(world.groups[0].mode(), Mode::Closed);
     let own = world.groups[0].decree(u64::from(world.charter.opening().epoch) * 2 + 2);
-    let Decree::Report(mut report) = own.clone() else { panic!() };
+    let Decree::AnnotatedReport { mut report, .. } = own.clone() else { panic!() };
     report.time = Stamp::ZERO;
     world.order(client_of(Slot::new(0)), &own);
     world.order(client_of(Slot::new(3)), &Decree::Report(report));

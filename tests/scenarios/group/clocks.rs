@@ -4,7 +4,7 @@ use super::states::{ANN, BOB, acquire, custody, is_granted, name};
 use super::world::{LIAR, Packet, SMALL, World};
 use quorate::group::{Decree, Input, client_of};
 use quorate::hlc::Stamp;
-use quorate::id::{ClientId, Slot};
+use quorate::id::{ClientId, Members, Slot};
 use quorate::lease::{self, Custody, custody::Command};
 use quorate::replica::Body;
 use quorate::time::Span;
@@ -61,7 +61,7 @@ fn is_granted_by(
     world.is_heard = std::array::from_fn(|it| heard.contains(&it));
     let (epoch, sequence) = (world.charter.opening().epoch, world.critical(client, command));
     let own = u64::from(world.groups[LIAR].opening().epoch);
-    let Decree::Report(mut report) = world.groups[LIAR].decree(2 * own + 2) else {
+    let Decree::AnnotatedReport { mut report, .. } = world.groups[LIAR].decree(2 * own + 2) else {
         panic!("no report")
     };
     (report.epoch, report.time) = (epoch, time);
@@ -297,13 +297,21 @@ fn while_the_clocks_are_set_back_only_critical_commands_begin_epochs() {
     assert!(world.submit(acquire("other", "ann", 600)));
 }
 
+/// Ends the epoch, while all other members are unfit to lead.
+fn appoint(world: &mut World<Custody>, leader: u8) {
+    let others = Members::first(4).without(Slot::new(leader));
+    for input in [Input::Accused(others), Input::Wish] {
+        (0..4).for_each(|at| world.step(at, input.clone()));
+    }
+    world.run(300);
+    (0..4).for_each(|at| world.step(at, Input::Accused(Members::NONE)));
+}
+
 /// The first member has led while its clock was ahead, so it has made a timestamp that no other member has accepted.
 fn with_a_corrected_clock() -> World<Custody> {
     let mut world = World::with_first_clock(SMALL, custody, HOUR);
-    for _ in 0..4 {
-        (0..4).for_each(|at| world.step(at, Input::Wish));
-        world.run(1_000);
-    }
+    appoint(&mut world, 0);
+    world.run(1_000);
     assert!(world.groups[0].replica().clock().last() > world.stamp().after(Span::secs(60)));
     world.first_clock_set_by = 0;
     world.run(5_000);
@@ -323,10 +331,9 @@ fn a_member_whose_clock_was_ahead_reports_the_right_time_once_it_is_corrected() 
 #[test]
 fn a_member_whose_clock_was_ahead_can_lead_once_it_is_corrected() {
     let mut world = with_a_corrected_clock();
-    for scope in ["a", "b", "c", "d"] {
-        (0..4).for_each(|at| world.step(at, Input::Wish));
-        world.run(300);
-        assert_eq!(world.leader(), Some(world.charter.opening().epoch as usize % 4));
+    for (leader, scope) in [(1, "a"), (0, "b"), (2, "c"), (0, "d")] {
+        appoint(&mut world, leader);
+        assert_eq!(world.leader(), Some(leader.into()));
         assert!(world.submit(acquire(scope, "ann", 600)));
         world.run(100);
         assert!(world.groups[1].replica().state().table().lease(&name(scope)).is_some());

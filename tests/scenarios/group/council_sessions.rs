@@ -141,7 +141,7 @@ fn a_new_member_inherits_no_session_with_rules_7_and_older_rules_forget_none() {
         }
         let change = Decree::Seat { generation: 0, members: Members::first(5), seats };
         // These members make the reports.
-        let mut world = World::new(SMALL, Size::default);
+        let mut world = World::new(SMALL, Size::default).electing();
         world.is_ordering = false;
         world.order(OPERATOR, &change);
         world.run(100);

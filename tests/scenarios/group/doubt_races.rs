@@ -39,14 +39,13 @@ fn answer_falsely(world: &mut World<Custody>, to: usize, time: u64) {
 /// The liar reports this time for the present epoch.
 fn report_falsely(world: &mut World<Custody>, time: Stamp, is_in_doubt: bool) {
     let own = u64::from(world.groups[LIAR].opening().epoch);
-    let (Decree::Report(mut report)
-    | Decree::ReportInDoubt(mut report)
-    | Decree::IdleReport(mut report)) = world.groups[LIAR].decree(2 * own + 2)
+    let Decree::AnnotatedReport { mut report, mut notes } = world.groups[LIAR].decree(2 * own + 2)
     else {
         panic!("no report")
     };
     (report.epoch, report.time) = (world.charter.opening().epoch, time);
-    let decree = if is_in_doubt { Decree::ReportInDoubt(report) } else { Decree::Report(report) };
+    (notes.is_in_doubt, notes.is_idle) = (is_in_doubt, false);
+    let decree = Decree::AnnotatedReport { report, notes };
     world.order(client_of(Slot::new(LIAR as u8)), &decree);
 }
 
@@ -210,7 +209,7 @@ fn run_with_lag(world: &mut World<Custody>, lag: u64, millis: u64) {
         if world.position != before {
             late.push_back((world.millis + lag, world.charter.clone()));
         }
-        while let Some((_, charter)) = late.pop_front_if(|it| it.0 <= world.millis) {
+        for (_, charter) in late.drain(..late.partition_point(|it| it.0 <= world.millis)) {
             [1, 2].into_iter().for_each(|at| world.step(at, Input::Charter(&charter)));
         }
     }

@@ -1,4 +1,4 @@
-//! A member that lacks a part of the certified log. It is member 0, which asks member 2 first after it has held epoch 1.
+//! A member that lacks a part of the certified log. It is member 0, which with rules 6 asks member 2 first after it has held epoch 1.
 
 use super::states::{ANN, BOB, Size, acquire, custody, is_granted, name};
 use super::world::{Packet, SMALL, World};
@@ -24,7 +24,7 @@ fn leave_behind<S: StateMachine<Command: Command>>(world: &mut World<S>) {
 /// an entry only if its term differs.
 #[test]
 fn a_liar_cannot_slip_a_false_command_into_an_opening() {
-    let mut world = World::new(SMALL, custody);
+    let mut world = World::new(SMALL, custody).electing();
     let first = world.critical(ANN, acquire("door", "ann", 600));
     world.run(1_000);
     assert!(is_granted(world.response(0, ANN, first)));
@@ -71,7 +71,7 @@ fn a_liar_cannot_slip_a_false_command_into_an_opening() {
 /// The liar sends one true entry just before each timeout. It does not report, so the group needs the member that it serves.
 #[test]
 fn a_slow_liar_does_not_keep_a_member_behind() {
-    let mut world = World::new(SERVER, Size::default);
+    let mut world = World::new(SERVER, Size::default).electing();
     world.critical(ANN, 1);
     world.run(1_000);
     leave_behind(&mut world);
@@ -118,7 +118,7 @@ fn time_to_catch_up(world: &mut World<Size>, missed: u64) -> u64 {
 /// The member needs 200 round trips of 20 ms. That is longer than an epoch, and longer than a turn.
 #[test]
 fn a_member_catches_up_while_epochs_go_on() {
-    let mut world = World::new(SERVER, Size::default);
+    let mut world = World::new(SERVER, Size::default).electing();
     world.segment_delay = [20; 4];
     let took = time_to_catch_up(&mut world, 100);
     assert!(took < 8_000, "{took} ms");
@@ -126,7 +126,7 @@ fn a_member_catches_up_while_epochs_go_on() {
 
 #[test]
 fn a_member_catches_up_although_answers_are_lost_and_a_liar_spoils_each_of_its_turns() {
-    let mut world = World::new(SERVER, Size::default);
+    let mut world = World::new(SERVER, Size::default).electing();
     world.segment_delay = [2; 4];
     let sent = Cell::new(0);
     world.rewrite = Box::new(move |from, packet| {
@@ -144,7 +144,7 @@ fn a_member_catches_up_although_answers_are_lost_and_a_liar_spoils_each_of_its_t
 /// The member asks all others for a state, and its disk needs two seconds for one.
 #[test]
 fn a_fetched_state_is_stored_once() {
-    let mut world = World::new(SMALL, Size::default);
+    let mut world = World::new(SMALL, Size::default).electing();
     world.is_up[0] = false;
     while world.groups[1].replica().raft().log().start().index < Index::new(300) {
         world.submit(1);

@@ -92,7 +92,7 @@ fn a_holder_that_asks_in_time_is_answered_before_its_lease_ends() {
 
 #[test]
 fn a_lease_that_waited_for_the_kept_epoch_does_not_end_early() {
-    let mut world = World::with_timeouts(SMALL, custody, 0, 67);
+    let mut world = World::with_timeouts(SMALL, custody, 0, 67).electing();
     while world.charter.opening().epoch < 9 {
         world.critical(ANN, acquire("other", "ann", 1));
         world.run(150);

@@ -24,7 +24,12 @@ fn stream(world: &mut World<Custody>) {
     world.run(1);
 }
 
-/// A group that has just begun a kept epoch, which its second member leads first.
+/// A group whose openings appoint a leader, and one that elects it.
+fn both() -> [World<Custody>; 2] {
+    [World::new(SMALL, custody), World::new(SMALL, custody).electing()]
+}
+
+/// A group that has just begun a kept epoch.
 fn in_a_kept_epoch() -> World<Custody> {
     until_epoch(World::new(SMALL, custody), PERIOD)
 }
@@ -82,9 +87,9 @@ fn slow_members_apply_normal_commands_under_a_stream_of_critical_ones() {
 }
 
 #[test]
-fn the_kept_epoch_of_fast_members_lasts_100_ms() {
-    let waited = time_to_close(&mut in_a_kept_epoch());
-    assert!((100..105).contains(&waited), "{waited}");
+fn the_kept_epoch_of_fast_members_lasts_100_ms_only_if_it_begins_with_an_election() {
+    let waited = both().map(|it| time_to_close(&mut until_epoch(it, PERIOD)));
+    assert!(waited[0] < 10 && (100..105).contains(&waited[1]), "{waited:?}");
 }
 
 #[test]
@@ -99,10 +104,15 @@ fn a_critical_command_that_comes_late_in_the_kept_epoch_does_not_wait() {
 
 #[test]
 fn a_first_leader_that_is_down_costs_one_election() {
-    let mut world = in_a_kept_epoch();
-    world.is_up[1] = false;
-    let waited = time_to_close(&mut world);
-    assert!(waited < 350, "{waited}");
+    for mut world in both().map(|it| until_epoch(it, PERIOD - 1)) {
+        // So that no member has to fetch entries from that leader.
+        world.run(200);
+        let mut world = until_epoch(world, PERIOD);
+        world.is_up[world.leader().unwrap_or(1)] = false;
+        world.flights.retain(|it| !matches!(it.3, Packet::Raft(..)));
+        let waited = time_to_close(&mut world);
+        assert!(waited < 350, "{waited}");
+    }
 }
 
 #[test]
@@ -148,6 +158,7 @@ fn the_first_critical_command_of_a_new_group_waits_for_no_election() {
 #[test]
 fn a_member_that_returns_after_the_others_have_left_does_not_wait_for_a_commit() {
     let mut world = until_epoch(World::new(SMALL, custody), PERIOD - 1);
+    world.run(10);
     world.is_up[3] = false;
     let mut world = until_epoch(world, PERIOD);
     world.is_up[2] = false;

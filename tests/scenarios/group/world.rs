@@ -155,6 +155,13 @@ impl<S: StateMachine<Command: Command>> World<S> {
         world
     }
 
+    /// The same group with rules 6, whose epochs begin with elections.
+    pub(super) fn electing(mut self) -> Self {
+        self.charter.set_rules_number(RulesNumber::new(6).unwrap());
+        self.tell_charter();
+        self
+    }
+
     pub(super) fn now(&self) -> Now {
         let millis = (1_766_000_000_000 + self.millis).saturating_add_signed(self.clocks_set_by);
         let wall = Wall::from_micros(millis * 1_000);

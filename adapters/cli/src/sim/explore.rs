@@ -32,12 +32,13 @@ impl Explore {
             return conclude(explore(&mut pbft::Group::new(shape), most, true));
         }
         let most = self.most.unwrap_or(MOST);
-        if let Some(shape) = group::Shape::named(&self.model) {
-            return conclude(explore(&mut group::Group::new(shape), most, false));
+        if let Some(mut model) = group::Group::named(&self.model) {
+            return conclude(explore(&mut model, most, false));
         }
         let Some(shape) = raft::Shape::named(&self.model) else {
             let names = raft::Shape::NAMED.iter().map(|it| it.0);
             let names = names.chain(group::Shape::NAMED.iter().map(|it| it.0));
+            let names = names.chain(group::Group::APPOINTING.iter().map(|it| it.0));
             let names: Vec<_> = names.chain(pbft::Shape::NAMED.iter().map(|it| it.0)).collect();
             let names = names.join(", ");
             let line = format!("there is no model `{}`; the models are {names}", self.model);

@@ -113,6 +113,10 @@ impl<S: Service + Mergeable, M: Core<S>> Core<S> for DegradedCore<S, M> {
         self.core.deadline()
     }
 
+    fn is_between_epochs(&self) -> bool {
+        self.core.is_between_epochs()
+    }
+
     fn room_for_requests(&self) -> Option<usize> {
         self.core.room_for_requests()
     }

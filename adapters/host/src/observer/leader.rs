@@ -20,6 +20,8 @@ pub(super) struct Leadership {
     leaderless: Option<(Instant, Instant)>,
     /// Whether a line has said that there is no leader.
     is_told: bool,
+    /// Whether the last leader was silent when this node lost it.
+    was_silent: bool,
 }
 
 impl Leadership {
@@ -28,8 +30,8 @@ impl Leadership {
         self.present
     }
 
-    /// Takes another leader, or none. `heard` is when this node last heard from the former one. Returns whether a new
-    /// leader is known, and the line about the change.
+    /// Takes another leader, or none. `heard` is when this node last heard from the former one. Returns whether the
+    /// leader has changed without a plan, and the line about the change.
     pub(super) fn change(
         &mut self,
         now: Instant,
@@ -55,12 +57,21 @@ impl Leadership {
                     format!("{}, the leader of term {term}, is silent for {silence}", name(slot));
                 Some(Line::new(Level::Warn, text).in_term(term).because("leader_silent"))
             });
+            self.was_silent = line.is_some();
             return (false, line);
         };
         let waited = self.leaderless.take().filter(|_| std::mem::take(&mut self.is_told));
         let mut text = format!("{} leads in term {term}", name(slot));
         let last = self.last.take();
         let is_new = last.is_none_or(|(_, before, _)| before != term);
+        // The first leader of an epoch comes by plan, unless the one before has failed.
+        let is_planned = term.epoch() > 0
+            && Term::of_epoch(term.epoch()).next() == Some(term)
+            && waited.is_none()
+            && last.is_some_and(|(before, ..)| before == slot || !self.was_silent);
+        if is_planned && last.is_some_and(|(before, ..)| before == slot) {
+            return (false, None);
+        }
         match last {
             Some(_) if !is_new => text.push_str(" again"),
             Some((before, _, heard)) if before != slot => match silence(before, heard) {
@@ -72,7 +83,7 @@ impl Leadership {
         if let Some((since, _)) = waited {
             text += &format!("; no leader was known for {}", readable(now.since(since)));
         }
-        (is_new, Some(Line::new(Level::Info, text).in_term(term)))
+        (is_new && !is_planned, Some(Line::new(Level::Info, text).in_term(term)))
     }
 
     /// A line if the group has had no leader for long. `others` are the other members, and when each was last heard.

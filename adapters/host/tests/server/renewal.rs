@@ -347,10 +347,17 @@ fn a_command_that_is_ordered_behind_a_change_is_answered_by_the_next_members_and
     operator.begin(&world, &asked);
     client.begin(&world, &addition(1));
     // First they ask for their numbers.
-    for _ in 0..2 {
-        assert_eq!([operator.turn(&world), client.turn(&world)], [None, None]);
-        world.settle();
+    assert_eq!([operator.turn(&world), client.turn(&world)], [None, None]);
+    world.settle();
+    assert_eq!(operator.turn(&world), None);
+    // The command arrives when a member has left the epoch, so that it is not in the last opening.
+    let epochs =
+        |world: &World| [1, 2, 3, 4].map(|id| world[id].server.raft().unwrap().term().epoch());
+    let (before, mut ids) = (epochs(&world), (1..=4).cycle().take(1_000));
+    while epochs(&world) == before {
+        world.turn(ids.next().expect("a member leaves"));
     }
+    assert_eq!(client.turn(&world), None);
     world.pass(2_000);
     assert_eq!((generation(&mut world, 1), client.turn(&world)), (Some(1), None));
     client.follow(&mut world);

@@ -163,12 +163,7 @@ impl HybridGroup {
         self.oracle.is_sent(caller.command, self.world.now);
         let work = Work::Command(Decree::Critical(caller.command));
         let request = Request { client: Clients::key(client), sequence: caller.sequence, work };
-        let packet = Rc::new(Packet::Request(request));
-        for to in self.members.iter() {
-            // It comes from outside, so it takes as long as a packet of another member.
-            let from = self.members.without(to).iter().next().unwrap_or(to);
-            self.send(from, to, Rc::clone(&packet));
-        }
+        self.send_to_members(request);
     }
 
     /// A faulty client sends a critical request to some members only, and another one under the same number to others.

@@ -11,7 +11,7 @@ use crate::overheard::Overheard;
 use crate::swarm::oracle::Verdict;
 use crate::world::Clocks;
 use quorate::council;
-use quorate::group::{Point, Report};
+use quorate::group::{Notes, Point, Report};
 use quorate::hlc::Stamp;
 use quorate::id::{Digest, EntryId, Index, Slot, Term};
 use quorate::pbft::{self, Phase, Vote};
@@ -65,6 +65,13 @@ pub(super) fn false_report(report: &mut Report, rng: &mut Choices) {
         }
     }
     report.time = Stamp::at_millis((rng.draw() >> 20) * rng.below(2));
+}
+
+/// What liars add to a report: any leader, also one that is no member, and any knowledge of the queue.
+pub(super) fn false_notes(notes: &mut Notes, rng: &mut Choices) {
+    notes.leader = Some(Slot::new(rng.pick([0, 1, 2, 3, 4, 40])));
+    notes.unfit = (0..8).filter(|_| rng.below(2) == 0).map(Slot::new).collect();
+    notes.known = rng.pick([0, notes.known, u32::MAX]);
 }
 
 impl HybridGroup {

@@ -82,9 +82,12 @@ pub fn run_among(seed: u64, members: u8, liars: Option<usize>, with_log: bool) -
     let liars = liars.unwrap_or(if (seed / 5).is_multiple_of(2) { 0 } else { tolerated });
     let liars = liars.min(usize::from(members) - 1);
     let mut group = HybridGroup::new(seed, members, liars, with_log);
-    if (seed / 10) % 4 == 3 {
-        group.rules = RulesNumber::FIRST;
-    }
+    group.rules = match (seed / 10) % 4 {
+        3 => RulesNumber::FIRST,
+        // These rise during the faults.
+        2 => RulesNumber::new(6).unwrap_or_default(),
+        _ => RulesNumber::NEWEST,
+    };
     let violation = begin(&mut group)
         .and_then(|()| inject_faults(&mut group))
         .and_then(|()| require_progress(&mut group))
@@ -172,6 +175,8 @@ fn inject_faults(group: &mut HybridGroup) -> Verdict {
             group.set_clocks_forward();
         } else if happens(8 * u64::from(inflates)) {
             group.inflate()?;
+        } else if happens(u64::from(group.rules.number() == 6)) {
+            group.raise_rules();
         } else if happens(60) {
             group.lie();
         } else {

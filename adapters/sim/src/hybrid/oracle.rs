@@ -13,13 +13,14 @@
 //! | G8 | no two clients hold the lease at once, each counting from when it sent its critical command |
 //! | G9 | a member stores a state once |
 //! | G10 | all signed reads of one epoch see the same state: that of the replicas when they have applied its opening |
+//! | G11 | correct members begin to lead a term at most once, and the first term of an epoch only if its opening appoints no other |
 
 use super::ledger::{CRITICAL, LEASE, Ledger};
 use super::member::{Machine, Member, Packet, Rules};
 use crate::swarm::oracle::{Verdict, Violation, ensure};
 use crate::world::Clocks;
 use quorate::group::{Mode, Opening};
-use quorate::id::{ClientId, EntryId, Index, Members, Slot};
+use quorate::id::{ClientId, EntryId, Index, Members, Slot, Term};
 use quorate::lease::holder;
 use quorate::replica::Entry;
 use quorate_host::sorted::SortedMap;
@@ -55,6 +56,9 @@ pub(super) struct Oracle {
     holder: Option<(ClientId, u64)>,
     /// The state at the beginning of each epoch.
     states: SortedMap<u32, Ledger>,
+    /// The leader that each opening has appointed, and the correct member that has led each term.
+    appointed: SortedMap<Term, Slot>,
+    leaders: SortedMap<Term, Slot>,
 }
 
 /// The entries of a member's log in a range.
@@ -97,6 +101,8 @@ impl Oracle {
             responses: SortedMap::new(),
             holder: None,
             states: SortedMap::new(),
+            appointed: SortedMap::new(),
+            leaders: SortedMap::new(),
         }
     }
 
@@ -126,8 +132,19 @@ impl Oracle {
             format!("two groups of one generation: {members:?} and {:?}", charter.members())
         })?;
         let opening = charter.opening();
+        self.appointed.extend(opening.term().next().zip(charter.leader()));
         let known = self.openings.entry(opening.epoch).or_insert_with(|| opening.clone());
         ensure(known == opening, "G1", || format!("two openings: {known:?} and {opening:?}"))
+    }
+
+    /// A correct member begins to lead.
+    pub(super) fn leads(&mut self, slot: Slot, term: Term) -> Verdict {
+        let appointed = self.appointed.get(&term).copied().filter(|it| *it != slot);
+        let Some(other) = self.leaders.insert(term, slot).or(appointed) else { return Ok(()) };
+        Err(Violation {
+            oracle: "G11",
+            what: format!("n{slot} begins to lead term {term}, which n{other} has had"),
+        })
     }
 
     /// A correct member holds an opening.

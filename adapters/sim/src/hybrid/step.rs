@@ -2,7 +2,7 @@
 
 use super::coverage::Mark;
 use super::group::{Flight, HybridGroup};
-use super::liar::false_report;
+use super::liar::{false_notes, false_report};
 use super::member::{Effect, Packet, Request, Task};
 use crate::raft::Outputs;
 use crate::replica::Record;
@@ -229,7 +229,12 @@ impl HybridGroup {
             Event::Misled { .. } => self.marks.hit(Mark::Misled),
             Event::Compacted { .. } => self.marks.hit(Mark::Compacted),
             Event::Installed { .. } => self.marks.hit(Mark::Installed),
-            Event::Elected { .. } => self.marks.hit(Mark::Elected),
+            Event::Elected { barrier } => {
+                self.marks.hit(Mark::Elected);
+                if self.is_correct(at) {
+                    self.oracle.leads(slot, barrier.term)?;
+                }
+            }
             _ => {}
         }
         self.world.log(|| format!("n{slot} {event:?}"));
@@ -313,7 +318,13 @@ impl HybridGroup {
                 Output::Decree { sequence } => {
                     let members = process.founding.members;
                     let mut decree = group.decree(sequence);
+                    if let Decree::AnnotatedReport { notes, .. } = &mut decree
+                        && is_liar
+                    {
+                        false_notes(notes, &mut self.world.rng);
+                    }
                     if let Decree::Report(report)
+                    | Decree::AnnotatedReport { report, .. }
                     | Decree::IdleReport(report)
                     | Decree::EarlyReport { report, .. } = &mut decree
                     {

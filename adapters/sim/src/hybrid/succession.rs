@@ -8,6 +8,7 @@ use quorate::council::Work;
 use quorate::group::{Decree, Mode, OPERATOR};
 use quorate::id::{Members, Slot};
 use quorate::quorum;
+use quorate::rules::{RAISER, RulesNumber};
 use std::rc::Rc;
 
 impl HybridGroup {
@@ -47,7 +48,19 @@ impl HybridGroup {
 
     /// Sends the operator's last request to all members, again or for the first time.
     pub(super) fn ask_for_change(&mut self) {
-        let Some(request) = self.change.clone() else { return };
+        if let Some(request) = self.change.clone() {
+            self.send_to_members(request);
+        }
+    }
+
+    /// Asks the council to raise the rules of the charter to the newest.
+    pub(super) fn raise_rules(&mut self) {
+        let work = Work::Command(Decree::RaiseRules { to: RulesNumber::NEWEST, command: None });
+        self.send_to_members(Request { client: RAISER, sequence: 1, work });
+    }
+
+    /// A request comes from outside, so it takes as long as a packet of another member.
+    pub(super) fn send_to_members(&mut self, request: Request) {
         let packet = Rc::new(Packet::Request(request));
         for to in self.members.iter() {
             let from = self.members.without(to).iter().next().unwrap_or(to);

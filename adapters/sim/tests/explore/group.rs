@@ -6,11 +6,14 @@ use quorate_sim::explore::{End, Model, search};
 
 /// Explores a model. Returns the numbers of states and steps, or the violation.
 fn explored(shape: Shape) -> (Group, Result<(usize, u64), String>) {
-    let mut group = Group::new(shape);
+    explored_model(Group::new(shape))
+}
+
+fn explored_model(mut group: Group) -> (Group, Result<(usize, u64), String>) {
     let (progress, end) = search(&mut group, 1_000_000, |_, _| {});
     let result = match end {
         End::Whole => Ok((progress.states, progress.steps)),
-        End::Full => panic!("{shape:?} is larger than it was: {progress:?}"),
+        End::Full => panic!("the model is larger than it was: {progress:?}"),
         End::Broken { from, path, broken } => {
             Err(format!("{broken}\n{}", group.story(&from, &path)))
         }
@@ -40,4 +43,12 @@ fn detects_that_members_acknowledge_entries_after_their_reports() {
     let (_, result) = explored(Shape { commands: 1, breaks_silence: true, ..Shape::STILL });
     let story = result.expect_err("a committed entry is lost");
     assert!(story.starts_with("agreement"), "{story}");
+}
+
+#[test]
+fn four_members_with_an_appointed_leader_and_a_crash() {
+    let (group, result) =
+        explored_model(Group::named("appointed-tiny").expect("there is such a model"));
+    assert_eq!(result, Ok((75_791, 527_358)));
+    assert!(group.seen().next_commit);
 }

@@ -104,6 +104,10 @@ impl<S: Service, M: Core<S>> Core<S> for Degradable<S, M> {
         super::earlier(self.inner.deadline(), self.alone.as_ref().and_then(|it| it.deadline()))
     }
 
+    fn is_between_epochs(&self) -> bool {
+        self.inner.is_between_epochs()
+    }
+
     fn room_for_requests(&self) -> Option<usize> {
         self.inner.room_for_requests()
     }

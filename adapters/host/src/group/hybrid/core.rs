@@ -239,8 +239,12 @@ impl<S: Service<Command: Codec>> Core<S> for GroupCore<S> {
         self.group.deadline()
     }
 
+    fn is_between_epochs(&self) -> bool {
+        self.group.is_between_epochs()
+    }
+
     fn room_for_requests(&self) -> Option<usize> {
-        self.group.room_for_requests()
+        if self.group.is_between_epochs() { Some(0) } else { self.group.room_for_requests() }
     }
 
     fn is_removed(&self) -> bool {

@@ -54,7 +54,7 @@ impl Can {
         Self {
             open,
             close,
-            submit: close && member.raft().leads(),
+            submit: (close || member.appoints()) && member.raft().leads(),
             campaign: member.is_to_campaign(),
             fetch: member.asks.is_some(),
         }

@@ -18,6 +18,8 @@ use std::hash::{Hash, Hasher};
 
 /// The number of members. Smaller groups tolerate no liar, and have no critical commands.
 pub(super) const MEMBERS: usize = 4;
+/// The member that may challenge an appointed leader.
+const RIVAL: Slot = Slot::new(2);
 /// The session of the normal commands.
 pub(super) const CLIENT: quorate::id::ClientId = quorate::id::ClientId::new(1);
 
@@ -46,8 +48,8 @@ const fn limits() -> Limits {
 }
 
 /// The charter of a new group.
-pub(super) fn founded() -> Rules {
-    Rules::with_rules(everyone(), &limits(), RulesNumber::FIRST)
+pub(super) fn founded(rules: RulesNumber) -> Rules {
+    Rules::with_rules(everyone(), &limits(), rules)
 }
 
 /// A message in flight.
@@ -103,6 +105,7 @@ pub(super) struct Taken {
 #[derive(Clone, Debug)]
 pub(super) struct Member {
     pub(super) group: Machine,
+    rules: RulesNumber,
     /// The entries that it has asked for.
     pub(super) asks: Option<(Slot, Fetch)>,
     /// It has had its [`Happens::Tick`].
@@ -168,19 +171,24 @@ fn record(group: &Machine, write: Write) -> Record {
 
 impl Member {
     /// A new member of a group.
-    pub(super) fn new(me: Slot) -> Self {
-        Self::boot(me, &[], false, &mut Effects::default())
+    pub(super) fn new(me: Slot, rules: RulesNumber) -> Self {
+        Self::boot((me, rules), &[], false, &mut Effects::default())
     }
 
     /// Restarts a member from its disk.
     fn restart(&mut self, disk: &[Record], effects: &mut Effects) {
-        *self = Self::boot(self.me(), disk, self.has_reported, effects);
+        *self = Self::boot((self.me(), self.rules), disk, self.has_reported, effects);
         self.let_time_pass(effects);
     }
 
     /// Starts a member from its disk. Its council has executed nothing yet, or has to execute everything
     /// again.
-    fn boot(me: Slot, disk: &[Record], has_reported: bool, effects: &mut Effects) -> Self {
+    fn boot(
+        (me, rules): (Slot, RulesNumber),
+        disk: &[Record],
+        has_reported: bool,
+        effects: &mut Effects,
+    ) -> Self {
         // The incarnation stays the same after a restart. Only acknowledgements of the disk depend on it,
         // and those are lost in the crash.
         let raft = Config::lan(me, everyone(), 1);
@@ -194,15 +202,15 @@ impl Member {
         }
         let group = Group::new(replica).expect("the configuration is valid");
         let (asks, has_ticked, content) = (None, false, Vec::new());
-        let mut member = Self { group, asks, has_ticked, has_reported, content };
+        let mut member = Self { group, rules, asks, has_ticked, has_reported, content };
         let now = Now::both(START, member.now().wall.unwrap_or(CIVIL));
-        member.perform(now, Input::Charter(&founded()), None, effects);
+        member.perform(now, Input::Charter(&founded(rules)), None, effects);
         member
     }
 
     /// Lets all earlier promises and timers expire. From now on, the clock stands still.
     pub(super) fn let_time_pass(&mut self, effects: &mut Effects) {
-        self.perform(self.now(), Input::Charter(&founded()), None, effects);
+        self.perform(self.now(), Input::Charter(&founded(self.rules)), None, effects);
         // Raft's clock advances only in an input for Raft. This one has no other effect.
         let input = Input::Replica(replica::Input::Suspect(self.me()));
         self.perform(self.now(), input, None, effects);
@@ -230,6 +238,21 @@ impl Member {
         let heartbeat = self.raft().config().heartbeat;
         let mono = if self.has_ticked { LATER.after(heartbeat) } else { LATER };
         Now::both(mono, if self.has_left() { CIVIL_LATER } else { CIVIL })
+    }
+
+    /// Whether the opening appoints a leader.
+    pub(super) fn appoints(&self) -> bool {
+        self.rules.number() >= 7
+    }
+
+    /// If this is the member that may challenge the appointed leader: the message that makes it campaign, in the place of a timeout.
+    pub(super) fn challenge(&self) -> Option<Envelope> {
+        let (term, last, to) = (self.raft().term(), self.raft().log().last(), self.me());
+        let is_meant = to == RIVAL && Term::of_epoch(1).next() == Some(term);
+        let from = self.raft().leader().filter(|it| is_meant && *it != to)?;
+        let header =
+            Header { message: Message::Campaign { term, last }, early: false, bare: false };
+        Some(Envelope { from, to, header, entries: Vec::new() })
     }
 
     /// Whether a heartbeat interval makes this member ask for votes.
@@ -314,23 +337,26 @@ impl Member {
         kept: Option<u8>,
         effects: &mut Effects,
     ) -> Option<u8> {
-        let before = kept.map(|_| image(&self.group));
+        let mut disk = kept.map(|_| image(&self.group)).unwrap_or_default();
         let outputs = self.group.step_vec(now, input).ok()?;
-        let mut writes = self.receive_outputs(&outputs, effects);
-        let count = writes.len() as u8;
-        if let (Some(kept), Some(mut disk)) = (kept, before) {
-            let durable = writes.into_iter().take(kept.into()).map(|it| it.1);
-            disk.extend(durable);
-            self.restart(&disk, effects);
-            return Some(count).filter(|_| kept < count);
-        }
-        while let Some((receipt, _)) = writes.pop() {
+        let (mut writes, mut count, base) =
+            (self.receive_outputs(&outputs, effects), 0, disk.len());
+        while let Some(&(receipt, _)) = writes.last() {
+            // An appointment follows from receipts, so its writes count too.
+            if count == 0 || self.appoints() {
+                count += writes.len() as u8;
+                disk.extend(writes.into_iter().map(|it| it.1));
+            }
+            if let Some(kept) = kept.filter(|it| *it < count) {
+                self.restart(&disk[..base + usize::from(kept)], effects);
+                return Some(count);
+            }
             let now = Now { mono: now.mono, ..self.now() };
             let input = Input::Replica(replica::Input::Persisted(receipt));
             let outputs = self.group.step_vec(now, input).expect("it accepts receipts");
             writes = self.receive_outputs(&outputs, effects);
         }
-        Some(count)
+        Some(count).filter(|_| kept.is_none())
     }
 
     /// Performs outputs, except the writes, which it returns.
@@ -354,7 +380,9 @@ impl Member {
                 }
                 Output::Decree { sequence } => {
                     // Only a member that has left the epoch and restarted wishes. The epoch is closing then, so that changes nothing.
-                    if let report @ Decree::Report(_) = self.group.decree(sequence) {
+                    if let report @ (Decree::Report(_) | Decree::AnnotatedReport { .. }) =
+                        self.group.decree(sequence)
+                    {
                         (self.has_reported, effects.report) = (true, Some(report));
                     }
                 }

@@ -2,7 +2,8 @@
 //!
 //! Four members run the shipped machine. The search begins in epoch 0, with one leader or two. A critical
 //! command ends that epoch, PBFT opens epoch 1, and its first leader is elected and commits its no-op
-//! entry. No member lies.
+//! entry. No member lies. In the models of [`Group::APPOINTING`] the opening appoints that leader, clients send commands
+//! in epoch 1 too, and another member may campaign there at any time.
 //!
 //! **PBFT** is replaced by its specification: one [`Charter`](quorate::group::Charter). It has the critical
 //! command from the beginning. Each member learns of that at any time or never, and learns at any later
@@ -44,6 +45,7 @@ use member::{Effects, Envelope, Happens, MEMBERS, Member, Rules, Taken};
 use quorate::group::{Decree, client_of};
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, EntryId, Index, Slot, Term};
+use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine as _};
 
 /// The limits of a model.
@@ -116,6 +118,8 @@ struct NumberedEffects {
 #[derive(Debug)]
 pub struct Group {
     shape: Shape,
+    rules: RulesNumber,
+    has_rival: bool,
     members: Numbered<Member>,
     facts: Vec<Facts>,
     entries: Numbered<laws::Entry>,
@@ -140,11 +144,29 @@ pub struct Group {
 const SLOTS: std::ops::Range<usize> = 0..MEMBERS;
 
 impl Group {
+    /// The models whose opening appoints a leader: their names, their limits, and whether another member campaigns in epoch 1.
+    pub const APPOINTING: &[(&str, Shape, bool)] = &[
+        ("appointed-command", Shape { commands: 1, ..Shape::STILL }, false),
+        ("appointed-rival", Shape::STILL, true),
+        ("appointed-tiny", Shape { restarts: 1, ..Shape::STILL }, false),
+    ];
+
+    /// The model with one of these names, or with one of [`Shape::NAMED`].
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        let Some(&(_, shape, has_rival)) = Self::APPOINTING.iter().find(|it| it.0 == name) else {
+            return Shape::named(name).map(Self::new);
+        };
+        Some(Self { rules: RulesNumber::NEWEST, has_rival, ..Self::new(shape) })
+    }
+
     /// Creates the model of a group.
     #[must_use]
     pub fn new(shape: Shape) -> Self {
         Self {
             shape,
+            rules: RulesNumber::FIRST,
+            has_rival: false,
             members: Numbered::new(),
             facts: Vec::new(),
             entries: Numbered::new(),
@@ -232,7 +254,7 @@ impl Group {
     }
 
     fn outcome(&mut self, member: u32, happens: u32, kept: Option<u8>) -> Outcome {
-        let step = happens << 2 | kept.map_or(0, |kept| u32::from(kept) + 1);
+        let step = happens << 3 | kept.map_or(0, |kept| u32::from(kept) + 1);
         if let Some(outcome) = self.outcomes.get(member, step) {
             return outcome;
         }
@@ -341,6 +363,11 @@ impl Group {
             let number = self.shape.commands - past.commands + first;
             into.push(self.happens.number(Happens::Submit(number.into())).0);
         }
+        if self.has_rival
+            && let Some(it) = self.members.get(number).challenge()
+        {
+            into.push(self.happens.number(Happens::Receive(it)).0);
+        }
         if can.campaign {
             into.push(self.happens.number(Happens::Tick).0);
         }
@@ -360,14 +387,14 @@ impl Model for Group {
     type Action = Action;
 
     fn initial(&mut self) -> Vec<State> {
-        let mut charter = member::founded();
+        let mut charter = member::founded(self.rules);
         charter.apply_for(ClientId::new(7), POSITION, &Decree::Critical(ledger::CRITICAL));
         let charter = self.number_charter(charter);
         let nothing = self.number_sent(Vec::new());
         self.effects.number(NumberedEffects::default());
         let Shape { commands, restarts, .. } = self.shape;
         let mut past = Past::new(commands, restarts);
-        let (members, in_flight) = start::begin(&self.shape);
+        let (members, in_flight) = start::begin(&self.shape, self.rules);
         let mut state = State { members: [0; MEMBERS], sent: [nothing; MEMBERS], charter, past: 0 };
         for member in members {
             let me = member.me();

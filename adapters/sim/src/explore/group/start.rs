@@ -6,6 +6,7 @@ use quorate::Machine as _;
 use quorate::group::Input;
 use quorate::id::Slot;
 use quorate::replica::{self, Request};
+use quorate::rules::RulesNumber;
 use quorate::time::Instant;
 
 /// A group at one point in time.
@@ -15,8 +16,8 @@ struct Beginning {
 }
 
 /// The members when the search begins, and the messages in flight.
-pub(super) fn begin(shape: &Shape) -> (Vec<Member>, Vec<Envelope>) {
-    let members = (0..MEMBERS).map(|at| Member::new(Slot::new(at as u8))).collect();
+pub(super) fn begin(shape: &Shape, rules: RulesNumber) -> (Vec<Member>, Vec<Envelope>) {
+    let members = (0..MEMBERS).map(|at| Member::new(Slot::new(at as u8), rules)).collect();
     let mut group = Beginning { members, now: Instant::ORIGIN };
     let messages = group.expire_timer(0);
     group.deliver_all(messages);

@@ -59,8 +59,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             (self.council.council().to_propose(), self.council.council().state().charter());
         let concerns_all = |work: &Work<_>| match work {
             Work::Command(Decree::Critical(_)) => true,
-            Work::Command(Decree::EarlyReport { report, .. }) => {
-                report.epoch == charter.opening().epoch
+            Work::Command(it) if it.early_report().is_some() => {
+                it.early_report().is_some_and(|it| it.epoch == charter.opening().epoch)
             }
             Work::Command(Decree::Offer(_)) => !charter.clients().is_complete(),
             _ => charter.is_closing(),

@@ -74,6 +74,8 @@ pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     inherited: AllAccepted,
     /// The last position of the council that the group knows.
     followed: Option<Index>,
+    /// The liars that it knows.
+    accused: Members,
     /// The requests of other members: for entries, for a state, and for a chunk of one.
     segments: Pauses<Fetch>,
     states: Pauses<Checkpoint>,
@@ -115,6 +117,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             answered: SortedMap::new(),
             inherited: SortedMap::new(),
             followed: None,
+            accused: Members::NONE,
             segments: Pauses::new(BETWEEN_SEGMENTS),
             states: Pauses::new(BETWEEN_STATES),
             chunks: Pauses::new(BETWEEN_CHUNKS),
@@ -319,6 +322,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
                 self.node.step_observed(now, |core, out| {
                     core.inner_mut().follow(now, charter, out);
                 });
+            }
+            if self.accused != self.council.accused() {
+                self.accused = self.council.accused();
+                self.feed(now, Input::Accused(self.accused));
             }
             let has_offered = self.follow_clients(now, &mut new, effects);
             self.serve_reads(now, effects);

@@ -7,7 +7,7 @@ use crate::service::Service;
 use crate::service::size::{WAITING_BYTES, weight_of};
 use crate::wire::protocol::{ReplyBody, session_of};
 use quorate::Refused;
-use quorate::id::{ClientId, Index};
+use quorate::id::{ClientId, EntryId, Index};
 use quorate::limits::Limit;
 use quorate::membership::roster::MemberId;
 use quorate::replica::{self, Input, Outcome};
@@ -79,8 +79,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     }
 
     /// Makes the clients of the submitted batch wait for their entries, which begin at `first`.
-    pub(super) fn wait_from(&mut self, first: Index) {
-        let (mut index, since) = (first, self.turn);
+    pub(super) fn wait_from(&mut self, first: EntryId) {
+        self.submitted_in = first.term;
+        let (mut index, since) = (first.index, self.turn);
         for ((connection, number), request) in self.batch_from.drain(..).zip(&self.batch) {
             let (client, sequence) = session_of(request);
             let waits_for = WaitsFor::Session(client, sequence);

@@ -54,6 +54,12 @@ pub trait Core<S: Service>: Send {
         None
     }
 
+    /// As [`Group::is_between_epochs`](quorate::group::Group::is_between_epochs).
+    #[doc(hidden)]
+    fn is_between_epochs(&self) -> bool {
+        false
+    }
+
     /// Whether the group has removed this node, and will merge no further change of it.
     #[doc(hidden)]
     fn is_removed(&self) -> bool {

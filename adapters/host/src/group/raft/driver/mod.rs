@@ -20,6 +20,7 @@ mod first_entries;
 mod forward;
 mod hand_over;
 mod health;
+mod interrupted;
 mod machine;
 mod members;
 mod read_lease;
@@ -97,6 +98,9 @@ pub struct Driver<S: Service, M = Replica<S>> {
     held_bytes: u64,
     /// Clients that wait for an entry to be applied, in log order.
     waiting: VecDeque<Waiter>,
+    /// The term of their entries.
+    submitted_in: Term,
+    interrupted: interrupted::Interrupted<S>,
     /// Reads that will begin together, with the connection and number of each.
     queries: Vec<(u64, u64, Reading<S::Query>)>,
     /// Reads that wait until they are linearizable, in the order in which they become so.
@@ -150,6 +154,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             held: VecDeque::new(),
             held_bytes: 0,
             waiting: VecDeque::new(),
+            submitted_in: Term::ZERO,
+            interrupted: Vec::new(),
             queries: Vec::new(),
             reading: VecDeque::new(),
             backup: Kept::default(),
@@ -294,6 +300,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             }
         }
         self.begin_collected(now, io);
+        if !self.interrupted.is_empty() && !self.core.is_between_epochs() {
+            self.give_up_interrupted(io);
+        }
         let errands = self.core.errands(now);
         if !errands.is_empty() {
             self.run_errands(now, errands, io);
@@ -441,14 +450,20 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                     let bytes = self.core.replica().bytes_of(&snapshot).to_vec();
                     io.disk(Task::Snapshot { snapshot, bytes });
                 }
-                Output::Submitted { first, .. } => self.wait_from(first.index),
+                Output::Submitted { first, .. } => self.wait_from(first),
                 Output::Applied { index } => {
                     self.reply_up_to(index, io);
+                    if !self.interrupted.is_empty() {
+                        self.resume(io);
+                    }
                     self.update_book(false, io);
                 }
                 Output::Leading => io.leader(self.node(self.core.replica().raft().config().me)),
                 Output::Following { leader } => {
                     self.await_successor();
+                    if self.core.is_between_epochs() {
+                        self.interrupt();
+                    }
                     self.follow(leader, io);
                 }
                 // A node that is to stop does so even without a successor.

@@ -36,7 +36,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             let body = ReplyBody::Busy("too many reads wait; try again later".to_owned());
             self.reply(connection, number, body, io);
         }
-        if self.queries.is_empty() {
+        if self.queries.is_empty() || self.core.is_between_epochs() {
             return;
         }
         match self.step(now, Input::Read) {

@@ -18,11 +18,13 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             self.core.errands(now).into_iter().filter(|it| matches!(it, Errand::Reply { .. }));
         self.run_errands(now, errands.collect(), io);
         self.follow(None, io);
+        self.give_up_interrupted(io);
+        let queries = std::mem::take(&mut self.queries).into_iter().map(|it| (it.0, it.1));
         let asked = events.into_iter().filter_map(|it| {
             if let Event::Request(from, it) = it { Some((from, it.number)) } else { None }
         });
         for (connection, number) in
-            std::mem::take(&mut self.held).into_iter().map(|it| it.1).chain(asked)
+            std::mem::take(&mut self.held).into_iter().map(|it| it.1).chain(queries).chain(asked)
         {
             self.reply(connection, number, ReplyBody::NotLeader { leader: None }, io);
         }

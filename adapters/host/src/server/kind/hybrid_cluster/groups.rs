@@ -29,7 +29,7 @@ const SHARING: Span = Span::millis(100);
 /// How many groups are admitted in one turn. A start takes about a millisecond, and the messages of the others wait meanwhile.
 const STARTS: usize = 4;
 
-/// A group takes the rules of the directory once it has used so many seats, or measures time (C24). Until then rules 7 change nothing in
+/// A group takes the rules of the directory once it has used so many seats, or [needs them](Member::needs_rules). Until then rules 7 change nothing in
 /// it, and a raise costs an epoch.
 const RAISES_AT: usize = Members::MOST - 4;
 /// The time between the raises of two groups: on a node with little work, and on one that is loaded.
@@ -341,7 +341,7 @@ impl Groups {
             replica.member_mut().into_iter().for_each(|it| it.raise_rules(io.now, self.rules));
         }
         replica.turn(io, out, how)?;
-        if replica.member().is_some_and(|it| it.measures_time_below(self.rules)) {
+        if replica.member().is_some_and(|it| it.needs_rules(self.rules)) {
             self.to_raise.insert(group);
         }
         let (mut deadlines, wants_election) = (

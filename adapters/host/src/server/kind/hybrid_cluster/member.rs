@@ -45,6 +45,9 @@ use std::sync::Arc;
 const SHARE: usize = 16;
 const POSTPONED: usize = 1_024;
 
+/// An epoch with so many entries will end to shorten the log.
+const LONG_EPOCH: u64 = 4_096;
+
 /// What a member wants done.
 pub(super) enum Want {
     Say(Said),
@@ -213,8 +216,8 @@ pub(super) trait Member: Send {
     fn standing(&self) -> Standing;
     /// The rules number of its charter.
     fn rules(&self) -> RulesNumber;
-    /// Whether its state measures time, and it has not begun to raise that number to this one.
-    fn measures_time_below(&self, rules: RulesNumber) -> bool;
+    /// Whether it measures time (C24) or its clients end epochs (C25), and it has not begun to raise that number to this one.
+    fn needs_rules(&self, rules: RulesNumber) -> bool;
     /// Lets it raise that number to one that all nodes know.
     fn raise_rules(&mut self, now: Now, to: RulesNumber);
     fn report(&mut self) -> Option<Report>;
@@ -331,8 +334,7 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
                 }
             }
             // A report counts only if the council orders it after the command that has caused it.
-            Heard::Request(it)
-                if matches!(it.request.work, Work::Command(Decree::EarlyReport { .. })) =>
+            Heard::Request(it) if matches!(&it.request.work, Work::Command(it) if it.early_report().is_some()) =>
             {
                 self.admit(now);
                 self.it.hear(now, from, *heard, &mut self.effects);
@@ -527,10 +529,14 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
         self.it.council.rules().unwrap_or_default().number
     }
 
-    fn measures_time_below(&self, rules: RulesNumber) -> bool {
-        S::MEASURES_TIME
-            && self.it.council.rules().is_some_and(|it| it.known < rules)
-            && self.it.group().replica().state().due().is_some()
+    fn needs_rules(&self, rules: RulesNumber) -> bool {
+        let (opening, replica) = (self.it.group().opening(), self.it.group().replica());
+        let is_used = || {
+            (S::MEASURES_TIME && replica.state().due().is_some())
+                || opening.commands.iter().any(|it| it.client != ClientId::ZERO)
+                || replica.raft().log().last().index.above(opening.end.entry.index) > LONG_EPOCH
+        };
+        self.it.council.rules().is_some_and(|it| it.known < rules) && is_used()
     }
 
     fn raise_rules(&mut self, now: Now, to: RulesNumber) {

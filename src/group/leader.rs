@@ -1,0 +1,108 @@
+//! How a leader stays across epochs (C25).
+//!
+//! Each report says whether its member wants to keep the leader, and the opening appoints one. A member that holds the opening then acts as
+//! if it had voted for that leader in the next term. This is as safe as an election:
+//!
+//! - PBFT decides one opening, so all members cast the same vote, and none campaigns in that term.
+//! - The leader holds the opening (C2), so its log has everything that was committed.
+//! - The leader stores its ballot before it sends an entry. After a restart it has that term already, and is not appointed again.
+
+use super::outbox::GroupOutbox;
+use super::{Command, Group, HashFunction, Mode, Output};
+use crate::id::{Members, Slot};
+use crate::machine::{Outbox, Refused};
+use crate::rules::RulesNumber;
+use crate::state_machine::StateMachine;
+use crate::time::{Instant, Now, Span};
+
+/// After this time a leader hands over with the next opening, because it may be ignoring some clients.
+const LONGEST_TENURE: Span = Span::secs(60);
+
+/// The last leader that a member has known.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct Tenure {
+    leader: Slot,
+    since: Instant,
+    /// Since when the member has waited for a commit in a term of that leader.
+    awaited_since: Option<Instant>,
+    /// Whether it should go on, as of the last step in an open epoch.
+    may_stay: bool,
+}
+
+/// What a member thinks of the leaders.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Leaders {
+    tenure: Option<Tenure>,
+    accused: Members,
+    /// Those that have stopped committing in this epoch, or have contradicted a committed entry.
+    blamed: Members,
+}
+
+impl Leaders {
+    pub(super) const NONE: Self =
+        Self { tenure: None, accused: Members::NONE, blamed: Members::NONE };
+
+    /// The leader that should go on, and the members that should not lead.
+    pub(super) fn nomination(&self) -> (Option<Slot>, Members) {
+        let spent = self.tenure.iter().filter(|it| !it.may_stay).map(|it| it.leader).collect();
+        let unfit = self.accused.and(self.blamed).and(spent);
+        (self.tenure.map(|it| it.leader).filter(|it| !unfit.contains(*it)), unfit)
+    }
+
+    pub(super) fn blame(&mut self, leader: Option<Slot>) {
+        self.blamed = self.blamed.and(leader.into_iter().collect());
+    }
+
+    /// The charter has begun another epoch.
+    pub(super) const fn forgive(&mut self) {
+        self.blamed = Members::NONE;
+    }
+
+    fn follow(&mut self, now: Instant, leader: Slot, has_committed: bool, timeout: Span) {
+        let before = self.tenure.filter(|it| it.leader == leader);
+        let since = before.map_or(now, |it| it.since);
+        let awaited_since =
+            (!has_committed).then(|| before.and_then(|it| it.awaited_since).unwrap_or(now));
+        let may_stay = now.since(since) < LONGEST_TENURE
+            && awaited_since.is_none_or(|it| now.since(it) < timeout);
+        self.tenure = Some(Tenure { leader, since, awaited_since, may_stay });
+    }
+}
+
+impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
+    /// Takes the members that are proved to lie. A new proof against the leader is a reason to end the epoch.
+    pub(super) fn accuse(&mut self, accused: Members) {
+        let new = accused.minus(core::mem::replace(&mut self.leaders.accused, accused));
+        if self.leaders.tenure.is_some_and(|it| new.contains(it.leader)) {
+            self.epoch.ask_to_close();
+        }
+    }
+
+    /// Notes whether the leader works. Each opening restarts the election timer, so under many critical commands only this finds a dead leader.
+    pub(super) fn watch_leader(&mut self, now: Now) {
+        let raft = self.replica.raft();
+        let has_leaders = self.mode() == Mode::Open && !raft.term().is_certified();
+        if !has_leaders || self.decided.rules() < RulesNumber::SEVENTH {
+            return;
+        }
+        let has_committed = raft.log().term_at(raft.commit()) == Some(raft.term());
+        match raft.leader() {
+            Some(it) => self.leaders.follow(now.mono, it, has_committed, self.election_timeout()),
+            None => self.leaders.tenure.iter_mut().for_each(|it| it.may_stay = false),
+        }
+    }
+
+    /// Enters the term of the appointed leader, before this member hears any message of the epoch.
+    pub(super) fn appoint<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        out: &mut GroupOutbox<'_, X>,
+    ) -> Result<(), Refused> {
+        let is_first = self.replica.raft().term() == self.opening().term();
+        let Some(leader) = self.decided.leader().filter(|_| is_first && self.takes_part()) else {
+            return Ok(());
+        };
+        out.is_silent = false;
+        self.replica.appoint(now, leader, self.opening().end.entry, out)
+    }
+}
