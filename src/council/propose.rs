@@ -33,7 +33,8 @@ impl<S: StateMachine> Council<S> {
     /// Whether a request waits to be executed.
     #[must_use]
     pub fn is_waiting(&self, digest: Digest) -> bool {
-        self.pool.iter().any(|it| it.digest == digest)
+        // Hosts ask for the one that has just arrived.
+        self.pool.iter().rev().any(|it| it.digest == digest)
     }
 
     /// How many requests wait to be executed.
@@ -49,7 +50,8 @@ impl<S: StateMachine> Council<S> {
         let view = self.pbft.view();
         let under_way = self.pbft.proposed().above(self.pbft.committed());
         let may = self.pbft.may_propose() && under_way < u64::from(self.depth);
-        let all = self.pool.iter().filter(move |it| may && it.proposed != Some(view));
+        let all =
+            self.pool.iter().take_while(move |_| may).filter(move |it| it.proposed != Some(view));
         all.take(crate::limits::MOST.batch).map(|it| (it.digest, &it.request))
     }
 

@@ -73,7 +73,7 @@ impl<C: Clone + PartialEq> Pool<C> {
         Self { waiting: List::new() }
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = &Waiting<C>> + Clone {
+    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &Waiting<C>> + Clone {
         self.waiting.iter()
     }
 

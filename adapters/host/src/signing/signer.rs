@@ -32,6 +32,17 @@ pub(crate) struct Unsigned {
     pub(crate) may_share: bool,
 }
 
+impl Unsigned {
+    /// A reply that stays within its node. No client would accept it.
+    pub(crate) fn without_signature(self, from: Slot) -> Option<Reply> {
+        let Self { client, sequence, at: Position { entry, stamp }, may_share, .. } = self;
+        let (mut result, signature) = (List::new(), Signature::from_bytes(&[0; 64]));
+        result.extend(&self.result).ok()?;
+        result.extend(if may_share { &shared::EMPTY } else { &[] }).ok()?;
+        Some(Reply { from, client, sequence, entry, stamp, result, is_stale: false, signature })
+    }
+}
+
 /// A longer answer has a signature of its own, so that a path never makes it too long for a frame.
 const SHARED_BYTES: usize = 64 << 10;
 

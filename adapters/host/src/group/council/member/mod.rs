@@ -95,6 +95,8 @@ pub struct Member<S: Service> {
     hears_more: bool,
     /// Set if it proposes only when its host says so.
     pub(crate) gathers: bool,
+    /// Whether its host sends a reply with this result. The others get no signature.
+    pub(crate) is_sent: fn(ClientId, &[u8]) -> bool,
     /// The digest of the backup with which this council began, if it did.
     pub(crate) origin: Option<Digest>,
     /// What each member was sent lately because it had asked for it.
@@ -169,6 +171,7 @@ impl<S: Service> Member<S> {
             asked_at: Instant::ORIGIN,
             hears_more: false,
             gathers: false,
+            is_sent: |_, _| true,
             origin: None,
             served: SortedMap::new(),
             stale: SortedMap::new(),

@@ -43,7 +43,10 @@ impl<S: Service> Member<S> {
 
     /// Signs the answers of a step together, and sends them.
     pub(super) fn reply(&mut self, answers: Vec<Unsigned>, effects: &mut Vec<Effect>) {
-        for reply in self.signer.replies(answers).into_iter().map(Arc::new) {
+        let (sent, kept): (Vec<_>, Vec<_>) =
+            answers.into_iter().partition(|it| (self.is_sent)(it.client, &it.result));
+        let kept = kept.into_iter().filter_map(|it| it.without_signature(self.me));
+        for reply in self.signer.replies(sent).into_iter().chain(kept).map(Arc::new) {
             let is_long = reply.result.len() > LONG;
             effects.push(Effect::Reply(Arc::clone(&reply)));
             self.executed.keep_reply(&reply);

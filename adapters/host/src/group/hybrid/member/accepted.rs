@@ -9,11 +9,11 @@ use crate::service::Service;
 use crate::signing::{Reply, Unsigned};
 use crate::sorted::SortedMap;
 use quorate::codec::Codec;
-use quorate::group::Answer;
-use quorate::id::{ClientId, Index};
+use quorate::group::{Answer, client_of, lister_of};
+use quorate::id::{ClientId, Index, Slot};
 use quorate::replica::Outcome;
 use quorate::state_machine::Position;
-use std::mem::take;
+use std::mem::{replace, take};
 use std::sync::Arc;
 
 /// How many accepted commands of one client may wait for their responses. Programs that share a key have one each.
@@ -25,6 +25,27 @@ pub(crate) struct Accepted {
     /// The council's reply, which says only that the command was accepted, and the name of the request.
     pub(super) reply: Arc<Reply>,
     name: Vec<u8>,
+}
+
+impl Accepted {
+    fn answer(&self, mut result: Vec<u8>) -> Unsigned {
+        let Reply { client, sequence, entry, stamp, .. } = *self.reply;
+        let may_share = self.reply.content().len() < self.reply.result.len();
+        result.extend_from_slice(&self.name);
+        Unsigned { client, sequence, at: Position { entry, stamp }, result, may_share }
+    }
+}
+
+/// The name of the request, if this result of the council says that its command was accepted.
+fn name_if_accepted(result: &[u8]) -> Option<&[u8]> {
+    let (said, name) = postcard::take_from_bytes::<Answered<Decided<()>, ()>>(result).ok()?;
+    matches!(said, Answered::Done(Decided::Said(Answer::Accepted))).then_some(name)
+}
+
+/// Whether this result of the council goes to its client. Members read the effect of their own requests from the charter.
+pub(super) fn is_sent(client: ClientId, result: &[u8]) -> bool {
+    let slot = Slot::new(client.number() as u8);
+    ![client_of(slot), lister_of(slot)].contains(&client) && name_if_accepted(result).is_none()
 }
 
 /// Such commands, by their client and their position in the council.
@@ -54,48 +75,46 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         all
     }
 
-    /// Keeps a reply that says that a command was accepted: its client waits for the response. Passes on the others.
+    /// Keeps a reply that says that a command was accepted: its client waits for the response. Passes on those that a client needs.
     pub(super) fn take_reply(&mut self, reply: Arc<Reply>) -> Option<Effect<S::Command>> {
-        let decoded =
-            postcard::take_from_bytes::<Answered<Decided<S::Response>, Epoch>>(reply.content());
-        match decoded {
-            Ok((Answered::Done(Decided::Said(Answer::Accepted)), name)) if !reply.is_stale => {
+        match name_if_accepted(reply.content()) {
+            _ if reply.is_stale => Some(Effect::Reply(reply)),
+            Some(name) => {
                 let (place, name) = ((reply.client, reply.entry.index), name.to_vec());
                 keep(&mut self.accepted, place, Accepted { reply, name });
+                self.unchecked.push(place);
                 None
             }
-            _ => Some(Effect::Reply(reply)),
+            None => is_sent(reply.client, reply.content()).then_some(Effect::Reply(reply)),
         }
     }
 
-    /// Answers the critical commands that have taken effect here.
+    /// Answers the critical commands that have taken effect here. Only an opening gives them effect, so most steps look at none.
     pub(super) fn answer_accepted(&mut self, effects: &mut Vec<Effect<S::Command>>) {
         let (group, mut answers) = (self.node.driver.core().inner().group(), Vec::new());
-        self.accepted.retain(|(client, index), accepted| {
-            let reply = &accepted.reply;
-            let earlier = || group.earlier_response(*client, *index);
-            let outcome = match group.outcome(*client, *index) {
-                Outcome::Superseded => earlier().map_or(Outcome::Superseded, Outcome::Done),
-                outcome => outcome,
+        let applied = group.replica().applied().entry;
+        let certified = (applied.term.epoch(), applied.index.min(group.opening().end.entry.index));
+        if replace(&mut self.checked_at, certified) != certified {
+            self.unchecked = self.accepted.keys().copied().collect();
+        }
+        for place @ (client, index) in take(&mut self.unchecked) {
+            let response = match group.outcome(client, index) {
+                Outcome::Done(response) => Some(response),
+                // It is lost if many later commands of this client have taken effect since.
+                Outcome::Superseded => group.earlier_response(client, index),
+                Outcome::Opened | Outcome::NoSession => continue,
             };
-            match outcome {
-                Outcome::Done(response) => {
-                    let answer = Answered::<_, Epoch>::Done(Decided::Done(response.clone()));
-                    let at = Position { entry: reply.entry, stamp: reply.stamp };
-                    let (sequence, may_share) =
-                        (reply.sequence, reply.content().len() < reply.result.len());
-                    answers.extend(postcard::to_stdvec(&answer).ok().map(|mut result| {
-                        result.extend_from_slice(&accepted.name);
-                        Unsigned { client: *client, sequence, at, result, may_share }
-                    }));
-                    keep(&mut self.answered, (*client, *index), accepted.clone());
-                    false
-                }
-                // Many later commands of this client have taken effect since, so the response is lost.
-                Outcome::Superseded => false,
-                Outcome::Opened | Outcome::NoSession => true,
-            }
-        });
-        effects.extend(self.signer().replies(answers).into_iter().map(Arc::new).map(Effect::Reply));
+            let Some((accepted, response)) = self.accepted.remove(&place).zip(response) else {
+                continue;
+            };
+            let answer = Answered::<_, Epoch>::Done(Decided::Done(response));
+            answers.extend(postcard::to_stdvec(&answer).ok().map(|it| accepted.answer(it)));
+            keep(&mut self.answered, place, accepted);
+        }
+        if !answers.is_empty() {
+            effects.extend(
+                self.signer().replies(answers).into_iter().map(Arc::new).map(Effect::Reply),
+            );
+        }
     }
 }

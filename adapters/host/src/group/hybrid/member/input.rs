@@ -45,8 +45,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             // The answer has the name that the request had in the council before, so no other request can take it for its own.
             let (client, sequence) = (it.request.client, it.request.sequence);
             let own = self.inherited.range((client, Index::ZERO)..=(client, Index::new(u64::MAX)));
-            let asked = own.filter(|it| it.1.reply.sequence == sequence);
-            self.accepted.extend(asked.map(|(place, it)| (*place, it.clone())));
+            for (place, it) in own.filter(|it| it.1.reply.sequence == sequence) {
+                self.accepted.insert(*place, it.clone());
+                self.unchecked.push(*place);
+            }
         }
         if let Heard::Request(request) = &heard
             && let CouncilWork::Command(Decree::Critical(_)) = &request.request.work

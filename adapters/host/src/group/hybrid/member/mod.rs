@@ -68,6 +68,9 @@ pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     pub(crate) council: council::Member<Rules<S>>,
     pub(crate) node: raft::Member<S, M, H>,
     accepted: AllAccepted,
+    /// Those that were added in this step. The others had no response at this epoch and certified entry.
+    unchecked: Vec<(ClientId, Index)>,
+    checked_at: (u32, Index),
     /// The last ones that were answered. These answers may be lost when the members change.
     answered: AllAccepted,
     /// Those that earlier councils have accepted. They are answered when their clients ask this one.
@@ -102,9 +105,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     /// A member, from what was recovered.
     pub(crate) fn new(
         group: GroupId,
-        council: council::Member<Rules<S>>,
+        mut council: council::Member<Rules<S>>,
         node: raft::Member<S, M, H>,
     ) -> Self {
+        council.is_sent = accepted::is_sent;
         let config = council.council().pbft().config();
         let (me, others) = (config.me, config.members.without(config.me));
         Self {
@@ -114,6 +118,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             council,
             node,
             accepted: SortedMap::new(),
+            unchecked: Vec::new(),
+            checked_at: (0, Index::ZERO),
             answered: SortedMap::new(),
             inherited: SortedMap::new(),
             followed: None,
