@@ -16,7 +16,7 @@ use crate::signing::{
     payload_digest, state_digest,
 };
 use crate::sorted::SortedMap;
-use crate::storage::council::{Entry, OpenError, Proof, Store, Stored};
+use crate::storage::council::{Entry, LoggedStates, OpenError, Proof, Store, Stored};
 use crate::storage::evidence;
 use crate::storage::platform::{Os, Platform, read_file};
 use crate::storage::records::{Outbox, SEEN};
@@ -29,7 +29,7 @@ use std::fmt;
 use std::io;
 use std::sync::Arc;
 
-/// The length of a log segment. Short, because each stable checkpoint begins the log again.
+/// The length of a log segment. Short, because the log often begins again.
 const SEGMENT: u64 = 4 << 20;
 
 /// Recovers a member from its data folder, or creates one there.
@@ -145,21 +145,19 @@ fn recover<S: Service, D: Disk>(
 ) -> Result<(Member<S>, Store<D>), OpenError> {
     config.roll().map_err(OpenError::Roll)?;
     let states = Snapshots::open(states).map_err(OpenError::State)?;
-    let mut entries: Result<Vec<Entry>, postcard::Error> = Ok(Vec::new());
+    let (mut entries, mut logged, mut is_readable) = (Vec::new(), LoggedStates::default(), true);
     let (log, _) = Log::open(log, options, |record| {
         let (log::Record::Base(bytes) | log::Record::Batch(bytes)) = record;
-        if let Ok(known) = &mut entries {
-            match postcard::from_bytes::<Vec<Entry>>(bytes) {
-                Ok(more) => known.extend(more),
-                Err(error) => entries = Err(error),
-            }
-        }
+        is_readable = is_readable && logged.read(bytes, &mut entries).is_ok();
     })
     .map_err(OpenError::Log)?;
-
-    let entries = entries.map_err(|_| OpenError::Record)?;
-    let (stored, syncs) =
-        (Stored { boot: log.boots(), entries, states: read_states(&states)? }, Arc::default());
+    if !is_readable {
+        return Err(OpenError::Record);
+    }
+    let mut all = read_states(&states)?;
+    all.retain(|it| it.0.index >= logged.from);
+    all.extend(logged.all.iter().cloned());
+    let (stored, syncs) = (Stored { boot: log.boots(), entries, states: all }, Arc::default());
     let member = recover_from(
         config,
         beginning,
@@ -167,7 +165,8 @@ fn recover<S: Service, D: Disk>(
         (stored, Arc::clone(&syncs)),
         rules::at_first(state),
     )?;
-    Ok((member, Store { log, states, syncs, _lock: None }))
+    let appends = Arc::clone(&member.appends);
+    Ok((member, Store { log, states, logged, appends, base: None, syncs, _lock: None }))
 }
 
 /// Recovers a member from what its disk holds. `state` has the rules number with which the council has begun.
@@ -211,6 +210,8 @@ pub(super) fn recover_from<S: Service>(
             }
             Entry::Executed(requests) => requests.into_iter().for_each(|it| executed.restore(it)),
             Entry::Keys { .. } => {}
+            // The store that writes these has resolved them.
+            Entry::State(..) | Entry::Image(_) => return Err(OpenError::Record),
             Entry::Write(write, proof) => {
                 let at = match write {
                     Write::Accepted { index, .. } => index,

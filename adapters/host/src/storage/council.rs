@@ -1,4 +1,7 @@
 //! The disk of a council's member: the log of the machine's writes, and the newest states.
+//!
+//! The council of a hybrid group has a checkpoint at every position (C5). A file for each state and a new log for each stable checkpoint
+//! would cost about ten fsyncs for a position. So with rules 7 both are appended to the log, until that fills a segment.
 
 use super::store::DiskFailed;
 use crate::config::council::ConfigError;
@@ -18,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// An entry of the log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -35,6 +39,10 @@ pub(crate) enum Entry {
         /// The keys that still count in certificates.
         former: Vec<FormerKeys>,
     },
+    /// What [`Task::State`] saves: the checkpoint, the state, and the position from which states are needed. It needs rules 7.
+    State(Checkpoint, #[serde(with = "crate::wire::bytes")] Vec<u8>, Index),
+    /// The record of a full image. It replaces all earlier entries except the states. It needs rules 7.
+    Image(#[serde(with = "crate::wire::bytes")] Vec<u8>),
 }
 
 /// The signatures that are stored with a write.
@@ -55,6 +63,34 @@ pub(crate) struct Stored {
     pub(crate) entries: Vec<Entry>,
     /// The oldest first.
     pub(crate) states: Vec<(Checkpoint, Vec<u8>)>,
+}
+
+/// The states that only the log has, in the order of their writing.
+#[derive(Default)]
+pub(crate) struct LoggedStates {
+    pub(crate) all: Vec<(Checkpoint, Vec<u8>)>,
+    /// No state before this position is needed, also not from a file.
+    pub(crate) from: Index,
+}
+
+impl LoggedStates {
+    fn push(&mut self, checkpoint: Checkpoint, bytes: Vec<u8>, from: Index) {
+        self.from = self.from.max(from);
+        self.all.retain(|it| it.0 != checkpoint && it.0.index >= from);
+        self.all.push((checkpoint, bytes));
+    }
+
+    /// Takes the states of a record, and applies the rest to `entries`.
+    pub(crate) fn read(&mut self, record: &[u8], entries: &mut Vec<Entry>) -> postcard::Result<()> {
+        for entry in postcard::from_bytes::<Vec<Entry>>(record)? {
+            match entry {
+                Entry::State(checkpoint, bytes, from) => self.push(checkpoint, bytes, from),
+                Entry::Image(record) => *entries = postcard::from_bytes(&record)?,
+                other => entries.push(other),
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Work for the disk.
@@ -150,6 +186,11 @@ impl std::error::Error for OpenError {}
 pub struct Store<D: Disk = RealDisk> {
     pub(crate) log: Log<D>,
     pub(crate) states: Snapshots<D>,
+    pub(crate) logged: LoggedStates,
+    /// Set by the member once states and images may be appended.
+    pub(crate) appends: Arc<AtomicBool>,
+    /// The segment with which the log begins, if this run has begun it.
+    pub(crate) base: Option<u64>,
     pub(crate) syncs: Arc<Durations>,
     /// Holds the lock on the folder for as long as the store exists.
     pub(crate) _lock: Option<Lock>,
@@ -175,33 +216,61 @@ impl<D: Disk> Store<D> {
         &mut self,
         tasks: impl IntoIterator<Item = Task>,
     ) -> Result<Vec<Done>, DiskFailed> {
-        let failed = |error: &dyn fmt::Display| DiskFailed(error.to_string());
         let (mut done, mut newest) = (Vec::new(), None);
+        let appends = self.appends.load(Ordering::Relaxed);
         for task in tasks {
             match task {
-                Task::Write { receipt, record, rebase: false } => {
-                    self.log.append(&record).map_err(|error| failed(&error))?;
-                    newest = receipt.or(newest);
-                }
-                Task::Write { receipt, record, rebase: true } => {
-                    self.log.rebase(&record).map_err(|error| failed(&error))?;
+                Task::Write { receipt, record, rebase } => {
+                    if !rebase {
+                        self.log.append(&record).map_err(failed)?;
+                    } else if appends && self.base == Some(self.log.segment()) {
+                        self.append(Entry::Image(record))?;
+                    } else {
+                        if !self.logged.all.is_empty() {
+                            // The stable checkpoint that makes older files useless may not be durable yet.
+                            self.log.sync().map_err(failed)?;
+                            self.save_logged()?;
+                        }
+                        self.log.rebase(&record).map_err(failed)?;
+                        self.base = Some(self.log.segment());
+                    }
                     newest = receipt.or(newest);
                 }
                 Task::State { checkpoint, bytes, from } => {
-                    let content = postcard::to_stdvec(&(checkpoint, bytes));
-                    let content = content.map_err(|error| failed(&error))?;
-                    let saved = self.states.save(key_of(&checkpoint), &content);
-                    saved.map_err(|error| failed(&error))?;
-                    let from = Key { index: from.number(), term: 0, digest: 0 };
-                    self.states.remove_older(from).map_err(|error| failed(&error))?;
+                    if appends {
+                        self.append(Entry::State(checkpoint, bytes.clone(), from))?;
+                    }
+                    self.logged.push(checkpoint, bytes, from);
+                    if !appends {
+                        self.save_logged()?;
+                    }
                     done.push(Done::Stored(checkpoint));
                 }
             }
         }
-        self.log.sync().map_err(|error| failed(&error))?;
+        self.log.sync().map_err(failed)?;
         done.extend(newest.map(Done::Persisted));
         Ok(done)
     }
+
+    fn append(&mut self, entry: Entry) -> Result<u64, DiskFailed> {
+        let record = postcard::to_stdvec(&[entry][..]).map_err(failed)?;
+        self.log.append(&record).map_err(failed)
+    }
+
+    /// Gives each state a file that has none, and removes the files that are no longer needed.
+    fn save_logged(&mut self) -> Result<(), DiskFailed> {
+        for state in std::mem::take(&mut self.logged.all) {
+            let content = postcard::to_stdvec(&state).map_err(failed)?;
+            self.states.save(key_of(&state.0), &content).map_err(failed)?;
+        }
+        let from = Key { index: self.logged.from.number(), term: 0, digest: 0 };
+        self.states.remove_older(from).map_err(failed)
+    }
+}
+
+fn failed(error: impl fmt::Display) -> DiskFailed {
+    DiskFailed(error.to_string())
 }
 
 fn key_of(checkpoint: &Checkpoint) -> Key {

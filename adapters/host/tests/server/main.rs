@@ -24,6 +24,7 @@ mod large_states;
 mod leaders;
 mod links;
 mod members;
+mod mixed;
 mod older_copies;
 mod placement;
 mod placement_faults;

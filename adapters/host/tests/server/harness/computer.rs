@@ -40,6 +40,8 @@ pub(crate) struct State {
     pub(crate) touched: String,
     /// How many bytes were written in all.
     pub(crate) written: usize,
+    /// How often a file or a folder was synced.
+    pub(crate) syncs: usize,
     /// Whether the node has asked how fast this build signs.
     pub(crate) checks_signatures: bool,
 }
@@ -66,6 +68,7 @@ impl Computer {
             opens: None,
             touched: String::new(),
             written: 0,
+            syncs: 0,
             checks_signatures: false,
         })))
     }
@@ -244,6 +247,7 @@ impl Disk for Watched {
 
     fn sync(&self, file: &Self::File) -> Result<(), Error> {
         self.touch(&file.1)?;
+        self.computer.state().syncs += 1;
         self.disk.sync(&file.0)
     }
 
@@ -258,6 +262,7 @@ impl Disk for Watched {
     }
 
     fn sync_folder(&self) -> Result<(), Error> {
+        self.computer.state().syncs += 1;
         self.disk.sync_folder()
     }
 }

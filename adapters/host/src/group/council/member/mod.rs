@@ -39,6 +39,7 @@ use quorate::pbft::{self, Checkpoint, Message};
 use quorate::time::{Instant, Now};
 use quota::{Quota, Served};
 use states::Fetch;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 use step::Out;
 
@@ -119,6 +120,8 @@ pub struct Member<S: Service> {
     agreement: Agreement,
     counters: EventLog,
     health: health::Health,
+    /// Tells its store whether states and images may be [appended](crate::storage::council).
+    pub(crate) appends: Arc<AtomicBool>,
     /// How long writes take.
     syncs: Arc<Durations>,
 }
@@ -185,6 +188,7 @@ impl<S: Service> Member<S> {
             convicted: Members::NONE,
             counters: EventLog::default(),
             health: health::Health::default(),
+            appends: Arc::default(),
             syncs,
         }
     }

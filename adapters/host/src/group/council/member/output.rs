@@ -13,6 +13,7 @@ use quorate::id::{ClientId, Digest, Members, View};
 use quorate::pbft::{self, Checkpoint, Message, Phase, Vote, Write};
 use serde::Serialize;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// A reply of at most this many bytes is kept for each client, until its next request is answered.
 const LONG: usize = 4 << 10;
@@ -233,6 +234,10 @@ impl<S: Service> Member<S> {
         bytes: Vec<u8>,
         effects: &mut Vec<Effect>,
     ) {
+        let state = self.council.state();
+        let appends =
+            state.council().is_some() && state.rules_number().is_some_and(|it| it.number() >= 7);
+        self.appends.store(appends, Ordering::Relaxed);
         // A restart begins from this state, which does not name the requests.
         let executed = self.executed.take_unsaved();
         if !executed.is_empty() {

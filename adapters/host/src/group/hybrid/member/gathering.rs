@@ -1,5 +1,6 @@
-//! Lets the primary on a busy node order a critical command and all reports for it at one position. A position costs each member three
-//! signatures and their checks, whatever it holds, and an epoch would otherwise take about four. A wish waits for its turn like a critical command.
+//! Lets the primary order a critical command and all reports for it at one position. A position costs each member three signatures, their
+//! checks and up to four fsyncs, whatever it holds, and an epoch would otherwise take about four. On a node with many groups, a wish waits for
+//! its turn like a critical command.
 
 use super::{Effect, Member};
 use crate::group::hybrid::GroupHolder;
@@ -7,30 +8,67 @@ use crate::group::raft::member::Host;
 use crate::service::Service;
 use quorate::codec::Codec;
 use quorate::council::Work;
-use quorate::group::{Decree, client_of, lister_of};
+use quorate::group::{Decree, Mode, client_of, lister_of};
 use quorate::id::{Members, Slot};
-use quorate::time::Now;
+use quorate::time::{Instant, Now, Span};
 
 /// The primary waits for at most this part of the council's timeout, by the council's clock. That also keeps a slow node from falling far behind.
 const PARTS: u64 = 10;
 
+/// What the end of the last epoch says about the next one.
+pub(super) struct Closings {
+    /// Since when this member has left the epoch, and how long that lasted the time before.
+    since: Option<Instant>,
+    last: Span,
+    /// The members that the council has heard since the last opening, and in the epoch before.
+    heard: [Members; 2],
+}
+
+impl Closings {
+    pub(super) const fn new(others: Members) -> Self {
+        Self { since: None, last: Span::ZERO, heard: [Members::NONE, others] }
+    }
+
+    pub(super) const fn hear(&mut self, from: Members) {
+        self.heard[0] = self.heard[0].and(from);
+    }
+
+    pub(super) fn watch(&mut self, now: Instant, mode: Mode) {
+        if mode == Mode::Closed {
+            self.since.get_or_insert(now);
+        } else if let Some(since) = self.since.take() {
+            (self.last, self.heard) = (now.since(since), [Members::NONE, self.heard[0]]);
+        }
+    }
+
+    /// The members whose reports are on their way, and how long they may take. That is half as long as the last epoch took to end,
+    /// so a member that never reports can double that time, and no more.
+    fn awaited(&self, me: Slot) -> (Members, Span) {
+        let running = self.heard[0].and(self.heard[1]).with(me);
+        (self.since.map_or(Members::NONE, |_| running), self.last.divided(2))
+    }
+}
+
 impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
-    /// Proposes the requests that wait, unless one of the `awaited` members is about to send one too.
+    /// Proposes the requests that wait, unless a member is about to send one too. A busy node saves work rather than time, and names the
+    /// members that it awaits. Otherwise the primary waits briefly, and only if it has left the epoch itself.
     pub(crate) fn propose_gathered(
         &mut self,
         now: Now,
-        awaited: Members,
+        awaited: Option<Members>,
         effects: &mut Vec<Effect<S::Command>>,
     ) {
         let (council, slow) = (self.council.council(), self.clock.at(now));
         if council.to_propose().next().is_none() {
             return self.gathers_until = None;
         }
-        if self.expects_more(awaited.minus(self.council.accused())) {
-            let longest = council.pbft().config().timeout.divided(PARTS);
-            if slow.mono < *self.gathers_until.get_or_insert(slow.mono.after(longest)) {
-                return;
-            }
+        let longest = council.pbft().config().timeout.divided(PARTS);
+        let (awaited, wait) =
+            awaited.map_or_else(|| self.closings.awaited(self.me), |it| (it, longest));
+        if self.expects_more(awaited.minus(self.council.accused()))
+            && slow.mono < *self.gathers_until.get_or_insert(slow.mono.after(wait.min(longest)))
+        {
+            return;
         }
         let mut all = Vec::new();
         self.council.release(slow, &mut all);

@@ -30,6 +30,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         effects: &mut Vec<Effect<S::Command>>,
     ) {
         self.tell_held_back(now, from, effects);
+        self.closings.hear(Members::only(from).shared(self.others));
         let heard = match heard {
             Heard::Request(request) if !self.admits(&request) => return,
             Heard::Request(request) if council::reads_the_log(&request.signed.command) => {

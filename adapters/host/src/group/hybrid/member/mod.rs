@@ -88,6 +88,8 @@ pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     reads: Reads<S>,
     /// This member's signature of the council's last checkpoint, while it is [held back](ending).
     withheld: Option<council::Packet>,
+    is_among_many: bool,
+    closings: gathering::Closings,
     clock: CouncilClock,
     /// The number of the last decree, and from when on it may be repeated, by that clock.
     decreed: (u64, Instant),
@@ -108,7 +110,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         mut council: council::Member<Rules<S>>,
         node: raft::Member<S, M, H>,
     ) -> Self {
-        council.is_sent = accepted::is_sent;
+        (council.is_sent, council.gathers) = (accepted::is_sent, true);
         let config = council.council().pbft().config();
         let (me, others) = (config.me, config.members.without(config.me));
         Self {
@@ -131,6 +133,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             clients: clients::Listing::default(),
             reads: Reads::new(),
             withheld: None,
+            is_among_many: false,
+            closings: gathering::Closings::new(others),
             clock: CouncilClock::new(),
             decreed: (0, Instant::ORIGIN),
             gathers_until: None,
@@ -143,9 +147,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
 
     /// The same member for a node with many groups. Its council has this clock, and proposes only in
     /// [`propose_gathered`](Self::propose_gathered). Call this before [`wake`](Self::wake).
-    pub(crate) fn among_many(mut self, clock: CouncilClock) -> Self {
-        self.council.gathers = true;
-        Self { clock, ..self }
+    pub(crate) fn among_many(self, clock: CouncilClock) -> Self {
+        Self { clock, is_among_many: true, ..self }
     }
 
     /// The group.
@@ -229,7 +232,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     pub(crate) fn deadline(&self) -> Option<Instant> {
         earlier(
             self.deadline_of_log(),
-            self.council.deadline().map(|at| at.after(self.clock.lag())),
+            earlier(self.council.deadline(), self.gathers_until)
+                .map(|at| at.after(self.clock.lag())),
         )
     }
 
@@ -304,6 +308,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             self.council.tick(self.clock.at(now), &mut all);
         }
         self.go_on(now, all, effects);
+        if !self.is_among_many {
+            self.propose_gathered(now, None, effects);
+        }
         if let Some(why) = self.council.council().pbft().stopped() {
             return Err(Stopped::of_machine("the council's member", why));
         }
@@ -341,9 +348,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             }
             for effect in wanted {
                 match effect {
-                    GroupEffect::Decree(sequence, Decree::Wish { epoch })
-                        if self.council.gathers =>
-                    {
+                    GroupEffect::Decree(sequence, Decree::Wish { epoch }) if self.is_among_many => {
                         self.held_wish = Some((sequence, epoch, now.mono));
                     }
                     GroupEffect::Decree(sequence, decree) => {
@@ -374,7 +379,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
                 }
             }
         }
-        if self.group().mode() != Mode::Behind {
+        let mode = self.group().mode();
+        self.closings.watch(now.mono, mode);
+        if mode != Mode::Behind {
             self.copies.want(None);
         }
         self.answer_accepted(effects);
@@ -423,7 +430,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
     ) {
         let (slow, pause) =
             (self.clock.at(now).mono, self.council.council().pbft().config().timeout.divided(2));
-        if !self.council.gathers || self.decreed.0 != sequence || slow >= self.decreed.1 {
+        if !self.is_among_many || self.decreed.0 != sequence || slow >= self.decreed.1 {
             self.decreed = (sequence, slow.after(pause));
             self.submit(now, (client_of(self.me), sequence), decree, new, effects);
         }

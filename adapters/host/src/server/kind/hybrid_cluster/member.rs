@@ -407,8 +407,7 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
         if self.may_wish && self.it.holds_wish() && (may.work || has_begun()) {
             self.it.admit_wish(now, &mut self.effects);
         }
-        let awaited =
-            if may.gather { self.it.group().members()[0].minus(silent) } else { Members::NONE };
+        let awaited = may.gather.then(|| self.it.group().members()[0].minus(silent));
         self.it.propose_gathered(now, awaited, &mut self.effects);
         self.it.watch_turn(now.mono);
         self.watch(now, silent);
