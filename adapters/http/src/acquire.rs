@@ -119,7 +119,7 @@ pub(crate) async fn renew(
 ) -> Result<Answer<Granted>, Refusal> {
     let (arrived, Renew { token }) = (Instant::now(), object(&body)?);
     let command = Command::Renew { scope: scope.name, token: Token::new(Index::new(token)) };
-    match call.leases(Needs::Quorum).await?.propose(command).await? {
+    match call.leases(Needs::Commit).await?.propose(command).await? {
         Response::Granted { duration, .. } if !leaves_time(arrived, duration) => Err(too_late()),
         Response::Granted { token, duration, .. } => {
             let (scope, duration_ms) = (scope.text, duration.as_millis());
@@ -141,7 +141,7 @@ struct Attempts {
 
 impl Attempts {
     async fn next(&mut self, call: &mut Call) -> Result<Response, Refusal> {
-        let leases = call.leases(Needs::Quorum).await?;
+        let leases = call.leases(Needs::Commit).await?;
         (self.began, self.made) = (Instant::now(), self.made + 1);
         let Some(mut key) = self.key.clone() else {
             return acquire_or_give_back(leases, self.scope, self.command).await;
@@ -155,7 +155,7 @@ impl Attempts {
         // This may be the answer to an earlier request, and the lease may have ended since. Only a renewal tells.
         // The reply does not say whether it is a repetition, so a first request needs the renewal too.
         let renew = Command::Renew { scope: self.scope, token };
-        match call.leases(Needs::Quorum).await?.propose(renew).await {
+        match call.leases(Needs::Commit).await?.propose(renew).await {
             Ok(renewed @ Response::Granted { .. }) => Ok(renewed),
             Ok(_) => {
                 let message =

@@ -18,10 +18,12 @@ use tokio::time::Instant;
 /// The longest timeout that a request may ask for, in milliseconds.
 const LONGEST: u64 = 60_000;
 
-/// The places for requests that are sent to the group. Further requests wait. Each needs connections to nodes, and so files of this
-/// process. Those that accept an answer without a quorum have their own, so that they never wait behind one that waits for a quorum.
+/// The places for requests that are sent to the group. Further requests wait. Commands share their connections. Each other
+/// request needs its own, and so files of this process.
+/// Those that accept an answer without a quorum have their own, so that they never wait behind one that waits for a quorum.
 #[derive(Clone, Debug)]
 pub(crate) struct Turns {
+    commands: Arc<Semaphore>,
     strict: Arc<Semaphore>,
     changes: Arc<Semaphore>,
     reads: Arc<Semaphore>,
@@ -29,8 +31,9 @@ pub(crate) struct Turns {
 
 impl Turns {
     pub(crate) fn new() -> Self {
-        let [strict, changes, reads] = [8, 8, 4].map(|places| Arc::new(Semaphore::new(places)));
-        Self { strict, changes, reads }
+        let [commands, strict, changes, reads] =
+            [256, 8, 8, 4].map(|places| Arc::new(Semaphore::new(places)));
+        Self { commands, strict, changes, reads }
     }
 }
 
@@ -66,6 +69,9 @@ impl FromRequestParts<Gateway> for Call {
 /// What a request needs.
 #[derive(Clone, Copy)]
 pub(crate) enum Needs {
+    /// A quorum for a command.
+    Commit,
+    /// A quorum for a read.
     Quorum,
     /// Any node that takes a change.
     Taker,
@@ -95,8 +101,9 @@ impl Call {
         needs: Needs,
         to: Handle<S>,
     ) -> Result<Handle<S>, Refusal> {
-        let Turns { strict, changes, reads } = &self.gateway.turns;
+        let Turns { commands, strict, changes, reads } = &self.gateway.turns;
         let among = match needs {
+            Needs::Commit => commands,
             Needs::Quorum => strict,
             Needs::Taker => changes,
             Needs::State => reads,

@@ -192,10 +192,10 @@ async fn change(
             return Err(Refusal::malformed(message));
         }
         (Some(key), false) => {
-            (call.data(Needs::Quorum).await?.propose_once(&key, command).await?, None)
+            (call.data(Needs::Commit).await?.propose_once(&key, command).await?, None)
         }
         (None, true) => call.data(Needs::Taker).await?.propose_anyway(command).await?,
-        (None, false) => (call.data(Needs::Quorum).await?.propose(command).await?, None),
+        (None, false) => (call.data(Needs::Commit).await?.propose(command).await?, None),
     };
     match said {
         Extended::Second(Response::Count(count)) => Ok(Aged::answer(Count { count }, age)),

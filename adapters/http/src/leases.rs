@@ -55,7 +55,7 @@ pub(crate) async fn release(
     Query(Releasing { token }): Query<Releasing>,
 ) -> Result<HttpResponse, Refusal> {
     let command = Command::Release { scope: scope.name, token: Token::new(Index::new(token)) };
-    let leases = call.leases(Needs::Quorum).await?;
+    let leases = call.leases(Needs::Commit).await?;
     match leases.propose(command).await? {
         Response::Released => Ok(StatusCode::NO_CONTENT.into_response()),
         Response::Held { .. } => {

@@ -14,6 +14,7 @@ pub mod join;
 pub mod lease;
 pub mod links;
 pub mod members;
+pub(crate) mod multiplex;
 pub mod session;
 pub mod signed;
 

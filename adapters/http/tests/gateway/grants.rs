@@ -46,34 +46,60 @@ impl Relay {
         (group, relay)
     }
 
-    /// Passes on one connection at a time.
     async fn run(self: Arc<Self>, listener: TcpListener, node: String) {
+        let mut open = tokio::task::JoinSet::new();
         loop {
-            let (mut gateway, _) = listener.accept().await.unwrap();
-            let mut node = TcpStream::connect(&node).await.unwrap();
-            self.connections.fetch_add(1, SeqCst);
-            let (mut up, mut down, mut is_last) = ([0; 4_096], [0; 4_096], false);
-            loop {
-                tokio::select! {
-                    read = gateway.read(&mut up) => {
-                        let Ok(read @ 1..) = read else { break };
-                        self.writes.fetch_add(1, SeqCst);
-                        is_last |= self.breaks.load(SeqCst) && up[..read].windows(4).any(|it| it == b"\x03ann");
-                        sleep(Duration::from_millis(self.delay.load(SeqCst))).await;
-                        node.write_all(&up[..read]).await.unwrap();
+            tokio::select! {
+                Ok((gateway, _)) = listener.accept() => {
+                    open.spawn(Arc::clone(&self).pass(gateway, TcpStream::connect(&node).await.unwrap()));
+                }
+                Some(Ok(last)) = open.join_next() => if let Some((gateway, reply)) = last {
+                    // The gateway has no thread of its own, so it finds both closed before it sends again.
+                    return drop(gateway.try_write(&reply));
+                },
+            }
+        }
+    }
+
+    /// Passes on one connection. Returns it with the last reply, if the relay breaks.
+    async fn pass(
+        self: Arc<Self>,
+        mut gateway: TcpStream,
+        mut node: TcpStream,
+    ) -> Option<(TcpStream, Vec<u8>)> {
+        self.connections.fetch_add(1, SeqCst);
+        let (mut up, mut down, mut is_last) = ([0; 4_096], [0; 4_096], false);
+        loop {
+            tokio::select! {
+                read = gateway.read(&mut up) => {
+                    let Ok(read @ 1..) = read else { return None };
+                    self.writes.fetch_add(1, SeqCst);
+                    is_last |= self.breaks.load(SeqCst) && up[..read].windows(4).any(|it| it == b"\x03ann");
+                    sleep(Duration::from_millis(self.delay.load(SeqCst))).await;
+                    node.write_all(&up[..read]).await.unwrap();
+                }
+                read = node.read(&mut down) => {
+                    let Ok(read @ 1..) = read else { return None };
+                    if is_last {
+                        return Some((gateway, down[..read].to_vec()));
                     }
-                    read = node.read(&mut down) => {
-                        let Ok(read @ 1..) = read else { break };
-                        let _ = gateway.write_all(&down[..read]).await;
-                        if is_last {
-                            // The gateway has no thread of its own, so it finds both closed before it sends again.
-                            return;
-                        }
-                    }
+                    let _ = gateway.write_all(&down[..read]).await;
                 }
             }
         }
     }
+}
+
+#[tokio::test]
+async fn eighty_changes_at_once_share_a_connection_and_each_gets_its_own_answer() {
+    let ((group, relay), mut all) = (Relay::start().await, tokio::task::JoinSet::new());
+    for amount in 1..=80 {
+        let body = format!("{{\"amount\": {amount}}}");
+        let stream = group.send(&format!("POST /v1/data/n{amount}/count"), "", &body).await;
+        all.spawn(async move { assert_eq!(number(&rest_of(stream).await, "count"), amount) });
+    }
+    all.join_all().await;
+    assert_eq!(relay.connections.load(SeqCst), 1);
 }
 
 #[tokio::test]

@@ -80,7 +80,7 @@ impl<A: Application> Group<A> {
     }
 
     /// The handle of another group of the same cluster. All handles that are made in this way, also from each other, share one connection
-    /// to each node. Only two requests to the same group that are under way at once need two. This function sends nothing.
+    /// to each node. Only reads, and changes without a quorum, need two if two go to one group at once. This function sends nothing.
     ///
     /// ```
     /// # use quorate_tokio::{Application, Failure, Group, GroupId};

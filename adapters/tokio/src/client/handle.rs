@@ -2,7 +2,7 @@
 
 use crate::client::ask::Asker;
 use crate::client::session::{Accepts, Session};
-use crate::client::shared::Connections;
+use crate::client::shared::{Connections, Sharing};
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::holder;
 use quorate::time::Span;
@@ -16,18 +16,24 @@ use quorate_host::service::Service;
 use quorate_host::tls::Identity;
 use quorate_host::wire::protocol::{Member, Status};
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
-/// How many requests a handle and its clones can have in progress at the same time. Further requests wait.
-/// Each request in progress uses a session, and the group keeps some thousands of sessions in all.
+/// How many reads a handle and its clones can have in progress at the same time. Further ones wait.
+///
+/// They can have 256 commands in progress, which share one connection to each node. Each command in progress uses a session, and the
+/// group keeps some thousands of sessions in all. If it evicts sessions that are in use, that limit falls towards this one.
 ///
 /// Changes that accept an answer without a quorum have as many places of their own, and so have such reads. So they never wait
 /// behind requests that wait for a quorum.
 pub const SESSIONS: usize = group::SESSIONS;
+
+/// The most commands in progress that need a quorum.
+const COMMANDS: usize = 256;
 
 /// A client of the lease table, or of another [`Service`]. An application has the handle [`Group`](crate::Group) instead.
 ///
@@ -72,13 +78,15 @@ struct Pool<S: Service> {
     within: Duration,
     identity: Option<Identity>,
     known: KnownGroup,
-    /// Those of the handles beside this one, and whether this one uses them too.
+    /// Those of the handles beside this one, and whether this one uses them for more than commands.
     connections: (Connections, bool),
-    /// The places of requests that need a quorum, of changes that do not, and of reads that do not.
-    turns: [Arc<Semaphore>; 3],
-    /// The sessions that are not in use. The one used last is used next, so that a handle with few requests
+    /// The places of commands that need a quorum, of such reads, of changes that need none, and of such reads.
+    turns: [Arc<Semaphore>; 4],
+    /// How many places the first have.
+    commands: AtomicUsize,
+    /// The sessions that are not in use, for each kind of [`Sharing`]. The one used last is used next, so that a handle with few requests
     /// needs only one.
-    idle: Mutex<Vec<Session<S>>>,
+    idle: [Mutex<Vec<Session<S>>>; 2],
 }
 
 impl<S: Service> Clone for Handle<S> {
@@ -140,7 +148,7 @@ impl<S: Service> Handle<S> {
     }
 
     /// The handle of another group of the same cluster. All handles that are made in this way, also from each other, share one connection
-    /// to each node. Only two requests to the same group that are under way at once need two. This function sends nothing.
+    /// to each node. Only reads, and changes without a quorum, need two if two go to one group at once. This function sends nothing.
     ///
     /// ```
     /// # use quorate::{id::GroupId, lease::Table};
@@ -217,11 +225,11 @@ impl<S: Service> Handle<S> {
         key: &[u8],
         command: S::Command,
     ) -> Result<S::Response, Failure> {
-        let (_turn, left) = self.turn(&self.pool.turns[0]).await?;
+        let (turn, left) = self.turn(&self.pool.turns[0], Sharing::All).await?;
         // If the future is dropped, so is the session, and the pool makes another.
-        let mut session = self.pool.session()?;
+        let mut session = self.pool.session(Sharing::All)?;
         let outcome = session.ask_once(key, Work::Command(command), left).await;
-        self.pool.idle.lock().unwrap_or_else(PoisonError::into_inner).push(session);
+        self.pool.give_back(Sharing::All, session, turn);
         outcome?.0.response()
     }
 
@@ -314,6 +322,7 @@ impl<S: Service> Handle<S> {
     async fn turn(
         &self,
         among: &Arc<Semaphore>,
+        sharing: Sharing,
     ) -> Result<(Option<OwnedSemaphorePermit>, Option<Duration>), Failure> {
         let (place, began) = (Arc::clone(among).acquire_owned(), Instant::now());
         let Some(within) = self.within.filter(|it| !it.is_zero()) else {
@@ -323,24 +332,27 @@ impl<S: Service> Handle<S> {
         let waited = Duration::from_millis(Span::from(began.elapsed()).as_millis());
         match place {
             Ok(place) if waited < within => Ok((place.ok(), Some(within - waited))),
+            _ if sharing == Sharing::All => {
+                Err(crowded(&self.pool.nodes, within, self.pool.commands.load(Relaxed)))
+            }
             _ => Err(crowded(&self.pool.nodes, within, SESSIONS)),
         }
     }
 
     async fn ask(&self, work: WorkOf<S>, accepts: Accepts) -> Result<Aged<SaidOf<S>>, Failure> {
         let pool = Arc::clone(&self.pool);
-        let [strict, changes, reads] = &self.pool.turns;
-        let among = match work {
-            _ if accepts != Accepts::Anything => strict,
-            Work::Command(_) => changes,
-            Work::Query(_) => reads,
+        let [commands, strict, changes, reads] = &self.pool.turns;
+        let (among, sharing) = match (&work, accepts) {
+            (Work::Command(_), Accepts::Anything) => (changes, Sharing::OtherGroups),
+            (Work::Query(_), Accepts::Anything) => (reads, Sharing::OtherGroups),
+            (Work::Command(_), _) => (commands, Sharing::All),
+            (Work::Query(_), _) => (strict, Sharing::OtherGroups),
         };
-        let (turn, left) = self.turn(among).await?;
+        let (turn, left) = self.turn(among, sharing).await?;
         let asking = tokio::spawn(async move {
-            let mut session = pool.session()?;
+            let mut session = pool.session(sharing)?;
             let outcome = session.ask(work, left, accepts).await;
-            pool.idle.lock().unwrap_or_else(PoisonError::into_inner).push(session);
-            drop(turn);
+            pool.give_back(sharing, session, turn);
             outcome
         });
         // If the runtime shuts down, it drops the task, and the outcome is unknown.
@@ -356,7 +368,7 @@ impl<S: Service> Pool<S> {
         (identity, known): (Option<Identity>, KnownGroup),
         connections: (Connections, bool),
     ) -> Result<Arc<Self>, Failure> {
-        let turns = [(); 3].map(|()| Arc::new(Semaphore::new(SESSIONS)));
+        let turns = [COMMANDS, SESSIONS, SESSIONS, SESSIONS].map(|it| Arc::new(Semaphore::new(it)));
         let it = Self {
             nodes,
             group,
@@ -365,17 +377,36 @@ impl<S: Service> Pool<S> {
             known,
             connections,
             turns,
-            idle: Mutex::default(),
+            commands: COMMANDS.into(),
+            idle: Default::default(),
         };
-        Ok(Arc::new(Self { idle: Mutex::new(vec![it.new_session()?]), ..it }))
+        it.give_back(Sharing::All, it.new_session(Sharing::All)?, None);
+        Ok(Arc::new(it))
     }
 
-    fn session(&self) -> Result<Session<S>, Failure> {
-        let idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
-        idle.map_or_else(|| self.new_session(), Ok)
+    fn idle(&self, sharing: Sharing) -> MutexGuard<'_, Vec<Session<S>>> {
+        self.idle[sharing as usize].lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn new_session(&self) -> Result<Session<S>, Failure> {
+    fn session(&self, sharing: Sharing) -> Result<Session<S>, Failure> {
+        let idle = self.idle(sharing).pop();
+        idle.map_or_else(|| self.new_session(sharing), Ok)
+    }
+
+    /// Frees a session and its place. Both end if the group has too few sessions for so many commands.
+    fn give_back(&self, sharing: Sharing, session: Session<S>, turn: Option<OwnedSemaphorePermit>) {
+        let lower =
+            || self.commands.fetch_update(Relaxed, Relaxed, |it| (it > SESSIONS).then(|| it - 1));
+        match turn {
+            Some(turn) if sharing == Sharing::All && session.was_crowded_out && lower().is_ok() => {
+                turn.forget()
+            }
+            _ => self.idle(sharing).push(session),
+        }
+    }
+
+    fn new_session(&self, sharing: Sharing) -> Result<Session<S>, Failure> {
+        let shares = self.connections.1 || sharing == Sharing::All;
         Session::new(
             &self.nodes,
             self.group,
@@ -383,6 +414,6 @@ impl<S: Service> Pool<S> {
             self.identity.clone(),
             self.known.clone(),
         )
-        .map(|it| it.sharing(self.connections.1.then(|| self.connections.0.clone())))
+        .map(|it| it.sharing(shares.then(|| (self.connections.0.clone(), sharing))))
     }
 }

@@ -1,7 +1,7 @@
 //! A client session on tokio sockets. [`Asking`] decides which node gets a request, and how long to wait for
 //! it.
 
-use crate::client::shared::Connections;
+use crate::client::shared::{Connections, Sharing};
 use crate::client::stream::Connection;
 use quorate::id::GroupId;
 use quorate_host::client::degraded::Aged;
@@ -12,6 +12,7 @@ use quorate_host::clock::Clock;
 use quorate_host::service::Service;
 use quorate_host::tls::Identity;
 use quorate_host::wire::frame;
+use quorate_host::wire::protocol::ReplyBody;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
@@ -31,8 +32,10 @@ pub(crate) enum Accepts {
 pub(crate) struct Session<S: Service> {
     asking: Asking<S>,
     connections: BTreeMap<u8, Connection>,
-    /// Set if it shares them with the sessions of other groups.
-    shared: Option<Connections>,
+    /// Set if it shares them with other sessions.
+    shared: Option<(Connections, Sharing)>,
+    /// Whether the group has evicted a session that the last request had just opened.
+    pub(super) was_crowded_out: bool,
     clock: Clock,
     identity: Option<Identity>,
 }
@@ -50,12 +53,13 @@ impl<S: Service> Session<S> {
             asking,
             connections: BTreeMap::new(),
             shared: None,
+            was_crowded_out: false,
             clock: Clock::default(),
             identity,
         })
     }
 
-    pub(super) fn sharing(self, shared: Option<Connections>) -> Self {
+    pub(super) fn sharing(self, shared: Option<(Connections, Sharing)>) -> Self {
         Self { shared, ..self }
     }
 
@@ -88,12 +92,18 @@ impl<S: Service> Session<S> {
             Accepts::Anything => Asking::begin_anyway,
         };
         let mut next = begin(&mut self.asking, self.clock.now(), &work);
+        let mut has_opened = false;
+        self.was_crowded_out = false;
         loop {
             let (node, heard) = match next {
                 Next::Done(outcome) => return Ok((outcome?, self.asking.age())),
                 Next::Send { node, frame } => (node, self.send(node, &frame).await),
                 Next::Hear { node } => (node, self.hear(node).await),
             };
+            if let Heard::Reply(reply) = &heard {
+                has_opened |= matches!(reply.body, ReplyBody::Opened);
+                self.was_crowded_out |= has_opened && matches!(reply.body, ReplyBody::NoSession);
+            }
             next = self.asking.hear(self.clock.now(), node, heard);
         }
     }

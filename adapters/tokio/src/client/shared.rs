@@ -1,53 +1,69 @@
-//! Connections that the sessions of several groups of a cluster share. One task for each connection passes the replies on.
-//!
-//! A reply names only its group and the number of its request. So each group has at most one *lane* on a connection, ever: a later
-//! session could take a late reply to an earlier one for its own.
+//! Connections that sessions share. Each session has a *lane* on one. A task for each connection writes the requests that wait together, and
+//! passes the replies on.
 
 use super::secure::Stream;
-use super::stream::open;
+use super::stream::{open, write_steadily};
 use quorate::id::{GroupId, NodeId};
+use quorate_host::__private::{Multiplexer, Pending};
 use quorate_host::client::session::Trouble;
 use quorate_host::tls::Identity;
 use quorate_host::wire::frame::{self, HEAD, Kind};
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader, ReadHalf, WriteHalf, split};
+use std::time::Duration;
+use tokio::io::{AsyncReadExt as _, BufReader, ReadHalf, WriteHalf, split};
+use tokio::select;
 use tokio::sync::mpsc;
-use tokio::task::AbortHandle;
-use tokio::time::Instant;
+use tokio::task::{AbortHandle, yield_now};
+use tokio::time::{Instant, timeout_at};
 
-/// The most replies that wait for a session. It has one request under way, and repeats it if the reply is dropped.
+/// How many of a session's last requests can be answered. It has one under way; the others are earlier attempts.
 const REPLIES: usize = 16;
+/// The most requests that wait to be written.
+const REQUESTS: usize = 64;
+/// A connection is given up if its node takes no byte for so long, or answers no request. TCP may need minutes to notice a cut.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// With which sessions a lane shares its connection.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Sharing {
+    /// With all. For commands that need a quorum.
+    All,
+    /// Never with another such lane of its group. Answers to reads may be long, and a change without a quorum may need a new connection.
+    OtherGroups,
+}
+
+/// The connections to one address. The lock is held while one is opened, so that a crowd of sessions opens one.
+type Open = Arc<tokio::sync::Mutex<Vec<Weak<Shared>>>>;
 
 /// The connections to each address.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Connections(Arc<Mutex<BTreeMap<String, Vec<Weak<Shared>>>>>);
+pub(super) struct Connections(Arc<Mutex<BTreeMap<String, Open>>>);
 
-/// Where the replies of each group go. `None` once the connection is broken.
-type Mailboxes = Arc<Mutex<Option<BTreeMap<GroupId, mpsc::Sender<Vec<u8>>>>>>;
+#[derive(Debug, Default)]
+struct Awaited {
+    replies: Multiplexer<mpsc::Sender<Vec<u8>>>,
+    /// When the first request after the last reply was sent.
+    since: Option<Instant>,
+}
+
+type Mailboxes = Arc<Mutex<Awaited>>;
 
 #[derive(Debug)]
 struct Shared {
     node: NodeId,
-    writing: tokio::sync::Mutex<WriteHalf<Stream>>,
+    /// Closed once the connection has ended.
+    requests: mpsc::Sender<Vec<u8>>,
     mailboxes: Mailboxes,
-    reading: AbortHandle,
+    /// The groups that have had a lane with [`Sharing::OtherGroups`].
+    taken: Mutex<BTreeSet<GroupId>>,
+    task: AbortHandle,
 }
 
 impl Drop for Shared {
     fn drop(&mut self) {
-        self.reading.abort();
-    }
-}
-
-/// Ends all lanes of a connection when it is dropped, unless it is emptied before.
-struct Breaks(Option<Mailboxes>);
-
-impl Drop for Breaks {
-    fn drop(&mut self) {
-        self.0.iter().for_each(|it| *lock(it) = None);
+        self.task.abort();
     }
 }
 
@@ -55,6 +71,8 @@ impl Drop for Breaks {
 #[derive(Debug)]
 pub(super) struct Lane {
     shared: Arc<Shared>,
+    sent: VecDeque<Pending>,
+    mailbox: mpsc::Sender<Vec<u8>>,
     replies: mpsc::Receiver<Vec<u8>>,
 }
 
@@ -67,40 +85,76 @@ impl Connections {
     pub(super) async fn lane(
         &self,
         address: &str,
-        group: GroupId,
+        (group, sharing): (GroupId, Sharing),
         until: Instant,
         identity: Option<&Identity>,
     ) -> Result<(Lane, NodeId), Trouble> {
-        if let Some(found) = self.find(address, group) {
+        let mut all = timeout_at(until, self.to(address).lock_owned())
+            .await
+            .map_err(|_| Trouble::silence())?;
+        all.retain(|it| it.strong_count() > 0);
+        if let Some(found) = all.iter().find_map(|it| it.upgrade()?.lane(group, sharing)) {
             return Ok(found);
         }
         let (stream, _, node) = open(address, group, until, identity).await?;
-        let ((from, to), mailboxes) = (split(stream), Arc::new(Mutex::new(Some(BTreeMap::new()))));
-        let reading =
-            tokio::spawn(deliver(from, Breaks(Some(Arc::clone(&mailboxes))))).abort_handle();
-        let shared = Arc::new(Shared { node, writing: to.into(), mailboxes, reading });
-        lock(&self.0).entry(address.to_owned()).or_default().push(Arc::downgrade(&shared));
-        // Another session may have connected meanwhile. Then this connection ends here.
-        self.find(address, group).ok_or_else(Trouble::silence)
+        let shared = Shared::start(stream, node);
+        all.push(Arc::downgrade(&shared));
+        shared.lane(group, sharing).ok_or_else(Trouble::silence)
     }
 
-    fn find(&self, address: &str, group: GroupId) -> Option<(Lane, NodeId)> {
+    /// Also forgets the addresses that no session uses.
+    fn to(&self, address: &str) -> Open {
         let mut all = lock(&self.0);
-        all.retain(|_, open| (open.retain(|it| it.strong_count() > 0), !open.is_empty()).1);
-        all.get(address)?.iter().filter_map(Weak::upgrade).find_map(|shared| {
-            let (mailbox, replies) = mpsc::channel(REPLIES);
-            match lock(&shared.mailboxes).as_mut()?.entry(group) {
-                Entry::Vacant(it) => drop(it.insert(mailbox)),
-                Entry::Occupied(_) => return None,
-            }
-            let node = shared.node;
-            Some((Lane { shared, replies }, node))
-        })
+        all.retain(|_, open| {
+            Arc::strong_count(open) > 1
+                || open.try_lock().is_ok_and(|it| it.iter().any(|it| it.strong_count() > 0))
+        });
+        Arc::clone(all.entry(address.to_owned()).or_default())
     }
 }
 
-/// Passes each reply to the lane of its group, until the connection ends.
-async fn deliver(from: ReadHalf<Stream>, lanes: Breaks) -> Result<(), frame::Error> {
+impl Shared {
+    fn start(stream: Stream, node: NodeId) -> Arc<Self> {
+        let ((from, to), (requests, waiting)) = (split(stream), mpsc::channel(REQUESTS));
+        let mailboxes = Mailboxes::default();
+        let reading = deliver(from, Arc::clone(&mailboxes));
+        let task = tokio::spawn(async move {
+            select! {
+                _ = reading => {}
+                _ = write(to, waiting) => {}
+            }
+        });
+        Arc::new(Self {
+            node,
+            requests,
+            mailboxes,
+            taken: Mutex::default(),
+            task: task.abort_handle(),
+        })
+    }
+
+    fn lane(self: Arc<Self>, group: GroupId, sharing: Sharing) -> Option<(Lane, NodeId)> {
+        let has_room = sharing == Sharing::All || lock(&self.taken).insert(group);
+        let (node, (mailbox, replies)) = (self.node, mpsc::channel(REPLIES));
+        let lane = Lane { shared: self, sent: VecDeque::new(), mailbox, replies };
+        (has_room && !lane.is_closed()).then_some((lane, node))
+    }
+}
+
+async fn write(mut to: WriteHalf<Stream>, mut waiting: mpsc::Receiver<Vec<u8>>) -> io::Result<()> {
+    while let Some(mut bytes) = waiting.recv().await {
+        // The other sessions that are ready add their requests meanwhile.
+        yield_now().await;
+        std::iter::from_fn(|| waiting.try_recv().ok())
+            .take(REQUESTS)
+            .for_each(|it| bytes.extend(it));
+        write_steadily(&mut to, &bytes, PATIENCE).await?;
+    }
+    Ok(())
+}
+
+/// Passes each reply to its lane, until the connection ends.
+async fn deliver(from: ReadHalf<Stream>, lanes: Mailboxes) -> Result<(), frame::Error> {
     let (mut from, mut head) = (BufReader::new(from), [0; HEAD]);
     loop {
         from.read_exact(&mut head).await?;
@@ -108,32 +162,53 @@ async fn deliver(from: ReadHalf<Stream>, lanes: Breaks) -> Result<(), frame::Err
         let (length, mut reply) = (frame::read_head(&head, Kind::Reply, group)?, head.to_vec());
         reply.resize(length, 0);
         from.read_exact(reply.get_mut(HEAD..).unwrap_or_default()).await?;
-        let mailbox = lanes.0.as_ref().and_then(|it| lock(it).as_ref()?.get(&group).cloned());
-        // The lane may have ended.
-        let _ = mailbox.map(|it| it.try_send(reply));
+        let mut lanes = lock(&lanes);
+        lanes.since = None;
+        // A session repeats a request whose reply is dropped.
+        let _ = lanes.replies.reply(group, &reply)?.map(|(to, reply)| to.try_send(reply));
     }
 }
 
 impl Lane {
     pub(super) fn is_closed(&self) -> bool {
-        self.replies.is_closed()
+        self.shared.requests.is_closed()
+            || lock(&self.shared.mailboxes).since.is_some_and(|it| it.elapsed() >= PATIENCE)
     }
 
-    pub(super) async fn write(&self, frame: &[u8]) -> io::Result<()> {
-        let mut to = self.shared.writing.lock().await;
-        if self.is_closed() {
-            return Err(io::ErrorKind::BrokenPipe.into());
+    pub(super) async fn write(
+        &mut self,
+        group: GroupId,
+        mut frames: &[u8],
+    ) -> Result<(), frame::Error> {
+        while !frames.is_empty() {
+            let place = self.shared.requests.reserve().await.map_err(|_| frame::Error::Closed)?;
+            let mut mailboxes = lock(&self.shared.mailboxes);
+            let (pending, frame) =
+                mailboxes.replies.request(group, &mut frames, self.mailbox.clone())?;
+            self.sent.push_back(pending);
+            self.sent
+                .drain(..self.sent.len().saturating_sub(REPLIES))
+                .for_each(|it| mailboxes.replies.forget(it));
+            mailboxes.since.get_or_insert_with(Instant::now);
+            place.send(frame);
         }
-        // If this fails or is dropped, a part of the frame may be on its way.
-        let mut breaks = Breaks(Some(Arc::clone(&self.shared.mailboxes)));
-        to.write_all(frame).await?;
-        to.flush().await?;
-        breaks.0 = None;
         Ok(())
     }
 
     /// Waits for the frame of a reply.
     pub(super) async fn read(&mut self) -> Result<Vec<u8>, frame::Error> {
-        self.replies.recv().await.ok_or(frame::Error::Closed)
+        let reply = select! {
+            biased;
+            reply = self.replies.recv() => reply,
+            () = self.shared.requests.closed() => self.replies.try_recv().ok(),
+        };
+        reply.ok_or(frame::Error::Closed)
+    }
+}
+
+impl Drop for Lane {
+    fn drop(&mut self) {
+        let mut mailboxes = lock(&self.shared.mailboxes);
+        self.sent.drain(..).for_each(|it| mailboxes.replies.forget(it));
     }
 }

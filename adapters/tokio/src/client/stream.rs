@@ -1,7 +1,7 @@
 //! Reads and writes frames on a socket, and opens a client's connection to a node.
 
 use crate::client::secure::Stream;
-use crate::client::shared::{Connections, Lane};
+use crate::client::shared::{Connections, Lane, Sharing};
 use quorate::id::{GroupId, NodeId};
 use quorate_host::client::session::{Trouble, welcomed};
 use quorate_host::disk::transient::{PAUSE, is_passing};
@@ -164,13 +164,13 @@ impl Connection {
 
     /// The same, on one of these connections.
     pub(super) async fn shared(
-        all: &Connections,
+        (all, sharing): &(Connections, Sharing),
         address: &str,
         group: GroupId,
         until: Instant,
         identity: Option<&Identity>,
     ) -> Result<(Self, NodeId), Trouble> {
-        let (lane, node) = all.lane(address, group, until, identity).await?;
+        let (lane, node) = all.lane(address, (group, *sharing), until, identity).await?;
         Ok((Self { way: Way::Shared(lane), group }, node))
     }
 
@@ -209,13 +209,13 @@ impl Connection {
             match &mut self.way {
                 Way::Own(stream, _) => {
                     stream.write_all(frame).await?;
-                    stream.flush().await
+                    Ok(stream.flush().await?)
                 }
-                Way::Shared(lane) => lane.write(frame).await,
+                Way::Shared(lane) => lane.write(self.group, frame).await,
             }
         };
         let written = timeout_at(until, writing).await;
-        Ok(written.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?)
+        written.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?
     }
 
     /// Waits for a reply. None if it has not arrived completely in time.
