@@ -1,14 +1,15 @@
 //! Measures groups of real processes with their disks and connections: leases and linearizable reads, under 1 to 1,024
 //! clients. The same load runs in turns on Quorate, on three members of etcd if the program `etcd` is installed, and on a
-//! [bare] group that does only the IO. Then one node is measured with a quorum and [alone].
+//! [bare] group that does only the IO. Then one node is measured with a quorum and [alone]. The other kinds have [mixed] loads.
 //!
-//! `cargo bench -p quorate-cli --bench servers -- [--ours] [--alone] [--count] [--seconds N] [--row NAME] [--program FILE]...`
+//! `cargo bench -p quorate-cli --bench servers -- [--ours] [--alone] [--count] [--mixed NODES] [--seconds N] [--row NAME] [--program FILE]...`
 
 mod alone;
 mod bare;
 mod count;
 mod etcd;
 mod figures;
+mod mixed;
 mod ours;
 mod processes;
 
@@ -69,12 +70,17 @@ fn main() -> ExitCode {
     let mut words = std::env::args().skip(1).filter(|word| word != "--bench");
     let (mut with_etcd, mut seconds, mut row) = (true, 3, None);
     let (mut programs, mut only_alone, mut counts) = (Vec::new(), false, false);
+    let mut mixed = None;
     while let Some(word) = words.next() {
         let count = |word: Option<String>| word?.parse().ok().filter(|count| *count > 0);
         match word.as_str() {
             "--ours" => with_etcd = false,
             "--alone" => only_alone = true,
             "--count" => counts = true,
+            "--mixed" => match words.next() {
+                Some(name) => mixed = Some(if name == "all" { String::new() } else { name }),
+                None => return usage(),
+            },
             "--seconds" => match count(words.next()) {
                 Some(count) => seconds = count,
                 None => return usage(),
@@ -96,6 +102,10 @@ fn main() -> ExitCode {
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let measure = async {
+        if let Some(only) = &mixed {
+            let run = mixed::run(&programs, Path::new(env!("CARGO_TARGET_TMPDIR")), seconds, only);
+            return tokio::task::LocalSet::new().run_until(run).await;
+        }
         if counts {
             return count::run(&programs, Path::new(env!("CARGO_TARGET_TMPDIR"))).await;
         }
@@ -118,10 +128,11 @@ fn main() -> ExitCode {
 
 fn usage() -> ExitCode {
     eprintln!(
-        "usage: [--ours] [--alone] [--count] [--seconds N] [--row NAME] [--program FILE]...\n\
+        "usage: [--ours] [--alone] [--count] [--mixed NODES] [--seconds N] [--row NAME] [--program FILE]...\n\
          --ours     without etcd\n\
          --alone    only the rows of a node without a quorum\n\
          --count    instead of rates, the instructions and system calls of a command; needs valgrind and perf\n\
+         --mixed    instead, normal and critical commands on five nodes with TLS: all, hybrid, cluster, crowd\n\
          --seconds  how long each row is measured, at least 1\n\
          --row      only this row, by its work, clients and connections: lease,256,8\n\
          --program  another `quorate` than the one of this build; several take turns, each with a line of its own"

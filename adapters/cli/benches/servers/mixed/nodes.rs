@@ -1,0 +1,190 @@
+//! Five nodes of one kind, with TLS and default settings.
+
+use crate::Failed;
+use crate::ours::GROUP;
+use crate::processes::{Processes, free_ports};
+use quorate_host::signing::{Keys, PublicKey};
+use quorate_host::tls::Identity;
+use quorate_host::wire::diagnostics::FIGURES;
+use quorate_std::ask::Asker;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+use tempfile::TempDir;
+
+const COUNT: usize = 5;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Hybrid,
+    Council,
+    Cluster,
+    HybridCluster,
+}
+
+/// Which nodes to run.
+#[derive(Clone, Copy)]
+pub(super) struct Plan {
+    pub(super) kind: Kind,
+    /// `heartbeat_timeout_ms`.
+    pub(super) timeout: u32,
+    /// How many clients sign. Those of a hybrid cluster have a key each, and the others share the first.
+    pub(super) signers: usize,
+}
+
+impl Plan {
+    /// The file of a council has no `[tls]`, so the nodes that are compared with one have none either.
+    const fn has_tls(self) -> bool {
+        self.signers < super::CROWD
+    }
+}
+
+pub(super) struct Nodes {
+    processes: Processes,
+    folder: TempDir,
+    pub(super) plan: Plan,
+    pub(super) addresses: Vec<String>,
+}
+
+impl Nodes {
+    /// A cluster gets the groups 1 and 2.
+    pub(super) fn start(program: &str, home: &Path, plan: Plan) -> Result<Self, Failed> {
+        let mut addresses =
+            free_ports::<{ 2 * COUNT }>()?.map(|it| format!("127.0.0.1:{it}")).to_vec();
+        let (councils, folder) = (addresses.split_off(COUNT), tempfile::tempdir_in(home)?);
+        let mut it = Self { processes: Processes::default(), folder, plan, addresses };
+        let is_cluster = matches!(plan.kind, Kind::Cluster | Kind::HybridCluster);
+        let (group, suffix) = if is_cluster { (0, ".group-0") } else { (1, "") };
+        it.run(
+            program,
+            &format!(
+                "keys keys --nodes 1,2,3,4,5 --client admin --role administer --group {group}"
+            ),
+        )?;
+        let shared = it.shared_tables(&councils)?;
+        for (id, listen) in (1..).zip(it.addresses.clone()) {
+            let (name, config) = (it.name(id), it.file(&format!("node{id}.toml")));
+            let own = format!("[node]\n{name}\nlisten = '{listen}'\ndata = 'data{id}'\n");
+            let tls = format!("[tls]\nidentity = 'keys/node-{id}{suffix}.pem'\n");
+            fs::write(&config, own + if plan.has_tls() { &tls } else { "" } + &shared)?;
+            let (mut node, log) =
+                (Command::new(program), File::create(it.file(&format!("node{id}.log")))?);
+            node.args((plan.kind == Kind::Council).then_some("council"));
+            it.processes.spawn(node.args(["serve", "--config"]).arg(config).stderr(log))?;
+        }
+        let whom = match plan.kind {
+            Kind::Cluster => format!("--nodes {}", it.addresses.join(",")),
+            Kind::HybridCluster => "--config node1.toml --key keys/operator.key".to_owned(),
+            Kind::Hybrid | Kind::Council => return Ok(it),
+        };
+        it.run(
+            program,
+            &format!("group create 1-2 --timeout 1m --identity keys/admin.pem {whom}"),
+        )?;
+        Ok(it)
+    }
+
+    fn run(&self, program: &str, words: &str) -> Result<(), Failed> {
+        let done = Command::new(fs::canonicalize(program)?)
+            .args(words.split(' '))
+            .current_dir(&self.folder)
+            .output()?;
+        let why = || format!("quorate {words}: {}", String::from_utf8_lossy(&done.stderr)).into();
+        done.status.success().then_some(()).ok_or_else(why)
+    }
+
+    pub(super) fn file(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    pub(super) fn identity(&self) -> Result<Option<Identity>, Failed> {
+        Ok(self
+            .plan
+            .has_tls()
+            .then(|| Identity::load(&self.file("keys/admin.pem"), None))
+            .transpose()?)
+    }
+
+    /// Creates the file if it is missing.
+    fn keys(&self, name: &str) -> Result<Keys, Failed> {
+        let file = self.file(name);
+        file.parent().map(fs::create_dir_all).transpose()?;
+        Ok(Keys::load_or_create(&file)?)
+    }
+
+    pub(super) fn client_keys(&self, id: usize) -> Result<Keys, Failed> {
+        self.keys(&format!(
+            "keys/{}.key",
+            if self.plan.kind == Kind::HybridCluster { id } else { 1 }
+        ))
+    }
+
+    fn name(&self, id: usize) -> String {
+        if self.plan.kind == Kind::Council {
+            format!("slot = {}", id - 1)
+        } else {
+            format!("id = {id}")
+        }
+    }
+
+    fn shared_tables(&self, councils: &[String]) -> Result<String, Failed> {
+        let key = |name: &str| -> Result<PublicKey, Failed> { Ok(self.keys(name)?.public()) };
+        let Plan { kind, timeout, signers } = self.plan;
+        let raft = format!(
+            "[consensus_group]\nreplication_factor = {COUNT}\nheartbeat_timeout_ms = {timeout}\n"
+        );
+        let hybrid = format!("{raft}tolerates = 'byzantine'\n");
+        let mut text = match kind {
+            Kind::Hybrid => hybrid,
+            Kind::Council => "[group]\n".to_owned(),
+            Kind::Cluster => format!("[groups]\n{raft}"),
+            Kind::HybridCluster => {
+                format!("[groups]\noperator = '{}'\n{hybrid}", key("keys/operator.key")?)
+            }
+        };
+        for id in 1..=signers {
+            text += &format!("[[client]]\nid = {id}\nkey = '{}'\n", self.client_keys(id)?.public());
+        }
+        for (id, (address, council)) in (1..).zip(self.addresses.iter().zip(councils)) {
+            text += &format!("[[member]]\n{}\naddress = '{address}'\n", self.name(id));
+            text += &match kind {
+                Kind::Cluster => String::new(),
+                Kind::Council => format!("key = '{}'\n", key(&format!("data{id}/key"))?),
+                _ => format!(
+                    "council = '{council}'\nkey = '{}'\n",
+                    key(&format!("data{id}/council/key"))?
+                ),
+            };
+        }
+        Ok(text)
+    }
+
+    /// The processor time of all nodes. Zero outside Linux.
+    pub(super) fn busy(&self) -> Duration {
+        let threads =
+            self.processes.ids().flat_map(|it| fs::read_dir(format!("/proc/{it}/task"))).flatten();
+        let texts =
+            threads.flatten().flat_map(|it| fs::read_to_string(it.path().join("schedstat")));
+        Duration::from_nanos(texts.filter_map(|it| it.split(' ').next()?.parse::<u64>().ok()).sum())
+    }
+
+    /// The epochs of the first group and its elections so far. Zero unless the nodes are hybrid.
+    pub(super) fn epochs_and_elections(&self) -> Result<[u64; 2], Failed> {
+        let (asker, [mut epochs, mut elections]) = (Asker::new(self.identity()?), [0; 2]);
+        for address in self
+            .addresses
+            .iter()
+            .filter(|_| matches!(self.plan.kind, Kind::Hybrid | Kind::HybridCluster))
+        {
+            let text =
+                asker.answer(address, GROUP, Duration::from_secs(30), FIGURES)?.unwrap_or_default();
+            let figure = |name| {
+                text.lines().find_map(|it| it.strip_prefix(name)?.trim().parse::<u64>().ok())
+            };
+            epochs = epochs.max(figure("epochs_opened").unwrap_or(0));
+            elections += figure("elections_started").unwrap_or(0);
+        }
+        Ok([epochs, elections])
+    }
+}
