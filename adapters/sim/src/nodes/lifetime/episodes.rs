@@ -111,6 +111,8 @@ impl Deployment {
         let leaves_first = self.settings.slots.is_some() && self.world.rng.below(2) == 0;
         if self.settings.slots.is_some() && !leaves_first {
             self.sleep(10 * self.settings.election)?;
+            // Nor has it a free slot before its rules have risen, and the lost node would hold them back.
+            self.await_rules(self.own_group(), 7)?;
         }
         self.stop(at, true);
         self.counter.forget_changes_of(at);
