@@ -8,6 +8,7 @@ mod doubt;
 mod doubt_races;
 mod epochs;
 mod fetching;
+mod leader_races;
 mod leaders;
 mod leases;
 mod long_timeouts;

@@ -91,6 +91,7 @@ pub(super) struct World<S: StateMachine> {
     pub(super) store_delay: [u64; 4],
     pub(super) stores: [usize; 4],
     pub(super) turns_ended: [usize; 4],
+    pub(super) confirmed_reads: usize,
     pub(super) sequence: u64,
     /// Whether members that hold the time back say so every 100 ms, as those of a host do.
     pub(super) has_notices: bool,
@@ -147,6 +148,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
             store_delay: [0; 4],
             stores: [0; 4],
             turns_ended: [0; 4],
+            confirmed_reads: 0,
             sequence: 0,
             has_notices: false,
             journals: None,
@@ -405,6 +407,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
                 Output::HeldBack { to, word } => {
                     to.iter().for_each(|to| self.send(at, to.position(), Packet::Word(word)));
                 }
+                Output::Replica(replica::Output::Readable { .. }) => self.confirmed_reads += 1,
                 Output::EndTurn => self.turns_ended[at] += 1,
                 _ => {}
             }
