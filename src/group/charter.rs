@@ -9,6 +9,7 @@ mod pause;
 mod queue;
 mod requests;
 
+pub(super) use leader::Appointment;
 pub(super) use pause::Pause;
 pub use requests::{Answer, Decree, Notes, Report};
 
@@ -79,10 +80,7 @@ pub struct Charter<C, H> {
     /// The notes of those reports that have some.
     notes: Map<Slot, Notes, { MOST.members }>,
     pause: Pause,
-    /// The leader of this epoch's first term after the opening, if it needs no election (C25).
-    leader: Option<Slot>,
-    /// If there is one: the members that have reported the opening's base.
-    holders: Members,
+    appointment: Option<Appointment>,
     hash: PhantomData<fn() -> H>,
 }
 
@@ -116,8 +114,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             seats: Seats::new(),
             notes: Map::new(),
             pause: Pause::NONE,
-            leader: None,
-            holders: Members::NONE,
+            appointment: None,
             hash: PhantomData,
         }
     }
@@ -180,8 +177,8 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         self.returned_in
     }
 
-    pub(super) const fn holders(&self) -> Members {
-        self.holders
+    pub(super) const fn appointment(&self) -> Option<Appointment> {
+        self.appointment
     }
 
     pub(super) const fn pause(&self) -> Pause {
@@ -190,8 +187,8 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
 
     /// The member that leads first in this epoch, without an election. There is none below rules 7, or if the members have just changed.
     #[must_use]
-    pub const fn leader(&self) -> Option<Slot> {
-        self.leader
+    pub fn leader(&self) -> Option<Slot> {
+        self.appointment.map(|it| it.leader)
     }
 
     /// The members that have reported for this epoch.
@@ -385,7 +382,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             encode_list(&self.seats, sink)?;
         }
         if self.rules >= RulesNumber::SEVENTH {
-            (self.pause, self.leader, self.holders).encode(sink)?;
+            (self.pause, self.appointment).encode(sink)?;
             self.reported().iter().try_for_each(|it| self.notes.get(&it).copied().encode(sink))?;
         }
         self.rules.encode_at_end(sink)
@@ -416,8 +413,8 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         let has_seats = bytes.len() > 1;
         let seats = if has_seats { decode_list(bytes)? } else { Seats::new() };
         let has_pause = bytes.len() > 1;
-        let (pause, leader, holders) =
-            if has_pause { Codec::decode(bytes)? } else { (Pause::NONE, None, Members::NONE) };
+        let (pause, appointment) =
+            if has_pause { Codec::decode(bytes)? } else { (Pause::NONE, None) };
         let mut notes = Map::new();
         for (slot, _) in reports.iter().filter(|_| has_pause) {
             if let Some(it) = Codec::decode(bytes)? {
@@ -437,7 +434,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         (self.rules, self.raise, self.cause) = (rules, raise, cause);
         (self.members, self.generation, self.change) = (members, generation, change);
         (self.former, self.seats) = (former, seats);
-        (self.notes, self.pause, self.leader, self.holders) = (notes, pause, leader, holders);
+        (self.notes, self.pause, self.appointment) = (notes, pause, appointment);
         (self.opening, self.checkpoints) = (opening, checkpoints);
         (self.queue, self.due) = (queue, due);
         (self.wishes, self.reports) = (wishes, reports);

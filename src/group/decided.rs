@@ -1,6 +1,6 @@
 //! What the charter has decided, as far as this member has learned it.
 
-use super::charter::Pause;
+use super::charter::{Appointment, Pause};
 use super::{Charter, Checkpoint, Command, HashFunction, Opening, Point};
 use crate::id::{EntryId, Members, Slot};
 use crate::quorum;
@@ -9,7 +9,7 @@ use crate::state_machine::StateMachine;
 use crate::time::Span;
 
 /// How long an epoch that begins with an election usually lasts at least, so that normal commands progress and critical ones form batches.
-const SHORTEST: Span = Span::millis(100);
+pub(super) const SHORTEST: Span = Span::millis(100);
 /// The longest that critical commands wait for the epoch that is kept for normal ones.
 pub(super) const LONGEST_KEPT: Span = Span::secs(1);
 
@@ -29,7 +29,7 @@ pub(super) struct Decided<C> {
     checkpoints: [Checkpoint; 2],
     rules: RulesNumber,
     pause: Pause,
-    leader: Option<Slot>,
+    appointment: Option<Appointment>,
     /// How many critical commands wait.
     queued: u32,
     /// The last epoch with which the group has returned to civil time.
@@ -65,7 +65,7 @@ impl<C: Command> Decided<C> {
             checkpoints: [Checkpoint::FIRST; 2],
             rules: RulesNumber::FIRST,
             pause: Pause::NONE,
-            leader: None,
+            appointment: None,
             queued: 0,
             returned_in: 0,
             is_closing: false,
@@ -89,7 +89,7 @@ impl<C: Command> Decided<C> {
         }
         (self.members, self.former) = (charter.members(), charter.former());
         self.checkpoints = *charter.checkpoints();
-        self.leader = charter.leader();
+        self.appointment = charter.appointment();
         self.queued = u32::try_from(charter.queue().len()).unwrap_or(0);
         self.rules = charter.rules_number().unwrap_or_default();
         (self.is_closing, self.is_crowded) = (charter.is_closing(), charter.is_crowded());
@@ -127,8 +127,12 @@ impl<C: Command> Decided<C> {
     }
 
     /// The leader that the opening has appointed.
-    pub(super) const fn leader(&self) -> Option<Slot> {
-        self.leader
+    pub(super) fn leader(&self) -> Option<Slot> {
+        self.appointment.map(|it| it.leader)
+    }
+
+    pub(super) const fn appointment(&self) -> Option<Appointment> {
+        self.appointment
     }
 
     pub(super) const fn queued(&self) -> u32 {
@@ -195,7 +199,7 @@ impl<C: Command> Decided<C> {
     /// The member that stands for the leader of the epoch's first term, and that leads or campaigns first.
     pub(super) fn first_leader(&self, me: Slot) -> Slot {
         let nth = (self.opening.epoch as usize).checked_rem(self.members.len()).unwrap_or(0);
-        self.leader.or_else(|| self.members.iter().nth(nth)).unwrap_or(me)
+        self.leader().or_else(|| self.members.iter().nth(nth)).unwrap_or(me)
     }
 
     /// The sender that the replica is told for entries that PBFT has ordered. No member can send messages to itself.

@@ -77,8 +77,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let (report, known) = (self.report(), self.decrees.known);
         match request {
             _ if self.decided.rules() >= RulesNumber::SEVENTH || is_in_doubt => {
-                let (leader, unfit) = self.leaders.nomination();
-                let notes = Notes { request, is_idle, is_in_doubt, known, leader, unfit };
+                let ((leader, unfit), closing) = (self.leaders.nomination(), self.epoch.closing());
+                let notes = Notes { request, is_idle, is_in_doubt, known, leader, unfit, closing };
                 Decree::AnnotatedReport { report, notes }
             }
             Some(request) => Decree::EarlyReport { request, report },

@@ -75,8 +75,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// The same member, whose wall clock may have been set while it was down. Call this after a reboot, if the member is new, and if it
     /// [was in doubt](Self::is_time_in_doubt) when it stopped. The host must pass [`Output::HeldBack`] on.
     ///
-    /// The member takes the time from `f + 1` others. If more than `f` members are in doubt together, the time since the last entry
-    /// does not count, so leases last longer. This needs rules 7; with lower ones the member trusts its wall clock (C24).
+    /// The member takes the time from `f + 1` others. If an opening comes first and its time would depend on members in doubt,
+    /// the time since the last entry may not count, so leases last longer. This needs rules 7; with lower ones the member trusts its wall clock (C24).
     ///
     /// ```
     /// # use quorate::group::{Group, HashFunction};

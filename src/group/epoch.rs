@@ -1,6 +1,6 @@
 //! How a member takes part in an epoch: when it campaigns, and when it leaves.
 
-use super::decided::LONGEST_KEPT;
+use super::decided::{LONGEST_KEPT, SHORTEST};
 use super::opening::is_client;
 use super::outbox::GroupOutbox;
 use super::progress::PATIENCE;
@@ -9,7 +9,7 @@ use crate::event::Event;
 use crate::id::ClientId;
 use crate::machine::{Outbox, Refused};
 use crate::raft::Message;
-use crate::replica::{self, Header};
+use crate::replica;
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
@@ -18,8 +18,8 @@ use crate::time::{Instant, Now, Span};
 /// many messages again to find the leader and have its command committed, and may have to try twice.
 const STAY: u64 = 2;
 
-/// An epoch with an appointed leader and with normal requests lasts so many times as long as it took to end the one before. So normal requests
-/// have three quarters of the time, however slow the members are. While the next opening is full, they have half.
+/// An epoch with an appointed leader and with normal requests lasts so many times as long as an epoch takes to end,
+/// unless the next opening is full. So normal requests have three quarters of the time, however slow the members are.
 const SHARE: u64 = 3;
 
 /// How far Raft has come in an epoch that has an appointed leader, or is kept for normal commands.
@@ -38,11 +38,11 @@ enum Start {
 pub(super) struct Epoch {
     /// When this member began to take part.
     opened_at: Instant,
-    /// When it has left an epoch, until it holds the next opening; and how long that took the last time.
+    /// When it has left an epoch, until it holds the next opening; and how long that took the last two times.
     left_at: Option<Instant>,
-    closing: Span,
+    closings: [Option<Span>; 2],
     start: Start,
-    /// Whether it has taken a read, which the log does not show.
+    /// Whether it has seen a read, which the log does not show.
     has_reads: bool,
     /// When to ask for votes, if this is the member that leads first.
     campaign_at: Option<Instant>,
@@ -56,7 +56,7 @@ impl Epoch {
     pub(super) const FIRST: Self = Self {
         opened_at: Instant::ORIGIN,
         left_at: None,
-        closing: Span::ZERO,
+        closings: [None; 2],
         start: Start::Idle,
         has_reads: false,
         campaign_at: None,
@@ -66,15 +66,22 @@ impl Epoch {
 
     /// The charter has begun another epoch.
     pub(super) const fn end(&mut self) {
-        let Self { opened_at, left_at, closing, .. } = *self;
-        *self = Self { opened_at, left_at, closing, ..Self::FIRST };
+        let Self { opened_at, left_at, closings, .. } = *self;
+        *self = Self { opened_at, left_at, closings, ..Self::FIRST };
     }
 
     /// The member holds the opening. If it leads first, it asks for votes after `campaign_in`.
     pub(super) fn open(&mut self, now: Instant, campaign_in: Option<Span>) {
         self.opened_at = now;
-        self.closing = self.left_at.take().map_or(self.closing, |at| now.since(at));
+        if let Some(at) = self.left_at.take() {
+            self.closings = [Some(now.since(at)), self.closings[0]];
+        }
         self.campaign_at = campaign_in.map(|it| now.after(it)).or(self.campaign_at);
+    }
+
+    /// How long an epoch takes to end. One slow ending, as with a view change, does not count.
+    pub(super) fn closing(&self) -> Span {
+        self.closings.into_iter().flatten().min().unwrap_or(Span::ZERO)
     }
 
     /// The member waits for no commit. Either no member leads first, as in a new group, or this one has restarted after the
@@ -133,20 +140,24 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     /// Whether the member still waits for a leader to commit an entry in this epoch. By then it knows whether normal requests have waited.
-    pub(super) const fn awaits_first_commit(&self) -> bool {
+    pub(super) fn awaits_first_commit(&self) -> bool {
         (self.decided.is_kept() || self.decided.leader().is_some())
             && !matches!(self.epoch.start, Start::Serving(_))
     }
 
-    pub(super) const fn watch_reads(&mut self, input: &Input<'_, S::Command, H>) {
-        use replica::Input as In;
-        self.epoch.has_reads |= matches!(
-            input,
-            Input::Replica(
-                In::Read
-                    | In::Message { header: Header { message: Message::ReadIndex { .. }, .. }, .. }
-            )
-        );
+    /// A round that begins before the first heartbeat confirms a read.
+    pub(super) fn watch_reads(&mut self, now: Now, input: &Input<'_, S::Command, H>) {
+        let is_early =
+            now.mono.since(self.epoch.opened_at) < self.replica.raft().config().heartbeat;
+        self.epoch.has_reads |= match input {
+            Input::Replica(replica::Input::Message { header, .. }) => match header.message {
+                Message::Append { term, round, .. } => {
+                    round > 0 && is_early && term > self.opening().term()
+                }
+                other => matches!(other, Message::ReadIndex { .. }),
+            },
+            other => matches!(other, Input::Replica(replica::Input::Read)),
+        };
     }
 
     /// The longest that critical commands wait for normal ones. It is at most [`LONGEST_KEPT`], because a lying leader decides when
@@ -157,19 +168,24 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
 
     /// How long this epoch lasts at least.
     fn shortest_stay(&self) -> Span {
-        if self.decided.leader().is_none() {
+        let Some(appointment) = self.decided.appointment() else {
             return self.decided.shortest_epoch(self.election_timeout());
-        }
+        };
         let no_op = self.opening().end.entry.index.next();
         let may_be_used = self.awaits_first_commit()
             || self.epoch.has_reads
             || self.replica.raft().log().last().index > no_op;
-        let share = match may_be_used && !self.is_spent() {
-            false => 0,
-            true if self.decided.is_crowded() => 1,
-            true => SHARE,
+        // The members have measured nothing before their first opening.
+        let closing =
+            Some(appointment.closing).filter(|it| *it > Span::ZERO).unwrap_or(self.epoch.closing());
+        let stay = match may_be_used {
+            _ if self.is_spent() => Span::ZERO,
+            true if self.decided.is_crowded() => closing,
+            true => closing.times(SHARE),
+            // A read at a follower shows only after the first commit.
+            false => closing.min(SHORTEST),
         };
-        self.epoch.closing.times(share).min(self.longest_wait())
+        stay.min(self.longest_wait())
     }
 
     /// Whether no normal command can be committed before the next opening.

@@ -64,13 +64,15 @@ pub(super) struct Fetcher {
     fetching: Option<Fetching>,
     /// The next attempt to fetch entries begins with the member after this one.
     asked: Slot,
+    /// The members that have reported the base, and that no attempt has begun with.
+    holders: Members,
     /// The last request of each member that has learned of an opening before this one holds it.
     early: Map<Slot, Fetch, { MOST.members }>,
 }
 
 impl Fetcher {
     pub(super) const fn new(me: Slot) -> Self {
-        Self { fetching: None, asked: me, early: Map::new() }
+        Self { fetching: None, asked: me, holders: Members::NONE, early: Map::new() }
     }
 
     /// When to ask again. None unless the member is fetching.
@@ -92,11 +94,11 @@ impl Fetcher {
         self.asked = member;
     }
 
-    /// Lets the first attempt begin with a member that has reported the base of this epoch. They take turns, because some may lie.
-    pub(super) fn prefer(&mut self, holders: Members, epoch: u32) {
-        let nth = (epoch as usize).checked_rem(holders.len()).filter(|_| !self.is_fetching());
-        if let Some(holder) = nth.and_then(|it| holders.iter().nth(it)) {
-            self.begin_after(Slot::new(holder.number().wrapping_sub(1)));
+    /// Lets the first attempts begin with the members that have reported the base. Some may lie, so `turn` says which is the first.
+    pub(super) fn prefer(&mut self, holders: Members, turn: usize) {
+        if !self.is_fetching() {
+            let last = turn.checked_rem(holders.len()).and_then(|it| holders.iter().nth(it));
+            (self.holders, self.asked) = (holders, last.unwrap_or(self.asked));
         }
     }
 
@@ -122,11 +124,12 @@ impl Fetcher {
         if let Some(fetching) = &mut self.fetching {
             fetching.attempts = fetching.attempts.saturating_add(1);
         }
-        let from = self.asked;
-        self.asked = next_of(sources, from);
+        self.asked =
+            next_of(if self.holders.is_empty() { sources } else { self.holders }, self.asked);
+        self.holders = self.holders.without(self.asked);
         Transfer {
             goal,
-            from,
+            from: self.asked,
             after,
             has_entries: false,
             is_continued: false,
@@ -256,25 +259,19 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             return self.fetch_state(now, out);
         }
         let transfer = self.fetcher.attempt(now, goal, after, sources);
-        self.next_turn(now, transfer, out);
+        self.begin_turn(now, transfer, out);
     }
 
-    /// Gives the next member its turn.
-    fn next_turn<X: Outbox<Output> + ?Sized>(
+    fn begin_turn<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
         transfer: Transfer,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let from = next_of(self.decided.sources(self.me()), transfer.from);
         let timeout = self.election_timeout();
         let turn_ends = now.mono.after(timeout.times(self.fetching(now).turn));
         let is_continued = transfer.has_entries;
-        self.ask(
-            now,
-            Transfer { from, turn_ends, is_continued, is_answered: false, ..transfer },
-            out,
-        );
+        self.ask(now, Transfer { turn_ends, is_continued, is_answered: false, ..transfer }, out);
     }
 
     fn ask<X: Outbox<Output> + ?Sized>(
@@ -297,7 +294,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     ) -> Result<(), Refused> {
         match self.fetcher.transfer() {
             Some(it) if now.mono < it.turn_ends => self.ask(now, it, out),
-            Some(it) if it.is_answered => self.next_turn(now, it, out),
+            Some(it) if it.is_answered => {
+                let from = next_of(self.decided.sources(self.me()), it.from);
+                self.begin_turn(now, Transfer { from, ..it }, out);
+            }
             Some(it) => return self.begin_again(now, it.has_entries, out),
             None => return self.install(now, out),
         }

@@ -49,6 +49,10 @@ impl Leaders {
         (self.tenure.map(|it| it.leader).filter(|it| !unfit.contains(*it)), unfit)
     }
 
+    pub(super) const fn accuse(&mut self, all: Members) {
+        self.accused = all;
+    }
+
     pub(super) fn blame(&mut self, leader: Option<Slot>) {
         self.blamed = self.blamed.and(leader.into_iter().collect());
     }
@@ -70,12 +74,11 @@ impl Leaders {
 }
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
-    /// Takes the members that are proved to lie. A new proof against the leader is a reason to end the epoch.
-    pub(super) fn accuse(&mut self, accused: Members) {
-        let new = accused.minus(core::mem::replace(&mut self.leaders.accused, accused));
-        if self.leaders.tenure.is_some_and(|it| new.contains(it.leader)) {
-            self.epoch.ask_to_close();
-        }
+    /// Whether the leader is proved to lie, and the next opening would appoint another.
+    pub(super) fn follows_a_liar(&self) -> bool {
+        let leader = self.leaders.tenure.map(|it| it.leader);
+        leader == self.replica.raft().leader()
+            && leader.is_some_and(|it| self.leaders.accused.contains(it))
     }
 
     /// Notes whether the leader works. Each opening restarts the election timer, so under many critical commands only this finds a dead leader.

@@ -116,6 +116,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         ((self.uses_log(2) || self.replica.is_heavy(1)) && !is_too_large)
             || self.epoch.is_asked_to_close()
             || self.is_state_wanted()
+            || self.follows_a_liar()
             || self.has_many_failed_leaders()
             || impatient_at.is_some_and(|at| self.schedule.now() >= at)
     }

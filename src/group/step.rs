@@ -4,6 +4,7 @@ use super::forged::{is_forged, is_reserved_request};
 use super::outbox::GroupOutbox;
 use super::{Charter, Command, Group, HashFunction, Input, Mode, Output};
 use crate::event::{Event, Ignored};
+use crate::id::Members;
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::replica;
 use crate::state_machine::StateMachine;
@@ -37,7 +38,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
             (Input::Charter(charter), _) => self.learn(now, charter),
             (&Input::Request { client, sequence }, _) => self.expect(client, sequence),
             (Input::Wish, _) => self.epoch.ask_to_close(),
-            (&Input::Accused(members), _) => self.accuse(members),
+            (&Input::Accused(members), _) => self.leaders.accuse(members),
             (&Input::Certify { epoch }, _) => self.want_state(epoch),
             (&Input::HeldBack { from, word }, _) => self.hear_word(now, (from, word), out),
             (&Input::Fetch { from, request }, _) => self.hear_fetch(from, request, out),
@@ -68,7 +69,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
         if is_steady {
             return Ok(());
         }
-        self.watch_reads(&input);
+        self.watch_reads(now, &input);
         let now = self.schedule.advance(now);
         self.settle(now, out)
     }
@@ -96,7 +97,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.follow_opening(now);
             self.epoch.end();
             self.leaders.forgive();
-            self.fetcher.prefer(charter.holders().without(self.me()), self.opening().epoch);
+            let turn = (self.opening().epoch as usize).wrapping_add(self.me().position());
+            let holders = charter.appointment().map_or(Members::NONE, |it| it.holders);
+            self.fetcher.prefer(holders.without(self.me()), turn);
             self.decrees.forget_time();
             self.progress.trust_council();
         }

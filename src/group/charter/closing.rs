@@ -128,12 +128,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         let epoch = self.opening.epoch.saturating_add(1);
         let bounds = [Stamp::ZERO, Stamp::MAX].map(|it| self.time(Some(it)));
         let time = self.pause.open(epoch, time, bounds);
-        (self.leader, self.notes) = (self.select_leader(), Map::new());
-        let holders = self
-            .reports
-            .iter()
-            .filter(|it| self.leader.is_some() && it.1.same_index(&base) == Some(&base));
-        self.holders = holders.map(|it| *it.0).collect();
+        (self.appointment, self.notes) = (self.appoint(&base), Map::new());
         if core::mem::take(&mut self.idle) == self.reported() && commands.is_empty() {
             self.returned_in = epoch;
         }

@@ -4,7 +4,7 @@ use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
 use crate::time::Span;
 
-/// How far reports in doubt may move the time of an opening. Members may not notice such a step of their clocks either.
+/// How far reports in doubt may set the time of an opening back. Members may not notice such a step of their clocks either.
 const HARMLESS: Span = Span::millis(250);
 
 /// Whether the group's time stands still, and when it has resumed last.
@@ -34,7 +34,8 @@ impl Pause {
             return Stamp::ZERO;
         }
         self.is_stopped = latest.since(earliest) > HARMLESS;
-        if self.is_stopped { earliest } else { reported }
+        // Any later time may be a liar's, and members would follow it a little further with each opening.
+        earliest
     }
 }
 

@@ -10,6 +10,7 @@ use crate::group::seats::Seats;
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Digest, Members, Slot};
 use crate::rules::RulesNumber;
+use crate::time::Span;
 
 /// The most points in a report.
 const POINTS: usize = WINDOW.saturating_add(1);
@@ -107,18 +108,29 @@ pub struct Notes {
     pub leader: Option<Slot>,
     /// The members that should not lead it.
     pub unfit: Members,
+    /// How long the member has lately waited for an opening after it had left an epoch.
+    pub closing: Span,
 }
 
 impl Codec for Notes {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         (self.request, self.is_idle, self.is_in_doubt).encode(sink)?;
-        (self.known, self.leader, self.unfit).encode(sink)
+        (self.known, self.leader, self.unfit).encode(sink)?;
+        self.closing.as_micros().encode(sink)
     }
 
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         let (request, is_idle, is_in_doubt) = Codec::decode(bytes)?;
         let (known, leader, unfit) = Codec::decode(bytes)?;
-        Ok(Self { request, is_idle, is_in_doubt, known, leader, unfit })
+        Ok(Self {
+            request,
+            is_idle,
+            is_in_doubt,
+            known,
+            leader,
+            unfit,
+            closing: Span::micros(u64::decode(bytes)?),
+        })
     }
 }
 

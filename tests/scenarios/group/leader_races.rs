@@ -96,10 +96,10 @@ fn assert_lease_lasts_if_liar_is_ahead(millis: u64) {
     );
 }
 
-/// No member reboots, and no clock is set. Two members learn each decision 300 ms late.
+/// No member reboots, and no clock is set. Two members learn each decision 300 ms late. Leases then last longer, as the manual says.
 #[test]
-fn a_liar_that_alone_claims_doubt_does_not_slow_the_time() {
-    for claims_doubt in [false, true] {
+fn a_liar_that_alone_claims_doubt_slows_the_time_and_does_not_stop_it() {
+    for (claims_doubt, least) in [(false, 25_000), (true, 10_000)] {
         let (mut world, mut late) = (World::new(SMALL, custody), VecDeque::new());
         grant_to_ann(&mut world, 5);
         let start = world.stamp();
@@ -126,7 +126,10 @@ fn a_liar_that_alone_claims_doubt_does_not_slow_the_time() {
             world.run(1);
         }
         let passed = world.charter.opening().stamp.since(start).as_millis();
-        assert!(passed > 25_000, "{passed} ms count of 30 s; doubt claimed: {claims_doubt}");
+        assert!(
+            (least..=30_000).contains(&passed),
+            "{passed} ms count of 30 s; doubt claimed: {claims_doubt}"
+        );
     }
 }
 
@@ -154,7 +157,7 @@ fn an_accused_member_that_is_elected_is_replaced() {
 }
 
 #[test]
-fn a_lying_leader_that_knows_of_no_command_delays_one_by_at_most_a_second() {
+fn a_lying_leader_that_knows_of_no_command_delays_one_by_two_epochs_at_most() {
     let mut world = World::with_timeouts(SERVER, Size::default, 0, 14);
     let liar = world.leader().unwrap();
     world.passes = Box::new(move |from, _, _| from != liar);
@@ -167,12 +170,12 @@ fn a_lying_leader_that_knows_of_no_command_delays_one_by_at_most_a_second() {
     while !world.charter.queue().is_empty() {
         stayed += await_opening(&mut world, 300);
     }
-    assert!(stayed <= 1_000, "{stayed} ms, without the time of the council");
+    assert!(stayed <= 2_000, "{stayed} ms, without the time of the council");
 }
 
 /// The leader gives an entry to one member, reports it, and answers no request for it.
 #[test]
-fn a_lying_leader_that_holds_the_base_delays_a_critical_command_by_at_most_a_second() {
+fn a_lying_leader_that_holds_the_base_delays_a_critical_command_by_one_election_timeout_at_most() {
     for earlier in 1..3 {
         let mut world = World::with_timeouts(SERVER, Size::default, 0, 20);
         for _ in 0..earlier {
@@ -193,7 +196,7 @@ fn a_lying_leader_that_holds_the_base_delays_a_critical_command_by_at_most_a_sec
             assert!(world.millis < start + 20_000);
             world.run(1);
         }
-        assert!(world.millis <= start + 1_050, "{} ms", world.millis - start);
+        assert!(world.millis <= start + 3_050, "{} ms", world.millis - start);
     }
 }
 

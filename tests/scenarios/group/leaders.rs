@@ -118,7 +118,7 @@ fn followers_that_miss_the_first_entry_wait_for_no_heartbeat() {
 fn only_an_epoch_with_normal_commands_lasts_three_times_as_long_as_the_last_one_took_to_end() {
     let mut world = wan();
     end_epoch(&mut world);
-    assert!(end_epoch(&mut world) < 5);
+    assert!((10..=11).contains(&end_epoch(&mut world)));
     assert!(world.submit(1));
     assert!((30..=33).contains(&end_epoch(&mut world)));
 }

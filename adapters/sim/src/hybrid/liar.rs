@@ -71,6 +71,7 @@ pub(super) fn false_report(report: &mut Report, rng: &mut Choices) {
 pub(super) fn false_notes(notes: &mut Notes, rng: &mut Choices) {
     notes.leader = Some(Slot::new(rng.pick([0, 1, 2, 3, 4, 40])));
     notes.unfit = (0..8).filter(|_| rng.below(2) == 0).map(Slot::new).collect();
+    notes.closing = Span::micros(rng.pick([0, 1, u64::MAX]));
     notes.known = rng.pick([0, notes.known, u32::MAX]);
 }
 
