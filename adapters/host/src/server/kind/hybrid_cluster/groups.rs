@@ -26,6 +26,10 @@ const STEP: Span = Span::millis(10);
 /// For how long the groups share each turn after two of them have had requests.
 const SHARING: Span = Span::millis(100);
 
+/// How many requests the groups with work then share in a turn, and the least that each takes.
+const REQUESTS: usize = 256;
+const LEAST_SHARE: usize = 16;
+
 /// How many groups are admitted in one turn. A start takes about a millisecond, and the messages of the others wait meanwhile.
 const STARTS: usize = 4;
 
@@ -61,6 +65,8 @@ pub(super) struct Groups {
     gate: Gate,
     /// The group of the last request of a client, and until when the groups share each turn.
     asked: (GroupId, Instant),
+    /// How many requests each group takes in this turn.
+    share: usize,
     sweep_at: Instant,
     /// How far the civil clock was ahead of the monotonic one then, in microseconds.
     offset: Option<i128>,
@@ -103,6 +109,7 @@ impl Groups {
             awaited,
             gate,
             asked: (DIRECTORY, Instant::ORIGIN),
+            share: usize::MAX,
             sweep_at: Instant::ORIGIN,
             offset: None,
         };
@@ -281,6 +288,8 @@ impl Groups {
         self.stirred.extend(
             self.awaited.iter().take_while(|it| it.0 <= out.journal.durable).map(|it| it.1),
         );
+        let share = (REQUESTS / self.stirred.len().max(2)).max(LEAST_SHARE);
+        self.share = if io.now.mono < self.asked.1 { share } else { usize::MAX };
         while let Some(group) = self.stirred.pop_first() {
             let is_directory = group == DIRECTORY;
             self.turn_of(
@@ -328,7 +337,7 @@ impl Groups {
         let how = (
             May {
                 gather: group != DIRECTORY && self.gate.is_loaded(),
-                take_all: io.now.mono >= self.asked.1,
+                requests: self.share,
                 ..may
             },
             silent,

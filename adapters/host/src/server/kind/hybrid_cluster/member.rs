@@ -41,8 +41,7 @@ use std::any::Any;
 use std::mem::take;
 use std::sync::Arc;
 
-/// How many requests of one group a turn takes while other groups have some too, unless more than `POSTPONED` wait.
-const SHARE: usize = 16;
+/// A group takes more than its share of requests if more than so many events wait.
 const POSTPONED: usize = 1_024;
 
 /// An epoch with so many entries will end to shorten the log.
@@ -83,8 +82,8 @@ pub(super) struct May {
     pub(super) campaign: bool,
     /// To wait for the reports of all members before it proposes.
     pub(super) gather: bool,
-    /// To take all requests that wait. Otherwise clients of other groups wait too, and it takes its `SHARE`.
-    pub(super) take_all: bool,
+    /// To take so many of the requests that wait.
+    pub(super) requests: usize,
 }
 
 /// What a member leaves to its next run.
@@ -393,9 +392,11 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
         if self.is_swept && !self.it.node.defers_tick {
             self.inbox.events.push(driver::Event::Tick);
         }
-        let (mut seen, takes_all) = (0, may.take_all || self.inbox.events.len() > POSTPONED);
+        let (mut seen, takes_all) = (0, self.inbox.events.len() > POSTPONED);
         let is_later = |it: &mut _| {
-            !takes_all && matches!(it, driver::Event::Request(..)) && (seen += 1, seen > SHARE).1
+            !takes_all
+                && matches!(it, driver::Event::Request(..))
+                && (seen += 1, seen > may.requests).1
         };
         let later = Vec::from_iter(self.inbox.events.extract_if(.., is_later));
         let goes_on = self.it.turn(now, &mut self.inbox, &mut self.effects);
