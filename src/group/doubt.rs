@@ -89,6 +89,14 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub fn with_time_in_doubt(mut self, now: Now) -> Self {
         self.watch_wall_clock(now);
         self.begin_doubt(now);
+        self.asking_for_time()
+    }
+
+    /// The same member, whose host passes [`Output::HeldBack`] on. It then also asks for the time if it finds that it has skipped openings,
+    /// and with them perhaps a step of the clocks. Without this it trusts its wall clock there, because no answer could come.
+    #[must_use]
+    pub const fn asking_for_time(mut self) -> Self {
+        self.may_ask = true;
         self
     }
 
@@ -143,7 +151,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.replica.return_to_civil_time();
         }
         // A member that has skipped openings may have missed a step of the clocks too.
-        let is_late = news.has_gap && (has_returned || last == EntryId::ZERO);
+        let is_late = self.may_ask && news.has_gap && (has_returned || last == EntryId::ZERO);
         if self.decided.rules() < RulesNumber::SEVENTH {
             // A charter that is older than the log may have lower rules than the group.
             self.doubt.take_if(|_| last.term.epoch() <= epoch);

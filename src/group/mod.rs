@@ -200,6 +200,8 @@ pub struct Group<S: StateMachine, H> {
     idleness: Idleness,
     words: Words,
     doubt: Option<Doubt>,
+    /// Whether the host passes questions about the time on.
+    may_ask: bool,
     wall_clock: Option<SteadyClock>,
     /// The epoch up to which this member was told the time, when its last doubt ended.
     told_in: u32,
@@ -257,6 +259,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             idleness: Idleness::BUSY,
             words: Words::new(),
             doubt: None,
+            may_ask: false,
             wall_clock: None,
             told_in: 0,
             schedule: Schedule::EMPTY,

@@ -127,7 +127,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
             (raft.election_timeout, raft.heartbeat) = (timeout, timeout.divided(5));
             let (clock, roster) = Default::default();
             let replica = Replica::new(replica::Config { raft, clock, roster }, state());
-            Group::new(replica.unwrap()).unwrap()
+            Group::new(replica.unwrap()).unwrap().asking_for_time()
         };
         let mut world = Self {
             groups: (0..4).map(group).collect(),
@@ -209,7 +209,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
         let (now, charter) = (self.now_of(at), self.charter.clone());
         // No member has seen what has happened to its clock since it was up.
         let by = if is_in_doubt { Span::ZERO } else { old.held_back(now) };
-        let group = Group::new(replica).unwrap().with_time_held_back(now, by);
+        let group = Group::new(replica).unwrap().with_time_held_back(now, by).asking_for_time();
         self.groups[at] = if is_in_doubt { group.with_time_in_doubt(now) } else { group };
         self.step(at, Input::Charter(&charter));
     }

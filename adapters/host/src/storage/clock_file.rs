@@ -207,7 +207,8 @@ impl ClockWatch {
     ) -> Group<S, H> {
         let last = group.replica().clock().last();
         let is_known = self.present.is_some_and(|it| it.1.reboot == stored.known_after);
-        let group = group.with_time_held_back(now, self.held_back(now, stored, last));
+        let group =
+            group.with_time_held_back(now, self.held_back(now, stored, last)).asking_for_time();
         if is_known && last > Stamp::ZERO { group } else { group.with_time_in_doubt(now) }
     }
 
