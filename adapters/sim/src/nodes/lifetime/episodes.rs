@@ -120,18 +120,33 @@ impl Deployment {
         let via = self.members().into_iter().find(|it| *it != at).map(|it| self.nodes[it].address);
         self.nodes[at].join = Vec::from_iter(via.map(|it| self.settings.written(it)));
         self.nodes[at].damage = Some(Damage::Emptied);
+        let remove = |it: &mut Self| {
+            let id = it.nodes[at].id;
+            it.nodes[at].data = Default::default();
+            it.insist(&format!("removing node {id}"), &|it| it.remove(id))?;
+            it.nodes[at].damage = Some(Damage::New);
+            Verdict::Ok(())
+        };
         if leaves_first {
-            let id = self.nodes[at].id;
-            self.nodes[at].data = Default::default();
-            self.insist(&format!("removing node {id}"), &|it| it.remove(id))?;
-            self.nodes[at].damage = Some(Damage::New);
+            remove(self)?;
         }
         self.replace(at);
         self.insist("replacing a lost disk", &|it| {
             if it.nodes[at].damage.is_some() && !it.is_operating() {
                 it.replace(at);
             }
-            it.finish_task(&|it| it.nodes[at].damage.is_none())
+            let outcome = it.finish_task(&|it| it.nodes[at].damage.is_none())?;
+            // An interrupted replacement may have taken the only spare slot.
+            let lacks_slot =
+                outcome.as_ref().is_err_and(|it| it.to_string().contains("no slot is free"));
+            if lacks_slot
+                && it.settings.slots.is_some()
+                && it.nodes[at].damage == Some(Damage::Emptied)
+            {
+                it.stop(at, true);
+                remove(it)?;
+            }
+            Ok(outcome)
         })?;
         self.await_whole()?;
         self.directory.replaced = None;
