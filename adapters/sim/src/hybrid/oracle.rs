@@ -9,7 +9,7 @@
 //! | G4 | after the faults, all correct members reach the same state, and critical commands are answered |
 //! | G5 | each critical command takes effect once, with the same response at all correct members; PBFT orders only what clients have sent |
 //! | G6 | a read shows all commands that were answered before it began; no leader serves one that began after the next epoch was decided |
-//! | G7 | the timestamp of a critical command is not before its client sent it, by the slowest clock |
+//! | G7 | the timestamp of a critical command is not before its client sent it, by the slowest clock, unless a liar has claimed doubt about the time |
 //! | G8 | no two clients hold the lease at once, each counting from when it sent its critical command |
 //! | G9 | a member stores a state once |
 //! | G10 | all signed reads of one epoch see the same state: that of the replicas when they have applied its opening |
@@ -40,6 +40,8 @@ type Entries = SortedMap<Index, (EntryId, Entry<u64>)>;
 #[derive(Debug)]
 pub(super) struct Oracle {
     has_liars: bool,
+    /// Whether a liar has claimed that its time is in doubt. The group's time may then fall behind the wall clocks (C24).
+    pub(super) has_false_doubt: bool,
     openings: SortedMap<u32, Opening<u64>>,
     /// The members by generation of the council.
     members: SortedMap<u32, Members>,
@@ -92,6 +94,7 @@ impl Oracle {
     pub(super) fn new(has_liars: bool) -> Self {
         Self {
             has_liars,
+            has_false_doubt: false,
             openings: SortedMap::new(),
             members: SortedMap::new(),
             certified: SortedMap::new(),
@@ -198,7 +201,7 @@ impl Oracle {
             };
             let early =
                 ((Clocks::civil(*sent) - SLOWEST) / 1_000).saturating_sub(applied.stamp.millis());
-            ensure(early == 0, "G7", || {
+            ensure(early == 0 || self.has_false_doubt, "G7", || {
                 format!("n{slot} applies {command} with a timestamp that is {early} ms too early")
             })?;
         }
