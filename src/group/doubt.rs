@@ -157,6 +157,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.doubt.take_if(|_| last.term.epoch() <= epoch);
         } else if let Some(time) = self.resumed_time(now).filter(|_| has_resumed) {
             self.end_doubt(now, time, epoch);
+        } else if has_resumed && !self.may_ask && !pause.is_stopped {
+            // No answer could come. This time is not too late, and the next opening brings the member up to date.
+            self.end_doubt(now, self.opening().stamp, epoch);
         } else if pause.is_stopped || has_resumed || is_late {
             self.begin_doubt(now);
         }

@@ -76,6 +76,13 @@ fn some_seeds_are_clean_and_reach_what_they_should() {
     assert!(marks.count(Mark::Misled) > 0 && marks.count(Mark::Compacted) > 0, "{}", marks.lines());
 }
 
+/// A liar stops the time, and this host passes no question about it on.
+#[test]
+fn a_member_that_has_missed_a_pause_and_cannot_ask_takes_part_again() {
+    let report = super::run_among(2_892, 7, Some(2), false);
+    assert!(report.violation.is_none(), "{:?}", report.violation);
+}
+
 #[test]
 fn with_one_liar_too_many_the_guarantees_break() {
     let broken = (0..40).filter(|seed| run(*seed, Some(2), false).violation.is_some());
