@@ -94,6 +94,18 @@ impl<K: Ord, V, const N: usize> Map<K, V, N> {
         self.pairs.iter().map(|(key, value)| (key, value))
     }
 
+    #[cfg(not(feature = "alloc"))]
+    pub(super) fn retain(&mut self, stays: impl Fn(&K, &V) -> bool) {
+        while let Some(position) = self.pairs.iter().position(|it| !stays(&it.0, &it.1)) {
+            self.pairs.remove(position);
+        }
+    }
+
+    #[cfg(not(feature = "alloc"))]
+    pub(super) fn values(&self) -> impl Iterator<Item = &V> + Clone {
+        self.pairs.iter().map(|it| &it.1)
+    }
+
     /// The keys from `from` on, with their values, lowest first.
     pub fn iter_from(&self, from: &K) -> impl Iterator<Item = (&K, &V)> + use<'_, K, V, N> {
         let start = self.position(from).unwrap_or_else(|at| at);

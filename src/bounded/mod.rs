@@ -12,6 +12,7 @@ mod list;
 mod map;
 #[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
 mod pages;
+mod request_queue;
 mod ring;
 mod tree;
 
@@ -19,6 +20,7 @@ pub use list::List;
 pub use map::Map;
 #[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
 pub(crate) use pages::Pages;
+pub(crate) use request_queue::RequestQueue;
 pub use ring::Ring;
 #[cfg(not(all(feature = "alloc", target_has_atomic = "ptr")))]
 pub(crate) use tree::Tree as Pages;

@@ -64,6 +64,10 @@ impl<K: Ord, V, const N: usize> Tree<K, V, N> {
         self.pairs.remove(key)
     }
 
+    pub(crate) fn retain(&mut self, stays: impl Fn(&V) -> bool) {
+        self.pairs.retain(|_, value| stays(value));
+    }
+
     /// Removes all keys.
     pub fn clear(&mut self) {
         self.pairs.clear();
@@ -98,6 +102,10 @@ impl<K: Ord, V, const N: usize> Tree<K, V, N> {
     /// The keys with their values, lowest first.
     pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         self.pairs.iter()
+    }
+
+    pub(super) fn values(&self) -> impl Iterator<Item = &V> + Clone {
+        self.pairs.values()
     }
 
     /// The keys with their values to change, lowest first.

@@ -33,14 +33,13 @@ impl<S: StateMachine> Council<S> {
     /// Whether a request waits to be executed.
     #[must_use]
     pub fn is_waiting(&self, digest: Digest) -> bool {
-        // Hosts ask for the one that has just arrived.
-        self.pool.iter().rev().any(|it| it.digest == digest)
+        self.pbft.has_timer(digest)
     }
 
     /// How many requests wait to be executed.
     #[must_use]
     pub fn waiting(&self) -> usize {
-        self.pool.iter().count()
+        self.pool.len()
     }
 
     /// The requests that this member, as primary, should propose next as one batch, each with the

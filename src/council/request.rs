@@ -1,8 +1,8 @@
 //! Client requests, and the pool of those that wait to be ordered.
 
-use crate::bounded::List;
+use crate::bounded::{List, RequestQueue};
 use crate::id::{ClientId, Digest, Index, View};
-use crate::limits::{MOST, REQUESTS};
+use crate::limits::MOST;
 use crate::time::Instant;
 
 /// What a request does.
@@ -51,7 +51,7 @@ pub(super) struct Waiting<C> {
 /// The waiting requests: only the newest of each client.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Pool<C> {
-    waiting: List<Waiting<C>, REQUESTS>,
+    waiting: RequestQueue<ClientId, Waiting<C>>,
 }
 
 /// The result of adding a request to the pool.
@@ -70,11 +70,15 @@ pub(super) enum Admitted {
 
 impl<C: Clone + PartialEq> Pool<C> {
     pub(super) const fn new() -> Self {
-        Self { waiting: List::new() }
+        Self { waiting: RequestQueue::new() }
     }
 
-    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &Waiting<C>> + Clone {
-        self.waiting.iter()
+    pub(super) fn len(&self) -> usize {
+        self.waiting.len()
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Waiting<C>> + Clone {
+        self.waiting.iter().map(|it| &it.1)
     }
 
     pub(super) fn admit(
@@ -83,9 +87,8 @@ impl<C: Clone + PartialEq> Pool<C> {
         request: &Request<C>,
         (now, executed): (Instant, Index),
     ) -> Admitted {
-        let known = self.waiting.iter().position(|it| it.request.client == request.client);
         let is_newer = |it: &Waiting<C>| it.request.sequence < request.sequence;
-        if let Some(it) = known.and_then(|at| self.waiting.get_mut(at)).filter(|it| !is_newer(it)) {
+        if let Some(it) = self.waiting.get_mut(request.client).filter(|it| !is_newer(it)) {
             if it.digest != digest && it.request == *request {
                 // Two programs with one key have sent the same. A batch does not say whose request it holds, so the later one counts.
                 it.since = now;
@@ -94,7 +97,7 @@ impl<C: Clone + PartialEq> Pool<C> {
         }
         // A replaced request moves to the end of the queue. Otherwise a client that sends requests
         // faster than they are answered would always be first.
-        let replaced = known.and_then(|at| self.waiting.remove(at));
+        let replaced = self.waiting.remove(request.client);
         let is_heir = replaced.as_ref().is_some_and(|it| it.executed == executed);
         let waiting = Waiting {
             digest,
@@ -104,38 +107,38 @@ impl<C: Clone + PartialEq> Pool<C> {
             is_heir,
             proposed: None,
         };
-        match (self.waiting.push(waiting), replaced.map(|it| it.digest)) {
-            (Ok(()), Some(older)) if is_heir => Admitted::Heir(older),
-            (Ok(()), older) => Admitted::New(older),
-            (Err(_), _) => Admitted::Full,
+        match (self.waiting.push(request.client, waiting), replaced.map(|it| it.digest)) {
+            (true, Some(older)) if is_heir => Admitted::Heir(older),
+            (true, older) => Admitted::New(older),
+            (false, _) => Admitted::Full,
         }
     }
 
     /// The request of a client, if it has the timer of an older one. Each is returned once.
     pub(super) fn take_heir(&mut self, client: ClientId) -> Option<Digest> {
-        let heir = self.waiting.iter_mut().find(|it| it.is_heir && it.request.client == client)?;
+        let heir = self.waiting.get_mut(client).filter(|it| it.is_heir)?;
         heir.is_heir = false;
         Some(heir.digest)
     }
 
     /// Since when this member knows a request, if it waits.
     pub(super) fn since(&self, request: &Request<C>) -> Option<Instant> {
-        self.waiting.iter().find(|it| it.request == *request).map(|it| it.since)
+        self.waiting.get(request.client).filter(|it| it.request == *request).map(|it| it.since)
     }
 
     /// Removes a client's request if one with this sequence number or a higher one was executed.
     /// Returns the digest of the removed request.
     pub(super) fn forget(&mut self, client: ClientId, sequence: u64) -> Option<Digest> {
-        let is_done =
-            |it: &Waiting<C>| it.request.client == client && it.request.sequence <= sequence;
-        let position = self.waiting.iter().position(is_done)?;
-        self.waiting.remove(position).map(|it| it.digest)
+        self.waiting.get(client).filter(|it| it.request.sequence <= sequence)?;
+        self.waiting.remove(client).map(|it| it.digest)
     }
 
     /// Records that the requests of a batch were proposed in a view.
     pub(super) fn proposed(&mut self, batch: &[Request<C>], view: View) {
-        for waiting in self.waiting.iter_mut() {
-            if batch.contains(&waiting.request) {
+        for request in batch {
+            if let Some(waiting) =
+                self.waiting.get_mut(request.client).filter(|it| it.request == *request)
+            {
                 waiting.proposed = Some(view);
             }
         }

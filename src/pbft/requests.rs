@@ -6,7 +6,7 @@
 //! All timers restart in a new view.
 
 use super::{Output, Pbft};
-use crate::bounded::List;
+use crate::bounded::RequestQueue;
 use crate::event::ViewLeft;
 use crate::id::{Digest, Slot};
 use crate::limits::REQUESTS;
@@ -16,7 +16,6 @@ use crate::time::{Instant, Span};
 /// A request that waits to be executed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct Waiting {
-    request: Digest,
     /// When it arrived, and when its timer was last started.
     arrived: Instant,
     since: Instant,
@@ -26,71 +25,68 @@ struct Waiting {
 /// The waiting requests, the one with the earliest deadline first.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Requests {
-    waiting: List<Waiting, REQUESTS>,
+    waiting: RequestQueue<Digest, Waiting>,
 }
 
 impl Requests {
     pub(super) const fn new() -> Self {
-        Self { waiting: List::new() }
+        Self { waiting: RequestQueue::new() }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.waiting.is_empty()
+        self.waiting.first().is_none()
     }
 
-    fn position(&self, request: Digest) -> Option<usize> {
-        self.waiting.iter().position(|it| it.request == request)
+    fn has(&self, request: Digest) -> bool {
+        self.waiting.get(request).is_some()
     }
 
     pub(super) fn has_room_for(&self, request: Digest) -> bool {
-        !self.waiting.is_full() || self.position(request).is_some()
+        self.waiting.len() < REQUESTS || self.has(request)
     }
 
     /// Starts the timer of a request, unless it runs already.
     pub(super) fn watch(&mut self, request: Digest, since: Instant) {
-        if self.position(request).is_none() {
+        if !self.has(request) {
             // The caller has checked that there is room.
-            let _ =
-                self.waiting.push(Waiting { request, arrived: since, since, was_forwarded: false });
+            self.waiting.push(request, Waiting { arrived: since, since, was_forwarded: false });
         }
     }
 
     /// Removes requests that were executed or never will be.
     pub(super) fn forget(&mut self, requests: &[Digest]) {
         for request in requests {
-            if let Some(position) = self.position(*request) {
-                self.waiting.remove(position);
-            }
+            self.waiting.remove(*request);
         }
     }
 
     /// Restarts all timers.
     pub(super) fn restart_timers(&mut self, now: Instant) {
-        self.waiting.iter_mut().for_each(|it| (it.since, it.was_forwarded) = (now, false));
+        self.waiting.values_mut().for_each(|it| (it.since, it.was_forwarded) = (now, false));
     }
 
     /// For how long the oldest request has waited, in all views together.
     pub(super) fn longest_wait(&self, now: Instant) -> Span {
-        self.waiting.iter().map(|it| now.since(it.arrived)).max().unwrap_or(Span::ZERO)
+        self.waiting.iter().map(|it| now.since(it.1.arrived)).max().unwrap_or(Span::ZERO)
     }
 
     /// When the first timer expires.
     pub(super) fn deadline(&self, timeout: Span) -> Option<Instant> {
-        self.waiting.first().map(|it| it.since.after(timeout))
+        self.waiting.first().map(|it| it.1.since.after(timeout))
     }
 }
 
 impl Pbft {
+    pub(crate) fn has_timer(&self, request: Digest) -> bool {
+        self.requests.has(request)
+    }
+
     /// Lets the timer of a request run on for the one that replaces it.
     pub(crate) fn pass_timer(&mut self, from: Digest, to: Digest) {
-        if self.requests.position(to).is_some() {
+        if self.requests.has(to) {
             return self.requests.forget(&[from]);
         }
-        self.requests
-            .waiting
-            .iter_mut()
-            .filter(|it| it.request == from)
-            .for_each(|it| it.request = to);
+        self.requests.waiting.rename(from, to);
     }
 
     /// Gives a request a timer of its own.
@@ -103,17 +99,17 @@ impl Pbft {
     /// twice.
     pub(super) fn check_requests<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let (now, timeout, to) = (self.now, self.timeout(), self.primary());
-        let is_due = |it: &Waiting| now >= it.since.after(timeout);
-        while let Some(first) = self.requests.waiting.first().copied().filter(is_due) {
+        let is_due = |(_, it): &(Digest, Waiting)| now >= it.since.after(timeout);
+        while let Some((request, first)) = self.requests.waiting.first().copied().filter(is_due) {
             if first.was_forwarded {
                 return self.give_up_on_primary(ViewLeft::RequestOverdue, out);
             }
-            self.requests.waiting.remove(0);
+            self.requests.waiting.remove(request);
             let again = Waiting { since: now, was_forwarded: true, ..first };
             // There is room: the request was removed just before.
-            let _ = self.requests.waiting.push(again);
+            self.requests.waiting.push(request, again);
             if to != self.config.me {
-                out.push(Output::Forward { request: first.request, to });
+                out.push(Output::Forward { request, to });
             }
         }
     }
@@ -122,7 +118,10 @@ impl Pbft {
     /// network would end before they commit anything. If the state measures time, earlier views count too: a lying primary that serves
     /// other clients would otherwise keep the next primaries from ever [dating their proposals ahead](Self::lead).
     pub(super) fn shorten_timeout(&mut self) {
-        let waited = |it: &Waiting| {
+        if self.failed_views == 0 {
+            return;
+        }
+        let waited = |(_, it): &(Digest, Waiting)| {
             let before = if it.was_forwarded { self.timeout() } else { Span::ZERO };
             self.now.since(it.since).plus(before)
         };

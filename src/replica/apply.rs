@@ -67,7 +67,7 @@ impl<S: StateMachine> Replica<S> {
                 if let (Some(evicted), Some(_), Some((sequence, response))) =
                     (&mut self.evicted, client_behind(client), session.into_last())
                 {
-                    evicted.keep(client, sequence, response);
+                    evicted.keep((client, sequence), at.entry.term.epoch(), response);
                 }
                 out.event(Event::SessionEvicted { client });
             }

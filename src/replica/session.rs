@@ -46,9 +46,9 @@ pub(super) struct Session<R> {
 impl<R> Session<R> {
     /// Gives up the last response, which the next command is about to replace.
     #[cold]
-    fn pass_response(&mut self, session: ClientId, kept: &mut Option<Evicted<R>>) {
+    fn pass_response(&mut self, session: ClientId, epoch: u32, kept: &mut Option<Evicted<R>>) {
         if let (Some(kept), Some(response)) = (kept, self.response.take()) {
-            kept.keep(session, self.sequence, response);
+            kept.keep((session, self.sequence), epoch, response);
         }
     }
 
@@ -142,7 +142,7 @@ impl<R: Codec> Sessions<R> {
                 if let Some(session) = self.for_next_command(*client, *sequence, next) {
                     let behind = client_behind(*client);
                     if behind.is_some() {
-                        session.pass_response(*client, kept);
+                        session.pass_response(*client, at.entry.term.epoch(), kept);
                     }
                     let response = state.apply_for(behind.unwrap_or(*client), at, command);
                     session.answer(*sequence, response, at.entry.index);

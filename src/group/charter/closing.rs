@@ -116,15 +116,15 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             self.reports.iter().filter(|(_, it)| it.is_log_long).count() >= self.weak();
         let (base, time) = (self.select_base(), self.time(None));
         let (mut commands, mut bytes, due) = (List::new(), 0_usize, self.known_to_all());
-        while let Some(first) = self.queue.first().filter(|_| commands.len() < due) {
+        for first in self.queue.iter().take(due) {
             bytes = bytes.saturating_add(Count::of(&first.command));
             let fits = commands.is_empty() || bytes <= self.most_bytes as usize;
             if !fits || commands.len() >= self.most {
                 break;
             }
-            let Some(first) = self.queue.remove(0) else { break };
-            let _ = commands.push(first);
+            let _ = commands.push(first.clone());
         }
+        self.queue.drop_front(commands.len());
         let epoch = self.opening.epoch.saturating_add(1);
         let bounds = [Stamp::ZERO, Stamp::MAX].map(|it| self.time(Some(it)));
         let time = self.pause.open(epoch, time, bounds);
