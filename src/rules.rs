@@ -24,7 +24,7 @@
 //! 2. Submit [`raise_rules`](crate::StateMachine::raise_rules) only when the programs of all members know the number.
 //!    A program cannot decode a number above its [`RulesNumber::NEWEST`], so it never applies a command by the wrong rules.
 //! 3. Refuse a client's command for which [`rules_raised_by`](crate::StateMachine::rules_raised_by) returns a number.
-//!    Check the command inside a [`Decree::Critical`](crate::group::Decree::Critical) too.
+//!    Check the [commands inside a decree](crate::group::Decree::critical_commands) too.
 //! 4. Let no command into a log whose number is below [`rules_needed_by`](crate::StateMachine::rules_needed_by).
 //!
 //! ```

@@ -173,6 +173,12 @@ pub trait StateMachine {
         false
     }
 
+    /// How many entries a [`Council`](crate::council::Council) counts for this command, at least one. The command is applied at the last of them. A state
+    /// machine that contains a [`Charter`](crate::group::Charter) passes this call on, because the commands of a batch need a number each.
+    fn entries_taken_by(_command: &Self::Command) -> u64 {
+        1
+    }
+
     /// The [rules](crate::rules) by which the state applies commands. `None` if it has no rules number. A state machine that
     /// contains one with a number passes this call and the next four on to it.
     fn rules_number(&self) -> Option<RulesNumber> {

@@ -95,6 +95,8 @@ impl<S: StateMachine> Council<S> {
                 self.at = next_position(self.at, stamp);
                 let response = match work {
                     Work::Command(command) => {
+                        let further = S::entries_taken_by(command).saturating_sub(1);
+                        self.at.entry.index = self.at.entry.index.plus(further);
                         Some(self.machine.apply_request((client, sequence), self.at, command))
                     }
                     Work::Read => None,

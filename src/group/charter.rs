@@ -11,7 +11,8 @@ mod requests;
 
 pub(super) use leader::Appointment;
 pub(super) use pause::Pause;
-pub use requests::{Answer, Decree, Notes, Report};
+pub(super) use requests::NAMED;
+pub use requests::{Answer, BATCHED, Decree, Notes, Report};
 
 use super::clients::Clients;
 use super::opening::{
@@ -63,6 +64,8 @@ pub struct Charter<C, H> {
     due: usize,
     /// The request that has closed the epoch, if one has.
     cause: Option<(ClientId, u64)>,
+    /// With rules 7: the requests whose commands directly follow those of that one in the queue, each with the queue's length after it.
+    followers: List<((ClientId, u64), u32), NAMED>,
     /// The members that wish the epoch to end.
     wishes: Members,
     /// What the members have reported for this epoch. Only a member's first report counts.
@@ -103,6 +106,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             queue: List::new(),
             due: 0,
             cause: None,
+            followers: List::new(),
             wishes: Members::NONE,
             reports: Map::new(),
             rules,
@@ -256,12 +260,20 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             (Decree::Critical(command), None) if is_client(client) && !is_locked_out => {
                 self.queue_critical(client, at, command)
             }
+            (Decree::Batch(commands), None) if is_client(client) && !is_locked_out => {
+                self.queue_batch(client, at, commands)
+            }
             (Decree::Wish { epoch }, Some(member)) => self.take_wish(member, *epoch),
             (Decree::Report(report), Some(member)) => self.take_report(member, report),
             (Decree::AnnotatedReport { report, notes }, Some(member))
                 if self.rules >= RulesNumber::SEVENTH =>
             {
-                self.take_annotated_report(member, report, *notes)
+                self.take_annotated_report(member, report, *notes, &[])
+            }
+            (Decree::ReportForRequests { report, notes, further }, Some(member))
+                if self.rules >= RulesNumber::SEVENTH =>
+            {
+                self.take_annotated_report(member, report, *notes, further)
             }
             (Decree::IdleReport(report), Some(member)) if self.rules >= RulesNumber::THIRD => {
                 self.take_idle_report(member, report)
@@ -311,12 +323,19 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         at: Position,
         decree: &Decree<C>,
     ) -> Answer {
-        let was_open = self.is_open();
+        let (was_open, before) = (self.is_open(), self.queue.len());
         let answer = self.apply_for(request.0, at, decree);
-        if was_open && answer == Answer::Accepted && self.rules >= RulesNumber::SECOND {
+        let is_accepted = matches!(answer, Answer::Accepted | Answer::AcceptedBatch);
+        if was_open && is_accepted && self.rules >= RulesNumber::SECOND {
             self.cause = Some(request);
+        } else if is_accepted && self.rules >= RulesNumber::SEVENTH {
+            self.note_follower(request, before);
         }
         answer
+    }
+
+    fn entries_taken_by(decree: &Decree<C>) -> u64 {
+        if matches!(decree, Decree::Batch(_)) { BATCHED as u64 } else { 1 }
     }
 
     fn council(&self) -> Option<Members> {
@@ -353,7 +372,9 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             Decree::EarlyReport { .. } => RulesNumber::SECOND,
             Decree::List(_) | Decree::Offer(_) | Decree::IdleReport(_) => RulesNumber::THIRD,
             Decree::Seat { .. } => RulesNumber::FOURTH,
-            Decree::AnnotatedReport { .. } => RulesNumber::SEVENTH,
+            Decree::AnnotatedReport { .. }
+            | Decree::Batch(_)
+            | Decree::ReportForRequests { .. } => RulesNumber::SEVENTH,
             _ => RulesNumber::FIRST,
         }
     }
@@ -384,6 +405,9 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         if self.rules >= RulesNumber::SEVENTH {
             (self.pause, self.appointment).encode(sink)?;
             self.reported().iter().try_for_each(|it| self.notes.get(&it).copied().encode(sink))?;
+        }
+        if !self.followers.is_empty() {
+            encode_list(&self.followers, sink)?;
         }
         self.rules.encode_at_end(sink)
     }
@@ -421,11 +445,14 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
                 notes.insert(*slot, it).map_err(|_| Malformed)?;
             }
         }
+        let has_followers = bytes.len() > 1;
+        let followers = if has_followers { decode_list(bytes)? } else { List::new() };
         let rules = RulesNumber::decode_at_end(bytes)?;
         if is_numbered != (rules > RulesNumber::FIRST)
             || has_clients != (rules >= RulesNumber::THIRD)
             || has_seats != (rules >= RulesNumber::FOURTH)
             || has_pause != (rules >= RulesNumber::SEVENTH)
+            || has_followers == followers.is_empty()
             || due > queue.len()
         {
             return Err(Malformed);
@@ -436,7 +463,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         (self.former, self.seats) = (former, seats);
         (self.notes, self.pause, self.appointment) = (notes, pause, appointment);
         (self.opening, self.checkpoints) = (opening, checkpoints);
-        (self.queue, self.due) = (queue, due);
+        (self.queue, self.due, self.followers) = (queue, due, followers);
         (self.wishes, self.reports) = (wishes, reports);
         Ok(())
     }

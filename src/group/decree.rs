@@ -1,11 +1,12 @@
 //! What a member tells the council: that it wishes the epoch to end, and what its log holds when it has left it.
 
+use super::charter::NAMED;
 use super::doubt::wall_stamp;
 use super::outbox::GroupOutbox;
 use super::{Command, Decree, Group, HashFunction, Mode, Notes, Output, Report};
 use crate::bounded::List;
 use crate::hlc::Stamp;
-use crate::id::Index;
+use crate::id::{ClientId, Index};
 use crate::machine::Outbox;
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
@@ -29,11 +30,20 @@ pub(super) struct Decrees {
     left_at: Stamp,
     /// How many critical commands the charter had accepted when this member last read that time.
     known: u32,
+    /// The requests that have arrived after the expected one, and how many of them had by then.
+    further: List<(ClientId, u64), NAMED>,
+    named: usize,
 }
 
 impl Decrees {
-    pub(super) const NONE: Self =
-        Self { last: 0, repeat_at: Instant::ORIGIN, left_at: Stamp::ZERO, known: 0 };
+    pub(super) const NONE: Self = Self {
+        last: 0,
+        repeat_at: Instant::ORIGIN,
+        left_at: Stamp::ZERO,
+        known: 0,
+        further: List::new(),
+        named: 0,
+    };
 
     /// Whether this decree is to be sent now. If so, it is due again after `timeout`.
     fn take_due(&mut self, now: Instant, sequence: u64, timeout: Span) -> bool {
@@ -50,6 +60,14 @@ impl Decrees {
 
     fn raise_time(&mut self, time: Stamp, known: u32) {
         (self.left_at, self.known) = (self.left_at.max(time), known);
+        self.named = self.further.len();
+    }
+
+    /// Notes another request. One that finds no room waits for a later opening.
+    pub(super) fn expect_too(&mut self, request: (ClientId, u64)) {
+        if !self.further.contains(&request) {
+            let _ = self.further.push(request);
+        }
     }
 
     /// The member has learned that this is the time.
@@ -58,8 +76,9 @@ impl Decrees {
     }
 
     /// Forgets the time of the report, because another epoch has begun.
-    pub(super) const fn forget_time(&mut self) {
+    pub(super) fn forget_time(&mut self) {
         (self.left_at, self.known) = (Stamp::ZERO, 0);
+        (self.further, self.named) = (List::new(), 0);
     }
 }
 
@@ -79,7 +98,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             _ if self.decided.rules() >= RulesNumber::SEVENTH || is_in_doubt => {
                 let ((leader, unfit), closing) = (self.leaders.nomination(), self.epoch.closing());
                 let notes = Notes { request, is_idle, is_in_doubt, known, leader, unfit, closing };
-                Decree::AnnotatedReport { report, notes }
+                if request.is_none() || self.decrees.named == 0 {
+                    return Decree::AnnotatedReport { report, notes };
+                }
+                let mut further = self.decrees.further.clone();
+                further.truncate(self.decrees.named);
+                Decree::ReportForRequests { report, notes, further }
             }
             Some(request) => Decree::EarlyReport { request, report },
             None if is_idle => Decree::IdleReport(report),

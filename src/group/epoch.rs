@@ -130,6 +130,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if is_in_time && self.decided.rules() >= RulesNumber::SECOND && is_client(client) {
             self.epoch.expect((client, sequence));
         }
+        if self.epoch.expected().is_some_and(|first| first != (client, sequence)) {
+            self.decrees.expect_too((client, sequence));
+        }
     }
 
     /// Whether the epoch ends, or will end because of a request that has arrived. A member first waits until the state at

@@ -41,7 +41,7 @@
 //! - **C14** A member reports a state only once it is on its disk: `Group::must_leave`.
 //! - **C15** A member takes entries as certified only if the digest of its own log is that of an opening's end: `Group::has_point`.
 //! - **C16** A report counts only if its member knew of the commands that are due, so none is stamped before it was sent:
-//!   `Group::next_decree`, [`Decree::EarlyReport`], `Charter::known_to_all`.
+//!   `Group::next_decree`, [`Decree::EarlyReport`], [`Decree::ReportForRequests`], `Charter::known_to_all`.
 //! - **C17** Only openings use the last part of the log, so a state can always be certified: `Raft::last_index_with_room`.
 //! - **C18** A member that has reported and gets no opening asks for another view of the council: `Group::watch_council`.
 //! - **C19** While a lease is held, the group's time follows no civil clock that is set, also not after a restart:
@@ -53,6 +53,7 @@
 //! - **C24** A member that cannot tell an outage from such a step takes no part in Raft until `f + 1` others or an opening have told it
 //!   the time: [`Group::with_time_in_doubt`].
 //! - **C25** The first term after an opening belongs to the leader that the opening appoints, and only until it restarts: `Group::appoint`.
+//! - **C26** Each command of a batch has a number of its own in its client's session: [`StateMachine::entries_taken_by`], `Charter::queue_batch`.
 //!
 //! **Changing the members** ends an epoch, and the opening of the next one puts the new members into force. The council
 //! ends there too ([`Council::has_ended`](crate::council::Council::has_ended)). The next council has the new members, and
@@ -91,7 +92,7 @@ mod time;
 
 pub use crate::mergeable::Mergeable;
 pub use crate::replica::session_of;
-pub use charter::{Answer, Charter, Command, Decree, Notes, Report, WINDOW};
+pub use charter::{Answer, BATCHED, Charter, Command, Decree, Notes, Report, WINDOW};
 pub use clients::{Clients, Listed, Listing, OFFERED, Offer};
 pub use degraded::Degraded;
 pub use fetch::{Fetch, Segment};
@@ -332,6 +333,21 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     #[must_use]
     pub fn earlier_response(&self, client: ClientId, sequence: Index) -> Option<&S::Response> {
         self.replica.earlier_response(session_of(client), sequence.number())
+    }
+
+    /// The responses to the commands of a batch, the last one first. `sequence` is the position at which the council has accepted the batch.
+    /// There are none until the last command is applied. No snapshot has the earlier responses, so a member that began from one may lack them.
+    pub fn responses(
+        &self,
+        client: ClientId,
+        sequence: Index,
+    ) -> impl Iterator<Item = &S::Response> {
+        let numbers = (1..=sequence.number()).rev().take(BATCHED).map(Index::new);
+        numbers.map_while(move |it| match self.outcome(client, it) {
+            Outcome::Done(response) => Some(response),
+            Outcome::Superseded => self.earlier_response(client, it),
+            Outcome::Opened | Outcome::NoSession => None,
+        })
     }
 
     const fn me(&self) -> Slot {

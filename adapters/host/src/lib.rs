@@ -124,7 +124,9 @@ pub mod __private {
     pub use crate::client::members::program::{
         WAITING, asked_in, file_lacks, forced, hear, ids, replacing, suits,
     };
-    pub use crate::client::multiplex::{Multiplexer, Pending};
+    pub use crate::client::multiplex::{Multiplexer, Pending, Sharing};
+    pub use crate::client::signed::batch::Batch;
+    pub use crate::client::waiting::{COMMANDS, time_left};
     pub use crate::group::running::{Prospect, check, named};
     pub use crate::server::builder::joining_through;
     pub use crate::storage::unmerged::on_platform::merge_commands;

@@ -38,19 +38,31 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         member: Slot,
         report: &Report,
         notes: Notes,
+        further: &[(ClientId, u64)],
     ) -> Answer {
+        let is_named = |it| notes.request == Some(it) || further.contains(&it);
         let before = self.reported();
         let answer = match notes.request {
-            Some(request) if self.cause != Some(request) => self.take_wish(member, report.epoch),
+            Some(_) if !self.cause.is_some_and(is_named) => self.take_wish(member, report.epoch),
             _ if notes.is_idle => self.take_idle_report(member, report),
             _ => self.take_report(member, report),
         };
         if self.reported() != before {
             // A liar may name a slot that no snapshot can hold.
             let leader = notes.leader.filter(|it| self.members.contains(*it));
-            let _ = self.notes.insert(member, Notes { leader, ..notes });
+            let named = self.followers.iter().take_while(|it| is_named(it.0));
+            let known = named.last().map_or(0, |it| it.1).max(notes.known);
+            let _ = self.notes.insert(member, Notes { known, leader, ..notes });
         }
         answer
+    }
+
+    /// Notes a request whose commands begin at this place of the queue. One that finds no room waits for a later opening.
+    pub(super) fn note_follower(&mut self, request: (ClientId, u64), place: usize) {
+        let end = self.followers.last().map_or(self.due, |it| it.1 as usize);
+        if self.cause.is_some() && place == end {
+            let _ = self.followers.push((request, u32::try_from(self.queue.len()).unwrap_or(0)));
+        }
     }
 
     /// How many commands of the queue each reporting member knew when it read its time (C16).
@@ -142,6 +154,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         let is_checkpoint = is_checkpoint || completes_list;
         self.opening = Opening::new::<H>(epoch, base, time, commands, is_checkpoint);
         (self.wishes, self.reports, self.cause) = (Members::NONE, Map::new(), None);
+        self.followers.clear();
         self.queue_raise(at);
         self.due = self.queue.len();
         self.former = self.members;

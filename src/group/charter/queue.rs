@@ -25,6 +25,25 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         if self.queue.push(critical).is_ok() { Answer::Accepted } else { Answer::Full }
     }
 
+    /// The council has left a number free for each command (C26).
+    pub(super) fn queue_batch(&mut self, client: ClientId, at: Position, commands: &[C]) -> Answer {
+        if self.rules < RulesNumber::SEVENTH || commands.is_empty() || client == ClientId::ZERO {
+            return Answer::NotAllowed;
+        }
+        if commands.iter().any(|it| Count::of(it) > self.most_bytes as usize) {
+            return Answer::TooLarge;
+        }
+        if self.queue.len().saturating_add(commands.len()) > REQUESTS {
+            return Answer::Full;
+        }
+        for (command, later) in commands.iter().zip((0..commands.len() as u64).rev()) {
+            let sequence = at.entry.index.number().saturating_sub(later);
+            // The queue has room for all.
+            let _ = self.queue.push(Critical { client, sequence, command: command.clone() });
+        }
+        Answer::AcceptedBatch
+    }
+
     /// Whether the queue takes the commands of these listings. Otherwise the answer.
     pub(super) fn check_listings(&self, all: &[Listing<C>]) -> Result<(), Answer> {
         let commands = || all.iter().filter_map(|it| it.command.as_ref());

@@ -9,11 +9,17 @@ use crate::group::point::Point;
 use crate::group::seats::Seats;
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Digest, Members, Slot};
+use crate::limits::REQUESTS;
 use crate::rules::RulesNumber;
 use crate::time::Span;
 
 /// The most points in a report.
 const POINTS: usize = WINDOW.saturating_add(1);
+
+/// The most commands in a [`Decree::Batch`].
+pub const BATCHED: usize = REQUESTS / 16;
+/// The most requests that an early report names beside the first.
+pub(in crate::group) const NAMED: usize = REQUESTS / 32;
 
 /// A request to the charter.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -67,21 +73,44 @@ pub enum Decree<C> {
         /// a slot that is [given again](crate::group::Seat).
         seats: Seats,
     },
-    /// A report of any of the three kinds, with what the member knows about the time and the leader. With rules 7 members send only this one.
+    /// A report of any of the three kinds, with what the member knows about the time and the leader. It needs rules 7.
     AnnotatedReport {
         /// The report.
         report: Report,
         /// The rest.
         notes: Notes,
     },
+    /// From a client: apply these critical commands, in this order. The charter accepts all of them or none. It needs rules 7.
+    Batch(List<C, BATCHED>),
+    /// An early report of a member at which several critical requests have arrived. It counts if any of them has closed the epoch, and the
+    /// next opening may contain those that all reports name. It needs rules 7.
+    ReportForRequests {
+        /// The report.
+        report: Report,
+        /// The rest, with the first request.
+        notes: Notes,
+        /// The other requests that the member knew when it read its time (C16).
+        further: List<(ClientId, u64), NAMED>,
+    },
 }
 
 impl<C> Decree<C> {
+    /// The commands of a client's request: one, those of a batch, or none.
+    #[must_use]
+    pub fn critical_commands(&self) -> &[C] {
+        match self {
+            Self::Critical(command) => core::slice::from_ref(command),
+            Self::Batch(commands) => commands,
+            _ => &[],
+        }
+    }
+
     /// The report of a member that has left the epoch before the council has ordered the reason. It counts only after that request.
     #[must_use]
     pub const fn early_report(&self) -> Option<&Report> {
         match self {
             Self::EarlyReport { report, .. }
+            | Self::ReportForRequests { report, .. }
             | Self::AnnotatedReport { report, notes: Notes { request: Some(_), .. } } => {
                 Some(report)
             }
@@ -215,6 +244,9 @@ pub enum Answer {
     /// The nodes do not suit those that are [listed](crate::group::Seat). A new member needs a free slot, an id above all others, and
     /// a key of its own.
     Taken,
+    /// As [`Accepted`](Self::Accepted), for a batch. Its last command has the request's position as its number, and each other one the number
+    /// before that of the next. See [`Group::responses`](crate::group::Group::responses).
+    AcceptedBatch,
 }
 
 impl Codec for Answer {
@@ -228,6 +260,7 @@ impl Codec for Answer {
             Self::TooManyNew => 5,
             Self::Overtaken => 6,
             Self::Taken => 7,
+            Self::AcceptedBatch => 8,
         }
         .encode(sink)
     }
@@ -242,6 +275,7 @@ impl Codec for Answer {
             5 => Self::TooManyNew,
             6 => Self::Overtaken,
             7 => Self::Taken,
+            8 => Self::AcceptedBatch,
             _ => return Err(Malformed),
         })
     }

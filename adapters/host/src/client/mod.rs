@@ -17,5 +17,6 @@ pub mod members;
 pub(crate) mod multiplex;
 pub mod session;
 pub mod signed;
+pub(crate) mod waiting;
 
 pub use identities::{NoAnswer, identities};

@@ -7,6 +7,15 @@ use crate::wire::frame::{self, Error, HEAD, Kind};
 use quorate::id::GroupId;
 use std::collections::BTreeMap;
 
+/// With which sessions a session shares its connection.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Sharing {
+    /// With all. For commands that need a quorum.
+    All,
+    /// Never with another such session of its group. Answers to reads may be long, and a change without a quorum may need a new connection.
+    OtherGroups,
+}
+
 /// A request that awaits its reply. The requests for [diagnostics](crate::wire::diagnostics) keep their numbers, and are answered in order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Pending {

@@ -4,6 +4,7 @@ use super::group::HybridGroup;
 use super::ledger::{CRITICAL, INFLATE};
 use super::member::{Packet, Request};
 use crate::swarm::oracle::Verdict;
+use quorate::bounded::List;
 use quorate::council::Work;
 use quorate::group::{Decree, Input};
 use quorate::id::{ClientId, Members, Slot};
@@ -31,6 +32,8 @@ struct Caller {
 struct CriticalCaller {
     sequence: u64,
     command: u64,
+    /// The command before that one, if the request is a batch.
+    earlier: Option<u64>,
     /// The members whose answer it has.
     answered: Members,
     waits: bool,
@@ -50,8 +53,13 @@ impl Clients {
     pub(super) fn add(&mut self, normal: usize, critical: usize) {
         let caller = || Caller { sequence: 0, command: 0, sent_at: 0, waits: false, answers: 0 };
         self.normal.extend((0..normal).map(|_| caller()));
-        let caller =
-            || CriticalCaller { sequence: 0, command: 0, answered: Members::NONE, waits: false };
+        let caller = || CriticalCaller {
+            sequence: 0,
+            command: 0,
+            earlier: None,
+            answered: Members::NONE,
+            waits: false,
+        };
         self.critical.extend((0..critical).map(|_| caller()));
     }
 
@@ -101,14 +109,14 @@ impl Clients {
         })
     }
 
-    /// The critical command, if now enough members have answered it.
+    /// The critical command and the one before it in its batch, if now enough members have answered.
     pub(super) fn answered_critical(
         &mut self,
         client: ClientId,
         sequence: u64,
         by: Slot,
         needed: usize,
-    ) -> Option<u64> {
+    ) -> Option<(u64, Option<u64>)> {
         let nth = usize::try_from(client.number()).ok()?.checked_sub(1)?;
         let caller = self.critical.get_mut(nth)?;
         if !caller.waits || caller.sequence != sequence {
@@ -119,7 +127,7 @@ impl Clients {
             return None;
         }
         caller.waits = false;
-        Some(caller.command)
+        Some((caller.command, caller.earlier))
     }
 }
 
@@ -155,13 +163,21 @@ impl HybridGroup {
     pub(super) fn call_critical(&mut self, client: usize) {
         let Some(caller) = self.clients.critical.get_mut(client) else { return };
         if !caller.waits {
-            self.clients.count += 1;
             caller.sequence += 1;
+            let is_batch = self.rules.number() >= 7 && caller.sequence % 3 == 0;
+            caller.earlier = is_batch.then_some(CRITICAL + self.clients.count + 1);
+            self.clients.count += 1 + u64::from(is_batch);
             caller.command = CRITICAL + self.clients.count;
             (caller.waits, caller.answered) = (true, Members::NONE);
         }
         self.oracle.is_sent(caller.command, self.world.now);
-        let work = Work::Command(Decree::Critical(caller.command));
+        let work =
+            Work::Command(caller.earlier.map_or(Decree::Critical(caller.command), |earlier| {
+                self.oracle.is_sent(earlier, self.world.now);
+                let mut both = List::new();
+                both.extend(&[earlier, caller.command]).expect("a batch has room for two");
+                Decree::Batch(both)
+            }));
         let request = Request { client: Clients::key(client), sequence: caller.sequence, work };
         self.send_to_members(request);
     }

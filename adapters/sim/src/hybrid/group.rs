@@ -251,7 +251,8 @@ impl HybridGroup {
                         self.oracle.responds(slot, (client, sequence), response)?;
                         let weak = self.weak();
                         let answer = self.clients.answered_critical(client, sequence, slot, weak);
-                        if let Some(command) = answer {
+                        if let Some((command, earlier)) = answer {
+                            self.oracle.answered.extend(earlier);
                             self.marks.hit(Mark::AnsweredCritical);
                             self.oracle.answered.push(command);
                             // With rules 1, a normal release frees every lease.

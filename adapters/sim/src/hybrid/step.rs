@@ -137,7 +137,9 @@ impl HybridGroup {
                 let answers =
                     self.all[at].process.as_ref().and_then(|it| it.council.answer(request.client));
                 let is_new = answers.is_none_or(|it| it.sequence < request.sequence);
-                if is_new && matches!(request.work, Work::Command(Decree::Critical(_))) {
+                if is_new
+                    && matches!(request.work, Work::Command(Decree::Critical(_) | Decree::Batch(_)))
+                {
                     let Request { client, sequence, .. } = *request;
                     self.step_group(at, Input::Request { client, sequence })?.ok();
                 }
@@ -318,13 +320,15 @@ impl HybridGroup {
                 Output::Decree { sequence } => {
                     let members = process.founding.members;
                     let mut decree = group.decree(sequence);
-                    if let Decree::AnnotatedReport { notes, .. } = &mut decree
+                    if let Decree::AnnotatedReport { notes, .. }
+                    | Decree::ReportForRequests { notes, .. } = &mut decree
                         && is_liar
                     {
                         false_notes(notes, &mut self.world.rng);
                     }
                     if let Decree::Report(report)
                     | Decree::AnnotatedReport { report, .. }
+                    | Decree::ReportForRequests { report, .. }
                     | Decree::IdleReport(report)
                     | Decree::EarlyReport { report, .. } = &mut decree
                     {
@@ -504,7 +508,7 @@ impl HybridGroup {
                 }
                 council::Output::Reply { client } => {
                     if let Some(answer) = council.answer(client)
-                        && answer.response == Some(Answer::Accepted)
+                        && matches!(answer.response, Some(Answer::Accepted | Answer::AcceptedBatch))
                     {
                         let accepted = (answer.sequence, answer.at.entry.index);
                         process.accepted.insert(client, accepted);

@@ -15,6 +15,7 @@ pub mod stream;
 
 use quorate::id::{GroupId, NodeId};
 use quorate::time::Span;
+use quorate_host::__private::Sharing;
 use quorate_host::client::backup::Download;
 use quorate_host::client::session::{
     Asking, Heard, KnownGroup, Next, ReplyOf, SaidOf, Trouble, Work, WorkOf, answer_to, request,
@@ -63,7 +64,7 @@ pub struct Client<S: Service> {
     asking: Asking<S>,
     connections: BTreeMap<u8, Way>,
     /// Set once it shares its connections.
-    shared: Option<shared::Connections>,
+    shared: Option<(shared::Connections, Sharing)>,
     timeout: Duration,
     clock: Clock,
     identity: Option<Identity>,
@@ -106,7 +107,10 @@ impl<S: Service> Client<S> {
         }
         let nodes = Vec::from_iter(self.addresses().map(str::to_owned));
         let other = Client::new(&nodes, group, self.timeout)?.with_identity(self.identity.clone());
-        Ok(Client { shared: Some(self.shared.get_or_insert_default().clone()), ..other })
+        let shared = self
+            .shared
+            .get_or_insert_with(|| (shared::Connections::default(), Sharing::OtherGroups));
+        Ok(Client { shared: Some(shared.clone()), ..other })
     }
 
     /// Reaches the nodes over TLS, and shows them this identity.
@@ -219,9 +223,9 @@ impl<S: Service> Client<S> {
             let until = self.clock.at(self.asking.connect_by(node));
             let identity = self.identity.as_ref();
             let opened = match &self.shared {
-                Some(all) => {
-                    all.lane(address, group, until, identity).map(|(it, id)| (Way::Shared(it), id))
-                }
+                Some((all, sharing)) => all
+                    .lane(address, (group, *sharing), until, identity)
+                    .map(|(it, id)| (Way::Shared(it), id)),
                 None => Connection::open(address, group, until, identity)
                     .map(|(it, id)| (Way::Own(Box::new(it)), id)),
             };

@@ -1,29 +1,33 @@
-//! Connections that the clients of several groups of a cluster share. No thread is added: one of the clients that wait reads for all.
-//!
-//! A reply names only its group and the number of its request. So each group has at most one *lane* on a connection, ever: a later
-//! client could take a late reply to an earlier one for its own.
+//! Connections that clients share. Each client has a *lane* on one. No thread is added: one of the clients that wait reads for all.
 
 use super::stream::Stream;
 use super::{Connection, time_left};
 use crate::workers::lock;
 use quorate::id::{GroupId, NodeId};
+use quorate_host::__private::{Multiplexer, Pending, Sharing};
 use quorate_host::client::session::Trouble;
 use quorate_host::tls::Identity;
 use quorate_host::wire::frame::{self, HEAD, Kind};
 use serde::de::DeserializeOwned;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 /// The most replies that wait for a client. It has one request under way, so older ones are late.
 const REPLIES: usize = 16;
-/// A connection on which bytes have arrived within this time is taken to be open.
-const FRESH: Duration = Duration::from_millis(100);
+/// A connection is given up if its node answers no request for so long. TCP may need minutes to notice a cut.
+const PATIENCE: Duration = Duration::from_secs(10);
 
-/// The connections to each address.
+/// The connections to each address. Clients wait while another one connects, so that a crowd of them opens one connection.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Connections(Arc<Mutex<BTreeMap<String, Vec<Weak<Shared>>>>>);
+pub(super) struct Connections(Arc<(Mutex<BTreeMap<String, ToAddress>>, Condvar)>);
+
+#[derive(Debug, Default)]
+struct ToAddress {
+    open: Vec<Weak<Shared>>,
+    is_connecting: bool,
+}
 
 #[derive(Debug)]
 struct Shared {
@@ -36,11 +40,16 @@ struct Shared {
 
 #[derive(Debug)]
 struct State {
-    /// `None` for a group whose lane has ended.
-    lanes: BTreeMap<GroupId, Option<Mailbox>>,
+    lanes: BTreeMap<u64, Mailbox>,
+    last_lane: u64,
+    /// The lane of each request that awaits its reply.
+    awaited: Multiplexer<u64>,
+    /// When the first request after the last reply was sent.
+    asked_at: Option<Instant>,
+    /// The groups that have had a lane with [`Sharing::OtherGroups`].
+    taken: BTreeSet<GroupId>,
     /// The bytes that are no whole frame yet. `None` while a client reads.
     bytes: Option<Vec<u8>>,
-    heard_at: Instant,
     is_broken: bool,
 }
 
@@ -56,6 +65,8 @@ struct Mailbox {
 pub(super) struct Lane {
     shared: Arc<Shared>,
     group: GroupId,
+    number: u64,
+    sent: VecDeque<Pending>,
     wake: Arc<Condvar>,
 }
 
@@ -64,54 +75,79 @@ impl Connections {
     pub(super) fn lane(
         &self,
         address: &str,
-        group: GroupId,
+        (group, sharing): (GroupId, Sharing),
         until: Instant,
         identity: Option<&Identity>,
     ) -> Result<(Lane, NodeId), Trouble> {
-        if let Some(found) = self.find(address, group) {
-            return Ok(found);
+        let (mut all, connected) = (lock(&self.0.0), &self.0.1);
+        all.retain(|_, to| {
+            to.open.retain(|it| it.strong_count() > 0);
+            to.is_connecting || !to.open.is_empty()
+        });
+        loop {
+            let to = all.entry(address.to_owned()).or_default();
+            if let Some(found) = to.open.iter().find_map(|it| it.upgrade()?.lane(group, sharing)) {
+                return Ok(found);
+            }
+            if !std::mem::replace(&mut to.is_connecting, true) {
+                break;
+            }
+            let left = time_left(until).ok_or_else(Trouble::silence)?;
+            all = connected.wait_timeout(all, left).unwrap_or_else(PoisonError::into_inner).0;
         }
-        let (Connection { stream, .. }, node) = Connection::open(address, group, until, identity)?;
+        drop(all);
+        let opened = Connection::open(address, group, until, identity)
+            .map(|(it, node)| Shared::new(it.stream, node));
+        let mut all = lock(&self.0.0);
+        let to = all.entry(address.to_owned()).or_default();
+        to.is_connecting = false;
+        to.open.extend(opened.iter().map(Arc::downgrade));
+        connected.notify_all();
+        opened?.lane(group, sharing).ok_or_else(Trouble::silence)
+    }
+}
+
+impl Shared {
+    fn new(stream: Stream, node: NodeId) -> Arc<Self> {
         let state = State {
             lanes: BTreeMap::new(),
+            last_lane: 0,
+            awaited: Multiplexer::default(),
+            asked_at: None,
+            taken: BTreeSet::new(),
             bytes: Some(Vec::new()),
-            heard_at: Instant::now(),
             is_broken: false,
         };
-        let shared =
-            Arc::new(Shared { stream, node, writing: Mutex::new(()), state: Mutex::new(state) });
-        lock(&self.0).entry(address.to_owned()).or_default().push(Arc::downgrade(&shared));
-        // Another client may have connected meanwhile. Then this connection ends here.
-        self.find(address, group).ok_or_else(Trouble::silence)
+        Arc::new(Self { stream, node, writing: Mutex::new(()), state: Mutex::new(state) })
     }
 
-    fn find(&self, address: &str, group: GroupId) -> Option<(Lane, NodeId)> {
-        let mut all = lock(&self.0);
-        all.retain(|_, open| (open.retain(|it| it.strong_count() > 0), !open.is_empty()).1);
-        all.get(address)?.iter().filter_map(Weak::upgrade).find_map(|shared| {
-            let mut state = lock(&shared.state);
-            if state.is_broken || state.lanes.contains_key(&group) {
-                return None;
-            }
-            state.lanes.insert(group, Some(Mailbox::default()));
-            drop(state);
-            let node = shared.node;
-            Some((Lane { shared, group, wake: Arc::default() }, node))
-        })
+    fn lane(self: Arc<Self>, group: GroupId, sharing: Sharing) -> Option<(Lane, NodeId)> {
+        let mut state = lock(&self.state);
+        (sharing == Sharing::All || state.taken.insert(group)).then_some(())?;
+        state.last_lane += 1;
+        let (number, node) = (state.last_lane, self.node);
+        state.lanes.insert(number, Mailbox::default());
+        drop(state);
+        let lane =
+            Lane { shared: self, group, number, sent: VecDeque::new(), wake: Arc::default() };
+        (!lane.is_closed()).then_some((lane, node))
     }
 }
 
 impl Drop for Lane {
     fn drop(&mut self) {
-        lock(&self.shared.state).lanes.insert(self.group, None);
+        let mut state = lock(&self.shared.state);
+        state.lanes.remove(&self.number);
+        self.sent.drain(..).for_each(|it| state.awaited.forget(it));
     }
 }
 
 impl Lane {
     /// Whether the node has closed the connection. Does not wait.
     pub(super) fn is_closed(&self) -> bool {
-        let (tcp, state) = (self.shared.stream.tcp(), lock(&self.shared.state));
-        let is_idle = state.bytes.is_some() && state.heard_at.elapsed() > FRESH && !state.is_broken;
+        let (tcp, mut state) = (self.shared.stream.tcp(), lock(&self.shared.state));
+        state.is_broken |= state.asked_at.is_some_and(|it| it.elapsed() >= PATIENCE);
+        let is_idle = state.bytes.is_some() && !state.is_broken;
         let Some(_writing) = self.shared.writing.try_lock().ok().filter(|_| is_idle) else {
             return state.is_broken;
         };
@@ -122,15 +158,26 @@ impl Lane {
         self.receive(state, look).is_broken
     }
 
-    pub(super) fn write(&self, frame: &[u8], until: Instant) -> Result<(), frame::Error> {
+    pub(super) fn write(&mut self, mut frames: &[u8], until: Instant) -> Result<(), frame::Error> {
         let _writing = lock(&self.shared.writing);
         let left = time_left(until).ok_or(io::Error::from(ErrorKind::TimedOut))?;
+        let (mut state, mut tagged) = (lock(&self.shared.state), Vec::new());
+        while !frames.is_empty() {
+            let (pending, frame) = state.awaited.request(self.group, &mut frames, self.number)?;
+            self.sent.push_back(pending);
+            tagged.extend(frame);
+        }
+        self.sent
+            .drain(..self.sent.len().saturating_sub(REPLIES))
+            .for_each(|it| state.awaited.forget(it));
+        state.asked_at.get_or_insert_with(Instant::now);
+        drop(state);
         let written = self
             .shared
             .stream
             .tcp()
             .set_write_timeout(Some(left))
-            .and_then(|()| (&self.shared.stream).write_all(frame));
+            .and_then(|()| (&self.shared.stream).write_all(&tagged));
         // A part of the frame may be on its way.
         Ok(written.inspect_err(|_| lock(&self.shared.state).is_broken = true)?)
     }
@@ -143,7 +190,7 @@ impl Lane {
         let mut state = lock(&self.shared.state);
         let outcome = loop {
             let (is_broken, may_read) = (state.is_broken, state.bytes.is_some());
-            let Some(Some(own)) = state.lanes.get_mut(&self.group) else {
+            let Some(own) = state.lanes.get_mut(&self.number) else {
                 break Err(frame::Error::Closed);
             };
             own.waits = None;
@@ -185,7 +232,7 @@ impl Lane {
         match read {
             Ok(count @ 1..) => {
                 bytes.extend(piece.iter().take(count));
-                state.heard_at = Instant::now();
+                state.asked_at = None;
                 state.is_broken |= state.deliver(&mut bytes).is_err();
             }
             Err(error)
@@ -202,7 +249,7 @@ impl Lane {
 }
 
 impl State {
-    /// Moves each whole frame to the lane of its group.
+    /// Moves each whole frame to the lane of its request.
     fn deliver(&mut self, bytes: &mut Vec<u8>) -> Result<(), frame::Error> {
         let mut rest = &bytes[..];
         while let Some(head) = rest.first_chunk::<HEAD>() {
@@ -212,9 +259,11 @@ impl State {
             else {
                 break;
             };
-            if let Some(Some(it)) = self.lanes.get_mut(&group) {
+            if let Some((lane, reply)) = self.awaited.reply(group, reply)?
+                && let Some(it) = self.lanes.get_mut(&lane)
+            {
                 it.replies.drain(..it.replies.len().saturating_sub(REPLIES - 1));
-                it.replies.push_back(reply.to_vec());
+                it.replies.push_back(reply);
                 it.waits.take().inspect(|it| it.notify_one());
             }
             rest = after;
@@ -226,11 +275,7 @@ impl State {
     /// If no client reads, wakes one that waits. That one reads next, or finds the connection broken and wakes another.
     fn pass_on(&mut self) {
         if self.bytes.is_some() {
-            self.lanes
-                .values_mut()
-                .flatten()
-                .find_map(|it| it.waits.take())
-                .inspect(|it| it.notify_one());
+            self.lanes.values_mut().find_map(|it| it.waits.take()).inspect(|it| it.notify_one());
         }
     }
 }

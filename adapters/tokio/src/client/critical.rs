@@ -7,7 +7,8 @@ use quorate::client::broadcast::{self, Kind};
 use quorate::codec::Codec;
 use quorate::id::ClientId;
 use quorate::lease::holder;
-use quorate_host::client::group::{SignedRequest, unanswered, unlisted};
+use quorate_host::__private::{Batch, COMMANDS, time_left};
+use quorate_host::client::group::{SignedRequest, crowded, unanswered, unlisted};
 use quorate_host::client::session::{Failure, KnownGroup};
 use quorate_host::client::signed::Caller;
 use quorate_host::config::hybrid::Config;
@@ -22,14 +23,12 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime;
 use tokio::sync::{mpsc, oneshot};
-
-/// How many commands may wait for the one that is in progress. Further calls wait until there is room.
-const WAITING: usize = 16;
+use tokio::time::Instant;
 
 /// For the lease table, or another [`Service`]. An application has [`Group::signed_by`](crate::Group::signed_by) instead.
 ///
-/// It sends critical commands to a group, signed with the key of a client. The group executes one command of a client after
-/// the other. Clones share the connections, and follow the changes of the members.
+/// It sends critical commands to a group, signed with the key of a client. The commands that wait for one request share the
+/// next one, up to 64 of them. Clones share the connections, and follow the changes of the members.
 ///
 /// A separate task completes each command, so the caller may drop the future at any time. If the command was still
 /// waiting for others, it has no effect. If not, it takes effect at most once.
@@ -79,6 +78,8 @@ struct Command {
     /// The bytes that the client signs.
     asked: Vec<u8>,
     within: Duration,
+    /// When it began to wait, if its caller counts that time.
+    since: Option<Instant>,
     outcome: oneshot::Sender<Result<Signed, Failure>>,
 }
 
@@ -132,7 +133,7 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
         runtime::Handle::try_current().map_err(|it| Failure::Refused(it.to_string()))?;
         let client = caller.client();
         let sender = Sender::start(&config.council, identity, caller, &[], within);
-        let (commands, waiting) = mpsc::channel(WAITING);
+        let (commands, waiting) = mpsc::channel(COMMANDS);
         tokio::spawn(boxed(run::<S>(
             sender,
             Follower::new(config, identity).sharing(shared),
@@ -178,7 +179,7 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
     }
 
     async fn ask<T>(&self, request: SignedRequest<T>) -> Result<T, Failure> {
-        (request.read)(self.send(request.kind, request.asked, self.within).await?)
+        (request.read)(self.send(request.kind, request.asked, self.within, None).await?)
     }
 
     /// Sends a request, which ends `within` this time after its turn has come.
@@ -187,29 +188,54 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
         kind: Kind,
         asked: Vec<u8>,
         within: Duration,
+        since: Option<Instant>,
     ) -> Result<Signed, Failure> {
         let (outcome, ended) = oneshot::channel();
         // If the runtime shuts down, it drops the task, and the outcome is unknown.
         let unknown = Failure::Unknown { within };
-        if self.commands.send(Command { kind, asked, within, outcome }).await.is_err() {
+        if self.commands.send(Command { kind, asked, within, since, outcome }).await.is_err() {
             return Err(unknown);
         }
         ended.await.unwrap_or(Err(unknown))
     }
 }
 
-/// Sends one command after the other until all handles are dropped.
+/// Sends one batch after the other until all handles are dropped.
 async fn run<S: Service<Command: Codec>>(
     mut sender: Sender,
     mut follower: Follower,
     mut waiting: mpsc::Receiver<Command>,
 ) {
-    while let Some(Command { kind, asked, within, outcome }) = waiting.recv().await {
-        // The caller may have dropped the future meanwhile.
-        if !outcome.is_closed() {
+    let mut next = waiting.recv().await;
+    while let Some(Command { kind, asked, within, since, outcome }) = next.take() {
+        if since.is_some_and(|it| time_left(within, it.elapsed()).is_none()) {
+            let _ =
+                outcome.send(Err(crowded(&["the group".to_owned()], within, waiting.len() + 1)));
+        } else if !outcome.is_closed() {
+            let (mut batch, mut outcomes) = (Batch::of(kind, asked), vec![outcome]);
+            // A caller may have dropped its future meanwhile.
+            for it in
+                std::iter::from_fn(|| waiting.try_recv().ok()).filter(|it| !it.outcome.is_closed())
+            {
+                // A caller that counts the time itself may share a request with a longer timeout.
+                let is_in_time = it.within == within || (it.since.is_some() && it.within < within);
+                if !(is_in_time && batch.add(&mut sender.callers[0], &it.asked)) {
+                    next = Some(it);
+                    break;
+                }
+                outcomes.push(it.outcome);
+            }
+            let ((kind, asked), count) = (batch.request(), outcomes.len());
             sender.within(0, within);
-            let ended = follower.ask::<S>(&mut sender, kind, &asked).await;
-            let _ = outcome.send(ended.map_err(unanswered));
+            let ended = follower.ask::<S>(&mut sender, kind, &asked).await.map_err(unanswered);
+            for (nth, it) in outcomes.into_iter().enumerate() {
+                let _ = it.send(Batch::outcome(&ended, (nth, count), within));
+            }
+            // The callers run first, so that their next commands share a request too.
+            tokio::task::yield_now().await;
+        }
+        if next.is_none() {
+            next = waiting.recv().await;
         }
     }
 }

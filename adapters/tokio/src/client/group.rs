@@ -171,7 +171,8 @@ impl<A: Application> Group<A> {
             Signed::Hybrid(it) => {
                 // A timeout of the caller includes the wait behind other requests.
                 let longest = self.router.own_timeout().unwrap_or(Duration::MAX);
-                let ended = timeout(longest, it.send(kind, asked, within)).await;
+                let since = self.router.own_timeout().map(|_| tokio::time::Instant::now());
+                let ended = timeout(longest, it.send(kind, asked, within, since)).await;
                 ended.unwrap_or(Err(Failure::Unknown { within }))
             }
             Signed::Cluster(it) => it.ask(self.router.contact().group, kind, asked, within).await,

@@ -2,10 +2,11 @@
 
 use crate::client::ask::Asker;
 use crate::client::session::{Accepts, Session};
-use crate::client::shared::{Connections, Sharing};
+use crate::client::shared::Connections;
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::holder;
 use quorate::time::Span;
+use quorate_host::__private::{COMMANDS, Sharing, time_left};
 use quorate_host::client::admin::{self, left_in, members_in};
 use quorate_host::client::degraded::Aged;
 use quorate_host::client::group::{self, crowded};
@@ -31,9 +32,6 @@ use tokio::time::{Instant, timeout};
 /// Changes that accept an answer without a quorum have as many places of their own, and so have such reads. So they never wait
 /// behind requests that wait for a quorum.
 pub const SESSIONS: usize = group::SESSIONS;
-
-/// The most commands in progress that need a quorum.
-const COMMANDS: usize = 256;
 
 /// A client of the lease table, or of another [`Service`]. An application has the handle [`Group`](crate::Group) instead.
 ///
@@ -330,8 +328,8 @@ impl<S: Service> Handle<S> {
         };
         let place = timeout(within, place).await;
         let waited = Duration::from_millis(Span::from(began.elapsed()).as_millis());
-        match place {
-            Ok(place) if waited < within => Ok((place.ok(), Some(within - waited))),
+        match (place, time_left(within, waited)) {
+            (Ok(place), Some(left)) => Ok((place.ok(), Some(left))),
             _ if sharing == Sharing::All => {
                 Err(crowded(&self.pool.nodes, within, self.pool.commands.load(Relaxed)))
             }
@@ -398,7 +396,11 @@ impl<S: Service> Pool<S> {
         let lower =
             || self.commands.fetch_update(Relaxed, Relaxed, |it| (it > SESSIONS).then(|| it - 1));
         match turn {
-            Some(turn) if sharing == Sharing::All && session.was_crowded_out && lower().is_ok() => {
+            Some(turn)
+                if sharing == Sharing::All
+                    && session.asking.was_crowded_out()
+                    && lower().is_ok() =>
+            {
                 turn.forget()
             }
             _ => self.idle(sharing).push(session),

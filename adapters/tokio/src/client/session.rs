@@ -1,9 +1,10 @@
 //! A client session on tokio sockets. [`Asking`] decides which node gets a request, and how long to wait for
 //! it.
 
-use crate::client::shared::{Connections, Sharing};
+use crate::client::shared::Connections;
 use crate::client::stream::Connection;
 use quorate::id::GroupId;
+use quorate_host::__private::Sharing;
 use quorate_host::client::degraded::Aged;
 use quorate_host::client::session::{
     Asking, Failure, Heard, KnownGroup, Next, ReplyOf, SaidOf, Trouble, WorkOf,
@@ -12,7 +13,6 @@ use quorate_host::clock::Clock;
 use quorate_host::service::Service;
 use quorate_host::tls::Identity;
 use quorate_host::wire::frame;
-use quorate_host::wire::protocol::ReplyBody;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
@@ -30,12 +30,10 @@ pub(crate) enum Accepts {
 
 /// A session with its connections to nodes, which stay open between requests.
 pub(crate) struct Session<S: Service> {
-    asking: Asking<S>,
+    pub(super) asking: Asking<S>,
     connections: BTreeMap<u8, Connection>,
     /// Set if it shares them with other sessions.
     shared: Option<(Connections, Sharing)>,
-    /// Whether the group has evicted a session that the last request had just opened.
-    pub(super) was_crowded_out: bool,
     clock: Clock,
     identity: Option<Identity>,
 }
@@ -53,7 +51,6 @@ impl<S: Service> Session<S> {
             asking,
             connections: BTreeMap::new(),
             shared: None,
-            was_crowded_out: false,
             clock: Clock::default(),
             identity,
         })
@@ -92,18 +89,12 @@ impl<S: Service> Session<S> {
             Accepts::Anything => Asking::begin_anyway,
         };
         let mut next = begin(&mut self.asking, self.clock.now(), &work);
-        let mut has_opened = false;
-        self.was_crowded_out = false;
         loop {
             let (node, heard) = match next {
                 Next::Done(outcome) => return Ok((outcome?, self.asking.age())),
                 Next::Send { node, frame } => (node, self.send(node, &frame).await),
                 Next::Hear { node } => (node, self.hear(node).await),
             };
-            if let Heard::Reply(reply) = &heard {
-                has_opened |= matches!(reply.body, ReplyBody::Opened);
-                self.was_crowded_out |= has_opened && matches!(reply.body, ReplyBody::NoSession);
-            }
             next = self.asking.hear(self.clock.now(), node, heard);
         }
     }

@@ -4,7 +4,7 @@
 use super::secure::Stream;
 use super::stream::{open, write_steadily};
 use quorate::id::{GroupId, NodeId};
-use quorate_host::__private::{Multiplexer, Pending};
+use quorate_host::__private::{Multiplexer, Pending, Sharing};
 use quorate_host::client::session::Trouble;
 use quorate_host::tls::Identity;
 use quorate_host::wire::frame::{self, HEAD, Kind};
@@ -24,15 +24,6 @@ const REPLIES: usize = 16;
 const REQUESTS: usize = 64;
 /// A connection is given up if its node takes no byte for so long, or answers no request. TCP may need minutes to notice a cut.
 const PATIENCE: Duration = Duration::from_secs(10);
-
-/// With which sessions a lane shares its connection.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Sharing {
-    /// With all. For commands that need a quorum.
-    All,
-    /// Never with another such lane of its group. Answers to reads may be long, and a change without a quorum may need a new connection.
-    OtherGroups,
-}
 
 /// The connections to one address. The lock is held while one is opened, so that a crowd of sessions opens one.
 type Open = Arc<tokio::sync::Mutex<Vec<Weak<Shared>>>>;

@@ -1,8 +1,9 @@
 //! Reads and writes frames on a socket, and opens a client's connection to a node.
 
 use crate::client::secure::Stream;
-use crate::client::shared::{Connections, Lane, Sharing};
+use crate::client::shared::{Connections, Lane};
 use quorate::id::{GroupId, NodeId};
+use quorate_host::__private::Sharing;
 use quorate_host::client::session::{Trouble, welcomed};
 use quorate_host::disk::transient::{PAUSE, is_passing};
 use quorate_host::tls::{Identity, any_node};

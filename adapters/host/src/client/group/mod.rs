@@ -33,7 +33,7 @@ pub const WITHIN: Duration = Duration::from_secs(10);
 /// That of a signed request. It is long enough for several changes of PBFT's primary, each of which may take twice as long as the one
 /// before.
 pub const SIGNED_WITHIN: Duration = Duration::from_secs(30);
-/// How many requests of one kind a handle and its clones have under way.
+/// How many reads of one kind a handle and its clones have under way, and how many changes that need no quorum.
 pub const SESSIONS: usize = 16;
 
 const NO_KEYS: &str = "this request must be signed, because members of the group may lie; call `signed_by` with the key of a client";

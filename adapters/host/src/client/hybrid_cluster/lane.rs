@@ -1,8 +1,10 @@
-//! The requests of one client to one group: they wait in a queue, and one is under way.
+//! The requests of one client to one group: they wait in a queue, and one batch of them is under way.
 
 use super::{Endpoint, Outcome, Ticket};
 use crate::client::session::Failure;
+use crate::client::signed::batch::Batch;
 use crate::client::signed::{Call, Caller};
+use crate::client::waiting::time_left;
 use crate::config::council::Config;
 use crate::group::hybrid_cluster::wire::ToNode;
 use crate::service::Service;
@@ -13,6 +15,7 @@ use quorate::id::{ClientId, GroupId, Slot};
 use quorate::time::{Instant, Now, Span};
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 pub(super) struct Waiting {
     pub(super) ticket: Ticket,
@@ -22,11 +25,24 @@ pub(super) struct Waiting {
     pub(super) within: Span,
 }
 
+impl Waiting {
+    const fn until(&self) -> Instant {
+        self.since.after(self.within)
+    }
+
+    fn not_sent(self, what: &str, why: &str) -> (Ticket, Outcome) {
+        let nodes = vec![(what.to_owned(), why.to_owned())];
+        (self.ticket, Err(Failure::NoAnswer { within: self.within.into(), nodes }))
+    }
+}
+
+const BEHIND: &str = "was not asked, because it has not answered an earlier request";
+
 #[derive(Default)]
 pub(super) struct Lane {
     pub(super) queue: VecDeque<Waiting>,
-    /// The request that is under way, since when, and its timeout.
-    current: Option<(Ticket, Instant, Span)>,
+    /// Since when a batch is under way, and its requests. `None` stands for one whose timeout has passed.
+    current: Option<(Instant, Vec<Option<Waiting>>)>,
     /// `None` until the members are known.
     caller: Option<Caller>,
     pub(super) generation: Option<u32>,
@@ -57,7 +73,7 @@ impl Lane {
 
     /// Since when the request has been under way.
     pub(super) fn since(&self) -> Option<Instant> {
-        self.current.map(|it| it.1)
+        self.current.as_ref().map(|it| it.0)
     }
 
     /// Whether the present council has just these members.
@@ -121,25 +137,24 @@ impl Lane {
     pub(super) fn tick(&mut self, now: Now, long: Span) -> bool {
         self.caller.iter_mut().for_each(|it| it.tick(now, &mut self.calls));
         let (late, rest): (VecDeque<_>, _) =
-            self.queue.drain(..).partition(|it| it.since.after(it.within) <= now.mono);
+            self.queue.drain(..).partition(|it| it.until() <= now.mono);
         self.queue = rest;
         let (what, why) = match self.caller {
-            Some(_) => {
-                ("the group", "was not asked, because it has not answered an earlier request")
-            }
+            Some(_) => ("the group", BEHIND),
             None => ("the directory", "has not said which nodes have the group"),
         };
-        let failure = |within: Span| Failure::NoAnswer {
-            within: within.into(),
-            nodes: vec![(what.to_owned(), why.to_owned())],
-        };
-        self.ended.extend(late.into_iter().map(|it| (it.ticket, Err(failure(it.within)))));
+        self.ended.extend(late.into_iter().map(|it| it.not_sent(what, why)));
+        let sent = self.current.iter_mut().flat_map(|it| &mut it.1);
+        for it in sent.filter_map(|it| it.take_if(|it| it.until() <= now.mono)) {
+            self.ended.push((it.ticket, Err(Failure::Unknown { within: it.within.into() })));
+        }
         self.since().is_some_and(|it| now.mono.since(it) >= long)
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
         let caller = self.caller.as_ref().and_then(Caller::deadline);
-        self.queue.iter().map(|it| it.since.after(it.within)).chain(caller).min()
+        let sent = self.current.iter().flat_map(|it| &it.1).flatten();
+        self.queue.iter().chain(sent).map(Waiting::until).chain(caller).min()
     }
 
     /// Outputs what the caller wants, and begins the next request.
@@ -156,22 +171,40 @@ impl Lane {
                         );
                     }
                     Call::Done(outcome) => {
-                        self.ended.extend(self.current.take().map(|(ticket, _, within)| {
-                            match outcome {
-                                broadcast::Outcome::Done(answer) => (ticket, Ok(answer)),
-                                _ => (ticket, Err(Failure::Unknown { within: within.into() })),
-                            }
-                        }))
+                        let outcome = match outcome {
+                            broadcast::Outcome::Done(answer) => Ok(answer),
+                            _ => Err(Failure::Unknown { within: Duration::ZERO }),
+                        };
+                        let sent = self.current.take().unwrap_or_default().1;
+                        for (nth, it) in sent.iter().enumerate() {
+                            let own = |within: Span| {
+                                Batch::outcome(&outcome, (nth, sent.len()), within.into())
+                            };
+                            self.ended.extend(it.as_ref().map(|it| (it.ticket, own(it.within))));
+                        }
                     }
                 }
             }
-            let Some(next) = self.current.is_none().then(|| self.queue.pop_front()).flatten()
+            let Some(mut first) = self.current.is_none().then(|| self.queue.pop_front()).flatten()
             else {
                 return;
             };
-            caller.within(next.since.after(next.within).since(now.mono));
-            self.current = Some((next.ticket, now.mono, next.within));
-            caller.ask(now, next.kind, &next.asked, &mut self.calls);
+            let has_time = |it: &Waiting| {
+                time_left(it.within.into(), now.mono.since(it.since).into()).is_some()
+            };
+            if !has_time(&first) && !self.queue.is_empty() {
+                self.ended.push(first.not_sent("the group", BEHIND));
+                continue;
+            }
+            let mut batch = Batch::of(first.kind, std::mem::take(&mut first.asked));
+            let further = self.queue.iter().take_while(|it| batch.add(caller, &it.asked)).count();
+            let sent =
+                Vec::from_iter([first].into_iter().chain(self.queue.drain(..further)).map(Some));
+            let until = sent.iter().flatten().map(Waiting::until).fold(now.mono, Instant::max);
+            let (kind, asked) = batch.request();
+            self.current = Some((now.mono, sent));
+            caller.within(until.since(now.mono));
+            caller.ask(now, kind, &asked, &mut self.calls);
         }
     }
 }

@@ -34,7 +34,7 @@ use quorate::time::{Instant, Now, Span};
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-/// How many requests for one group may wait. A client has one under way in each group.
+/// How many requests for one group may wait. A client has one batch under way in each group.
 const QUEUED: usize = 1_024;
 
 /// The signed port of a node.

@@ -74,6 +74,8 @@ pub struct Asking<S: Service> {
     alone: (ClientId, u64),
     /// How old the state is from which the last request was answered, if that was without a quorum.
     age: Option<Span>,
+    /// Set once the last request has opened a session: whether the group has evicted that at once.
+    was_crowded_out: Option<bool>,
 }
 
 impl<S: Service> fmt::Debug for Asking<S> {
@@ -127,6 +129,7 @@ impl<S: Service> Asking<S> {
             // Sessions with the highest numbers belong to critical commands.
             alone: (ClientId::new(random() >> 2), 0),
             age: None,
+            was_crowded_out: None,
         })
     }
 
@@ -142,6 +145,13 @@ impl<S: Service> Asking<S> {
     /// Gives the next request a timeout of its own. If that is zero, the request is refused.
     pub const fn within(&mut self, timeout: Duration) {
         self.next_timeout = Some(timeout);
+    }
+
+    /// Whether the group has evicted a session that the last request had just opened. Its clients then use too many at a time.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn was_crowded_out(&self) -> bool {
+        self.was_crowded_out == Some(true)
     }
 
     /// The group.
@@ -189,6 +199,7 @@ impl<S: Service> Asking<S> {
     fn forget_last(&mut self, next: &WorkOf<S>) -> Result<(), Failure> {
         self.timeout = self.next_timeout.take().unwrap_or(self.usual);
         (self.accepting, self.age, self.is_by_lease) = (None, None, false);
+        self.was_crowded_out = None;
         self.nodes.iter_mut().for_each(|node| crate::tls::forget_cause(&mut node.why));
         if Span::from(self.timeout) == Span::ZERO {
             return Err(Failure::Refused("the timeout is zero; give a longer one".to_owned()));
@@ -343,7 +354,10 @@ impl<S: Service> Asking<S> {
         use client::Reply;
         let why;
         let reply = match (body, self.machine.work()) {
-            (ReplyBody::Opened, _) => return Some(Reply::Opened),
+            (ReplyBody::Opened, _) => {
+                self.was_crowded_out.get_or_insert(false);
+                return Some(Reply::Opened);
+            }
             (ReplyBody::Done(response), Some(Work::Command(_))) => {
                 return Some(Reply::Done(Said::Response(response)));
             }
@@ -351,7 +365,10 @@ impl<S: Service> Asking<S> {
                 return Some(Reply::Done(Said::Answer(answer)));
             }
             (ReplyBody::Superseded, _) => return Some(Reply::Superseded),
-            (ReplyBody::NoSession, _) => return Some(Reply::NoSession),
+            (ReplyBody::NoSession, _) => {
+                self.was_crowded_out = self.was_crowded_out.map(|_| true);
+                return Some(Reply::NoSession);
+            }
             (ReplyBody::NotLeader { leader: None }, _) => {
                 why = "knows no leader".to_owned();
                 Reply::NotLeader { leader: None }

@@ -17,6 +17,7 @@
 //! Members of the first release send answers without a name, and no answer to the question for the last number.
 //! While a group is upgraded, the client accepts such answers, of which one of `f + 1` is correct.
 
+pub(crate) mod batch;
 mod replies;
 mod sharing;
 
@@ -102,6 +103,7 @@ pub struct Caller {
     insists: bool,
     /// Whether the runtime calls [`sign_all`](Self::sign_all).
     signs_later: bool,
+    batches: batch::Support,
     pending: Option<Pending>,
 }
 
@@ -146,6 +148,7 @@ impl Caller {
             is_unheard: false,
             insists: false,
             signs_later: false,
+            batches: batch::Support::default(),
             pending: None,
             group,
         }
@@ -245,6 +248,7 @@ impl Caller {
         if asked.len() > MOST_COMMAND || self.pending.is_some() {
             return false;
         }
+        self.ask_for_support(now.mono, out);
         let tail = self.rng.draw().to_le_bytes();
         let room = MOST_COMMAND.saturating_sub(asked.len());
         let command: Vec<u8> = asked.iter().chain(tail.iter().take(room)).copied().collect();
@@ -326,6 +330,7 @@ impl Caller {
                     if self.answered_at.is_none() {
                         // The members may have become others, which must say it again.
                         self.group.sharing.store(0, Ordering::Relaxed);
+                        self.batches = batch::Support::default();
                     }
                     if let (Outcome::Done(answer), true) = (&outcome, is_of_council) {
                         self.seen = self.seen.max(answer.at.entry.index);

@@ -3,6 +3,8 @@
 use super::{Call, Caller, after_answer};
 use crate::group::council::wire::Refusal;
 use crate::group::council::{Answered, reads_the_log};
+use crate::group::hybrid::batch::decode_answers;
+use crate::group::hybrid::rules::CHARTER;
 use crate::service::Service;
 use crate::signing::{Checked, Reply, shared};
 use crate::sorted::SortedMap;
@@ -62,6 +64,7 @@ impl Caller {
 
     /// The length of the answer in a reply to the request that is under way. Handles any other reply.
     fn sift<S: Service>(&mut self, now: Now, reply: &Reply, out: &mut Vec<Call>) -> Option<usize> {
+        self.note_support(reply);
         let pending = self.pending.as_ref().filter(|_| reply.client == self.client)?;
         let (kind, question) = (pending.kind, pending.numbered_at.is_some());
         let is_of_log = reads_the_log(&pending.command);
@@ -85,7 +88,11 @@ impl Caller {
                 matches!(Answered::<(), ()>::from_bytes(&reply.result), Some(Answered::Done(())));
             return reply.result.strip_suffix(name.bytes()).filter(|_| is_known).map(<[u8]>::len);
         } else if reply.is_stale == (kind == Kind::StaleRead) {
-            let rest = after_answer::<S>(reply)?;
+            let is_hybrid = S::KIND == CHARTER;
+            let rest = match is_hybrid.then(|| decode_answers(&reply.result)).flatten() {
+                Some((_, rest)) => rest,
+                None => after_answer::<S>(reply)?,
+            };
             if rest.is_empty()
                 || [name]
                     .iter()

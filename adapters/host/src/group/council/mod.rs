@@ -19,7 +19,7 @@ mod beginning;
 pub(crate) mod member;
 mod monitor;
 mod permit;
-mod status;
+pub(crate) mod status;
 pub(crate) mod wire;
 
 pub(crate) use beginning::{Beginning, state_in};

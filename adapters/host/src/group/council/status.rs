@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 /// The command in the request for a member's status. No command or query of a service is encoded like this.
-const QUESTION: &[u8] = b"\xffquorate: status";
+pub(crate) const QUESTION: &[u8] = b"\xffquorate: status";
 
 /// Whether a request asks for the status of the member that receives it.
 pub(super) fn is_question(request: &Request) -> bool {
@@ -218,7 +218,12 @@ impl StatusQuestion {
     #[must_use]
     pub fn read(&self, from: Slot, reply: Reply) -> Option<MemberStatus> {
         let reply = self.verifier.reply(reply, true).ok().filter(|it| it.from == from)?;
-        let (text, name) = postcard::take_from_bytes::<String>(&reply.result).ok()?;
-        (name == self.name.bytes()).then(|| MemberStatus::read(&text))
+        in_result(&reply.result, self.name)
     }
+}
+
+/// The status in a member's result, if that answers the question with this name.
+pub(crate) fn in_result(result: &[u8], question: Digest) -> Option<MemberStatus> {
+    let (text, name) = postcard::take_from_bytes::<&str>(result).ok()?;
+    (name == question.bytes()).then(|| MemberStatus::read(text))
 }

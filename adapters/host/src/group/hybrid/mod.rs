@@ -5,6 +5,7 @@
 //! group. When the members change, the node is recovered anew: by its server, or by its owner after [`MEMBERS_CHANGED`]. A [`Search`] asks other nodes
 //! from time to time, in case this node has missed a change.
 
+pub(crate) mod batch;
 pub(crate) mod certified_backup;
 mod chunks;
 pub(crate) mod core;

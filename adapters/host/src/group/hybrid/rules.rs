@@ -3,6 +3,7 @@
 use crate::service::Service;
 use crate::signing::LogHash;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
+use quorate::council::Work;
 use quorate::group::{Answer, Charter, Decree, Listing};
 use quorate::id::{ClientId, Members};
 use quorate::limits::Limits;
@@ -11,6 +12,9 @@ use quorate::{Position, StateMachine};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::hash::{Hash, Hasher};
+
+/// The kind of [`Rules`].
+pub(crate) const CHARTER: &str = "charter";
 
 /// The answer to a critical command.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -43,6 +47,11 @@ impl<R: Codec> Codec for Decided<R> {
             _ => Err(Malformed),
         }
     }
+}
+
+/// Whether a request has critical commands.
+pub(crate) fn is_critical<C>(work: &Work<Decree<C>>) -> bool {
+    matches!(work, Work::Command(it) if !it.critical_commands().is_empty())
 }
 
 /// What the council knows of the group, for operators.
@@ -144,6 +153,10 @@ impl<S: Service<Command: Codec>> StateMachine for Rules<S> {
         Decided::Said(self.0.apply_request(request, at, decree))
     }
 
+    fn entries_taken_by(decree: &Self::Command) -> u64 {
+        Charter::<_, LogHash>::entries_taken_by(decree)
+    }
+
     fn council(&self) -> Option<Members> {
         self.0.council()
     }
@@ -170,15 +183,14 @@ impl<S: Service<Command: Codec>> StateMachine for Rules<S> {
             Decree::Critical(command) | Decree::List(Listing { command: Some(command), .. }) => {
                 S::rules_raised_by(command)
             }
+            Decree::Batch(commands) => commands.iter().find_map(S::rules_raised_by),
             _ => Charter::<_, LogHash>::rules_raised_by(decree),
         }
     }
 
     fn rules_needed_by(decree: &Self::Command) -> RulesNumber {
-        match decree {
-            Decree::Critical(command) => S::rules_needed_by(command),
-            _ => Charter::<_, LogHash>::rules_needed_by(decree),
-        }
+        let of_commands = decree.critical_commands().iter().map(S::rules_needed_by);
+        of_commands.fold(Charter::<_, LogHash>::rules_needed_by(decree), RulesNumber::max)
     }
 
     fn snapshot<K: Sink + ?Sized>(&self, sink: &mut K) -> Result<(), NoRoom> {
@@ -194,7 +206,7 @@ impl<S: Service<Command: Codec>> Service for Rules<S> {
     type Query = ();
     type Answer = Epoch;
 
-    const KIND: &'static str = "charter";
+    const KIND: &'static str = CHARTER;
 
     fn answer(&self, (): &()) -> Epoch {
         let slots = |members: Members| members.iter().map(|it| it.number()).collect();

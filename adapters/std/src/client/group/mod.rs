@@ -2,6 +2,7 @@
 
 pub(crate) mod changes;
 mod cluster;
+mod hybrid;
 mod members;
 mod pool;
 mod signer;
@@ -10,8 +11,10 @@ use super::Client;
 use super::shared::Connections;
 use crate::node::Node;
 use cluster::Courier;
+use hybrid::Batcher;
 use pool::Pool;
 use quorate::id::GroupId;
+use quorate_host::__private::{COMMANDS, Sharing};
 use quorate_host::client::group::{
     CommandWay, ReadWay, Router, SESSIONS, SignedRequest, WITHIN, crowded, of_call, response,
 };
@@ -29,8 +32,8 @@ use std::time::Duration;
 
 /// Sends the commands and queries of an [`Application`] to its group. Each call blocks until it has an outcome.
 ///
-/// Threads may share a handle, and clones share the connections. They have at most 16 requests under way that need a quorum, and as
-/// many changes and as many reads that do not. In a group with Raft and PBFT they send one signed request at a time. Further calls
+/// Threads may share a handle, and clones share the connections. They have at most 256 commands under way that need a quorum, and 16 such
+/// reads. They also have 16 changes and 16 reads that need none. In a group with Raft and PBFT, up to 64 critical commands share a request. Further calls
 /// wait, and that time counts towards their timeout.
 ///
 /// ```
@@ -43,14 +46,21 @@ use std::time::Duration;
 /// ```
 pub struct Group<A: Application> {
     router: Router,
+    /// The sessions of commands that need a quorum, which share their connections, and those of all other requests.
+    commands: Arc<Pool<Client<Hosted<A>>>>,
     sessions: Arc<Pool<Client<Hosted<A>>>>,
-    /// One for each ID of the client.
-    signers: Arc<Pool<Signer>>,
-    /// Takes their place in a cluster.
-    courier: Option<Arc<Courier>>,
-    /// Those of the handles beside this one, and whether this one uses them too.
+    signed: Option<Signed>,
+    /// Those of the handles beside this one, and whether this one uses them for more than commands.
     connections: Connections,
     shares: bool,
+}
+
+#[derive(Clone)]
+enum Signed {
+    /// One signer for each ID of the client.
+    Council(Arc<Pool<Signer>>),
+    Hybrid(Arc<Batcher>),
+    Cluster(Arc<Courier>),
 }
 
 /// The lanes of the sessions. So a request that needs no quorum never waits behind those that wait for one.
@@ -60,15 +70,13 @@ const READS: usize = 2;
 
 impl<A: Application> Clone for Group<A> {
     fn clone(&self) -> Self {
-        let (sessions, signers) = (Arc::clone(&self.sessions), Arc::clone(&self.signers));
-        let (connections, shares) = (self.connections.clone(), self.shares);
         Self {
             router: self.router.clone(),
-            sessions,
-            signers,
-            courier: self.courier.clone(),
-            connections,
-            shares,
+            commands: Arc::clone(&self.commands),
+            sessions: Arc::clone(&self.sessions),
+            signed: self.signed.clone(),
+            connections: self.connections.clone(),
+            shares: self.shares,
         }
     }
 }
@@ -97,19 +105,18 @@ impl Node {
 
 impl<A: Application> Group<A> {
     fn new(router: Router) -> Self {
-        let (sessions, signers) = (Pool::new(READS + 1, SESSIONS), Pool::new(1, 0));
         Self {
             router,
-            sessions,
-            signers,
-            courier: None,
+            commands: Pool::new(1, COMMANDS),
+            sessions: Pool::new(READS + 1, SESSIONS),
+            signed: None,
             connections: Connections::default(),
             shares: false,
         }
     }
 
     /// The handle of another group of the same cluster. All handles that are made in this way, also from each other, share one connection
-    /// to each node. Only two requests to the same group that are under way at once need two. This function sends nothing.
+    /// to each node. Only reads, and changes without a quorum, need two if two go to one group at once. This function sends nothing.
     ///
     /// ```
     /// # use quorate_std::{Application, Failure, Group, GroupId};
@@ -124,7 +131,7 @@ impl<A: Application> Group<A> {
         Ok(Self {
             connections: self.connections.clone(),
             shares: true,
-            courier: self.courier.clone(),
+            signed: self.signed.clone(),
             ..Self::new(self.router.beside(group)?)
         })
     }
@@ -146,10 +153,16 @@ impl<A: Application> Group<A> {
     pub fn signed_by(&self, keys: Keys) -> Result<Self, Failure> {
         let ((router, is_client), mut next) = (self.router.signed_by(keys)?, self.clone());
         if is_client {
-            next.signers = Pool::new(1, router.callers().min(SESSIONS));
-            let start =
-                |it| Courier::start::<A>(it, router.contact().identity.clone()).map(Arc::new);
-            next.courier = router.cluster_client()?.map(start).transpose()?;
+            let contact = router.contact();
+            next.signed = Some(match router.cluster_client()? {
+                Some(it) => {
+                    Signed::Cluster(Courier::start::<A>(it, contact.identity.clone())?.into())
+                }
+                None if contact.hybrid.is_some() => {
+                    Signed::Hybrid(Batcher::start::<A>(router.clone())?.into())
+                }
+                None => Signed::Council(Pool::new(1, router.callers().min(COMMANDS))),
+            });
         }
         Ok(Self { router, ..next })
     }
@@ -166,7 +179,15 @@ impl<A: Application> Group<A> {
     /// [`Failure`].
     pub fn propose(&self, command: A::Command) -> Result<A::Response, Failure> {
         match self.router.command::<A>(command)? {
-            CommandWay::Quorum(it) => response(self.ask(QUORUM, |to| to.command(it))?),
+            CommandWay::Quorum(it) => {
+                response(self.ask_in((&self.commands, 0), Some(Sharing::All), |to| {
+                    let ended = to.command(it);
+                    if to.asking.was_crowded_out() {
+                        self.commands.lower_limit(SESSIONS);
+                    }
+                    ended
+                })?)
+            }
             CommandWay::Anyway(it) => response(self.ask(CHANGES, |to| to.command_anyway(it))?.0),
             CommandWay::Signed(it) => self.sign(it),
         }
@@ -191,14 +212,23 @@ impl<A: Application> Group<A> {
         lane: usize,
         request: impl FnOnce(&mut Client<Hosted<A>>) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
+        self.ask_in((&self.sessions, lane), self.shares.then_some(Sharing::OtherGroups), request)
+    }
+
+    fn ask_in<T>(
+        &self,
+        (pool, lane): (&Pool<Client<Hosted<A>>>, usize),
+        sharing: Option<Sharing>,
+        request: impl FnOnce(&mut Client<Hosted<A>>) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
         let (contact, within) = (self.router.contact(), self.router.timeout());
-        let ended = self.sessions.lend(lane, within, |_, place, left| {
+        let ended = pool.lend(lane, within, |_, place, left| {
             let client = match place {
                 Some(client) => client,
                 None => {
                     let mut new = Client::new(&contact.nodes, contact.group, WITHIN)?;
                     new.asking = new.asking.sharing(contact.known.clone());
-                    let shared = self.shares.then(|| self.connections.clone());
+                    let shared = sharing.map(|it| (self.connections.clone(), it));
                     place.insert(Client { shared, ..new.with_identity(contact.identity.clone()) })
                 }
             };
@@ -208,22 +238,21 @@ impl<A: Application> Group<A> {
     }
 
     fn sign<T>(&self, request: SignedRequest<T>) -> Result<T, Failure> {
-        let within = self.router.signed_timeout();
-        if let Some(it) = &self.courier {
-            return (request.read)(it.ask(
-                self.router.contact().group,
-                request.kind,
-                request.asked,
-                within,
-            )?);
-        }
-        let ended = self.signers.lend(0, within, |nth, place, left| {
-            let signer = place.take().map_or_else(|| Signer::start(&self.router, nth), Ok)?;
-            let (signer, answer) = signer.ask::<A>(request.kind, &request.asked, left);
-            *place = signer;
-            answer
-        });
-        (request.read)(self.outcome(ended, within)?)
+        let (SignedRequest { kind, asked, read }, within) = (request, self.router.signed_timeout());
+        read(match self.signed.as_ref().ok_or_else(|| self.router.unsigned())? {
+            Signed::Cluster(it) => it.ask(self.router.contact().group, kind, asked, within),
+            Signed::Hybrid(it) => it.ask(&self.router, kind, asked),
+            Signed::Council(signers) => {
+                let ended = signers.lend(0, within, |nth, place, left| {
+                    let signer =
+                        place.take().map_or_else(|| Signer::start(&self.router, nth), Ok)?;
+                    let (signer, answer) = signer.ask::<A>(kind, &asked, left);
+                    *place = signer;
+                    answer
+                });
+                self.outcome(ended, within)
+            }
+        }?)
     }
 
     fn outcome<T>(

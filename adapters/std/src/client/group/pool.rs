@@ -1,6 +1,7 @@
 //! Lends clients to threads, each of which sends one request with one.
 
 use crate::workers::lock;
+use quorate_host::__private::time_left;
 use std::collections::VecDeque;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -8,32 +9,36 @@ use std::time::{Duration, Instant};
 /// Numbered places for clients. Each *lane* has at most `limit` of them at a time, and serves threads in the order of their arrival.
 pub(super) struct Pool<T> {
     places: Mutex<Places<T>>,
-    returned: Condvar,
-    limit: usize,
 }
 
 struct Places<T> {
-    /// The one that was used last is used next, so a handle with few requests makes only one client.
+    limit: usize,
+    /// How many places there are. The free one that was used last is used next, so a handle with few requests makes only one client.
+    count: usize,
     free: Vec<(usize, Option<T>)>,
-    /// The tickets of the threads in each lane, one for each. The first `limit` of them have a place.
-    lanes: Vec<VecDeque<u64>>,
-    last_ticket: u64,
+    /// What wakes each thread in each lane. The first `limit` of them have a place.
+    lanes: Vec<VecDeque<Arc<Condvar>>>,
 }
 
 /// Leaves the lane and returns the place, also after a panic.
 struct Loan<'a, T> {
     pool: &'a Pool<T>,
     lane: usize,
-    ticket: u64,
+    ticket: Arc<Condvar>,
     place: Option<(usize, Option<T>)>,
 }
 
 impl<T> Pool<T> {
     pub(super) fn new(lanes: usize, limit: usize) -> Arc<Self> {
-        let free = (0..lanes * limit).rev().map(|nth| (nth, None)).collect();
         let places =
-            Mutex::new(Places { free, lanes: vec![VecDeque::new(); lanes], last_ticket: 0 });
-        Arc::new(Self { places, returned: Condvar::new(), limit })
+            Places { limit, count: 0, free: Vec::new(), lanes: vec![VecDeque::new(); lanes] };
+        Arc::new(Self { places: Mutex::new(places) })
+    }
+
+    /// Lowers the limit by one, but not below `least`.
+    pub(super) fn lower_limit(&self, least: usize) {
+        let mut places = lock(&self.places);
+        places.limit = places.limit.saturating_sub(1).max(least);
     }
 
     /// Waits for a place, and calls `work` with its number, its client if it has one, and what is left of the time. `Err` has the limit,
@@ -44,21 +49,25 @@ impl<T> Pool<T> {
         within: Duration,
         work: impl FnOnce(usize, &mut Option<T>, Duration) -> R,
     ) -> Result<R, usize> {
-        let (began, mut places) = (Instant::now(), lock(&self.places));
-        places.last_ticket = places.last_ticket.wrapping_add(1);
-        let ticket = places.last_ticket;
-        places.lanes[lane].push_back(ticket);
-        let waits =
-            |it: &mut Places<T>| it.lanes[lane].iter().take(self.limit).all(|it| *it != ticket);
-        let has_waited = waits(&mut places);
-        let waited = self.returned.wait_timeout_while(places, within, waits);
-        places = waited.unwrap_or_else(PoisonError::into_inner).0;
-        let left = if has_waited { within.saturating_sub(began.elapsed()) } else { within };
-        let is_late = has_waited && (left.as_millis() == 0 || waits(&mut places));
-        let place = if is_late { None } else { places.free.pop() };
+        let (began, ticket, mut places) =
+            (Instant::now(), Arc::<Condvar>::default(), lock(&self.places));
+        places.lanes[lane].push_back(Arc::clone(&ticket));
+        let mut left = Some(within);
+        if places.lanes[lane].len() > places.limit {
+            let waits = |it: &mut Places<T>| {
+                !it.lanes[lane].iter().take(it.limit).any(|it| Arc::ptr_eq(it, &ticket))
+            };
+            places = ticket
+                .wait_timeout_while(places, within, waits)
+                .unwrap_or_else(PoisonError::into_inner)
+                .0;
+            left = time_left(within, began.elapsed())
+                .filter(|it| it.as_millis() > 0 && !waits(&mut places));
+        }
+        let (place, limit) = (left.map(|_| places.take()), places.limit);
         drop(places);
         let mut loan = Loan { pool: self, lane, ticket, place };
-        let (nth, kept) = loan.place.as_mut().ok_or(self.limit)?;
+        let ((nth, kept), left) = loan.place.as_mut().zip(left).ok_or(limit)?;
         // A panic drops the client, whose request has not ended.
         let mut client = kept.take();
         let outcome = work(*nth, &mut client, left);
@@ -67,12 +76,24 @@ impl<T> Pool<T> {
     }
 }
 
+impl<T> Places<T> {
+    fn take(&mut self) -> (usize, Option<T>) {
+        self.free.pop().unwrap_or_else(|| {
+            self.count += 1;
+            (self.count - 1, None)
+        })
+    }
+}
+
 impl<T> Drop for Loan<'_, T> {
     fn drop(&mut self) {
-        let mut places = lock(&self.pool.places);
-        places.lanes[self.lane].retain(|it| *it != self.ticket);
-        places.free.extend(self.place.take());
-        self.pool.returned.notify_all();
+        let Places { limit, free, lanes, .. } = &mut *lock(&self.pool.places);
+        let lane = &mut lanes[self.lane];
+        if let Some(own) = lane.iter().position(|it| Arc::ptr_eq(it, &self.ticket)) {
+            lane.remove(own);
+        }
+        free.extend(self.place.take());
+        lane.get(limit.saturating_sub(1)).inspect(|next| next.notify_one());
     }
 }
 

@@ -56,6 +56,10 @@ impl Signer {
         })
     }
 
+    pub(super) const fn caller(&mut self) -> &mut Caller {
+        &mut self.sender.caller
+    }
+
     /// Sends one command to the council of a hybrid group. Gives up if the members change.
     pub(super) fn once<A: Application>(
         (config, caller, asked): (Config, Caller, Vec<u8>),

@@ -30,6 +30,7 @@ pub(crate) mod sender;
 use crate::task::boxed;
 use quorate::client::broadcast::Kind;
 use quorate::state_machine::Position;
+use quorate_host::__private::time_left;
 use quorate_host::client::group::unlisted;
 use quorate_host::client::identities;
 use quorate_host::client::links::SHARERS;
@@ -223,7 +224,7 @@ impl<S: Service> Client<S> {
     ) -> Option<Ended> {
         let began = Instant::now();
         let turn = timeout(within, Arc::clone(&self.turns).acquire_owned()).await.ok()?.ok()?;
-        let left = within.checked_sub(began.elapsed())?;
+        let left = time_left(within, began.elapsed())?;
         Some(self.send(kind, asked, left, Some(turn)).await)
     }
 

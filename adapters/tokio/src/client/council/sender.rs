@@ -26,7 +26,7 @@ pub(crate) type Ended = Result<Answer<Vec<u8>>, NoAnswer>;
 
 /// The clients with their connections.
 pub(crate) struct Sender {
-    callers: Vec<Caller>,
+    pub(crate) callers: Vec<Caller>,
     links: Links,
     /// The tasks of the connections, which end when this is dropped.
     _sending: JoinSet<()>,

@@ -2,6 +2,7 @@
 
 use super::{Effect, Member};
 use crate::group::council::Answered;
+use crate::group::hybrid::batch;
 use crate::group::hybrid::core::GroupHolder;
 use crate::group::hybrid::rules::{Decided, Epoch};
 use crate::group::raft::member::Host;
@@ -39,7 +40,8 @@ impl Accepted {
 /// The name of the request, if this result of the council says that its command was accepted.
 fn name_if_accepted(result: &[u8]) -> Option<&[u8]> {
     let (said, name) = postcard::take_from_bytes::<Answered<Decided<()>, ()>>(result).ok()?;
-    matches!(said, Answered::Done(Decided::Said(Answer::Accepted))).then_some(name)
+    matches!(said, Answered::Done(Decided::Said(Answer::Accepted | Answer::AcceptedBatch)))
+        .then_some(name)
 }
 
 /// Whether this result of the council goes to its client. Members read the effect of their own requests from the charter.
@@ -98,17 +100,21 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             self.unchecked = self.accepted.keys().copied().collect();
         }
         for place @ (client, index) in take(&mut self.unchecked) {
-            let response = match group.outcome(client, index) {
-                Outcome::Done(response) => Some(response),
-                // It is lost if many later commands of this client have taken effect since.
-                Outcome::Superseded => group.earlier_response(client, index),
-                Outcome::Opened | Outcome::NoSession => continue,
-            };
-            let Some((accepted, response)) = self.accepted.remove(&place).zip(response) else {
+            if matches!(group.outcome(client, index), Outcome::Opened | Outcome::NoSession) {
+                continue;
+            }
+            // A response is lost if many later commands of this client have taken effect since.
+            let mut encoded = group
+                .responses(client, index)
+                .map(|it| postcard::to_stdvec(&Answered::<_, Epoch>::Done(Decided::Done(it))).ok());
+            let Some((accepted, last)) = self.accepted.remove(&place).zip(encoded.next()) else {
                 continue;
             };
-            let answer = Answered::<_, Epoch>::Done(Decided::Done(response));
-            answers.extend(postcard::to_stdvec(&answer).ok().map(|it| accepted.answer(it)));
+            let result = match batch::is_accepted(&accepted.reply.result) {
+                true => batch::encode_answers([last].into_iter().chain(encoded)),
+                false => last,
+            };
+            answers.extend(result.map(|it| accepted.answer(it)));
             keep(&mut self.answered, place, accepted);
         }
         if !answers.is_empty() {

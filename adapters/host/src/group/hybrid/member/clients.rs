@@ -3,13 +3,13 @@
 use super::{Effect, Member};
 use crate::group::council::{self, Understood};
 use crate::group::hybrid::listing::{Tables, give_keys};
+use crate::group::hybrid::rules::is_critical;
 use crate::group::hybrid::{GroupHolder, Rules};
 use crate::group::raft::member::Host;
 use crate::service::Service;
 use crate::service::rules::is_too_new;
 use crate::signing::LogHash;
 use quorate::codec::Codec;
-use quorate::council::Work;
 use quorate::group::{Decree, Offer, lister_of};
 use quorate::time::{Instant, Now};
 
@@ -45,10 +45,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
                 self.verifier().request(request.signed.clone(), true).is_ok()
             }
             Some(_) => true,
-            None => {
-                !(listed.is_complete()
-                    && matches!(request.request.work, Work::Command(Decree::Critical(_))))
-            }
+            None => !(listed.is_complete() && is_critical(&request.request.work)),
         }
     }
 

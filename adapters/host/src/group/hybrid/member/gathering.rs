@@ -4,6 +4,7 @@
 
 use super::{Effect, Member};
 use crate::group::hybrid::GroupHolder;
+use crate::group::hybrid::rules::is_critical;
 use crate::group::raft::member::Host;
 use crate::service::Service;
 use quorate::codec::Codec;
@@ -96,7 +97,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
         let (waiting, charter) =
             (self.council.council().to_propose(), self.council.council().state().charter());
         let concerns_all = |work: &Work<_>| match work {
-            Work::Command(Decree::Critical(_)) => true,
+            _ if is_critical(work) => true,
             Work::Command(it) if it.early_report().is_some() => {
                 it.early_report().is_some_and(|it| it.epoch == charter.opening().epoch)
             }

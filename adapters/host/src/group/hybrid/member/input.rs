@@ -5,14 +5,13 @@ use super::{Effect, Member};
 use crate::group::council::{self, Heard};
 use crate::group::hybrid::chunks::{self, Message, Next, Place};
 use crate::group::hybrid::core::GroupHolder;
-use crate::group::hybrid::rules::Rules;
+use crate::group::hybrid::rules::{Rules, is_critical};
 use crate::group::raft::driver;
 use crate::group::raft::member::Host;
 use crate::service::Service;
 use crate::wire::protocol::MemberMessage;
 use quorate::codec::Codec;
-use quorate::council::Work as CouncilWork;
-use quorate::group::{Decree, Input};
+use quorate::group::Input;
 use quorate::id::{Index, Members, Slot};
 use quorate::time::Now;
 
@@ -52,7 +51,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
             }
         }
         if let Heard::Request(request) = &heard
-            && let CouncilWork::Command(Decree::Critical(_)) = &request.request.work
+            && is_critical(&request.request.work)
             && self
                 .council
                 .council()

@@ -4,6 +4,7 @@ use super::port::{Checked, Unchecked};
 use crate::config::hybrid::Config;
 use crate::group::council::{self, Heard, wire::check_rest};
 use crate::group::degraded::Merges;
+use crate::group::hybrid::rules::is_critical;
 use crate::group::hybrid::{
     AllAccepted, Effect, Generation, GroupHolder as _, Lifecycle, Packet, Rules, Search, StartError,
 };
@@ -31,7 +32,7 @@ use crate::wire::report::Report;
 use crate::wire::{diagnostics, frame};
 use quorate::codec::Codec;
 use quorate::council::Work;
-use quorate::group::{Decree, Mode};
+use quorate::group::Mode;
 use quorate::id::{ClientId, GroupId, Index, Members, Slot};
 use quorate::raft::Raft;
 use quorate::rules::RulesNumber;
@@ -323,9 +324,9 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
             return;
         };
         // The requests of clients need no leader, and may wait long in line.
-        self.is_asked |= matches!(&*heard, Heard::Request(it) if !matches!(it.request.work, Work::Read | Work::Command(Decree::Critical(_))));
+        self.is_asked |= matches!(&*heard, Heard::Request(it) if it.request.work != Work::Read && !is_critical(&it.request.work));
         match &*heard {
-            Heard::Request(it) if matches!(it.request.work, Work::Command(Decree::Critical(_))) => {
+            Heard::Request(it) if is_critical(&it.request.work) => {
                 let (client, sequence) = (it.request.client, it.request.sequence);
                 if !matches!(self.held.get(&client), Some((_, Heard::Request(it))) if it.request.sequence > sequence)
                 {
