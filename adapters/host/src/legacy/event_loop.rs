@@ -117,7 +117,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> EventLoop<S, M> {
         let evidence = evidence.with_names(names.clone());
         Self {
             member: Member(
-                hybrid::Member::new(GroupId::new(config.node.group.id), council, node)
+                hybrid::HybridMember::new(GroupId::new(config.node.group.id), council, node)
                     .with_tables(Tables::of(config)),
             ),
             group: config.council.group,

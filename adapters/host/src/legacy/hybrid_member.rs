@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 /// A member, without its sockets and threads. What its node does goes through its [`Wires`](work::Wires).
 pub struct Member<S: Service<Command: Codec>, M = GroupCore<S>>(
-    pub(super) hybrid::Member<S, M, Out>,
+    pub(super) hybrid::HybridMember<S, M, Out>,
 );
 
 type Effects<S> = Vec<Effect<<S as quorate::StateMachine>::Command>>;
@@ -24,7 +24,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>> Member<S, M> {
     /// A member, from what was recovered.
     #[must_use]
     pub fn new(group: GroupId, council: council::Member<Rules<S>>, node: Work<S, M>) -> Self {
-        Self(hybrid::Member::new(group, council, node.0))
+        Self(hybrid::HybridMember::new(group, council, node.0))
     }
 
     /// The group.

@@ -10,14 +10,14 @@ use crate::disk::folder::{self, Folder, Identity, Membership};
 use crate::disk::log::Options;
 use crate::disk::{self, Disk};
 use crate::group::cluster::settings::LIMITS;
+use crate::group::council;
 use crate::group::degraded::{Degradable, Merges};
-use crate::group::hybrid::listing::Tables;
-use crate::group::hybrid::{CouncilClock, Generation, GroupCore, Member, Rules, StartError};
+use crate::group::hybrid::served::{Recovered, ServedMember};
+use crate::group::hybrid::{
+    AllAccepted, CouncilClock, Generation, GroupCore, Lifecycle, Rules, StartError,
+};
 use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use crate::group::raft::driver::Driver;
-use crate::group::raft::outputs::Outputs;
-use crate::group::raft::record::GroupRecord;
-use crate::group::{council, raft};
 use crate::service::Service;
 use crate::service::rules::Policy;
 use crate::signing::words::Names;
@@ -156,9 +156,6 @@ pub(crate) fn open<P: Platform>(
     })
 }
 
-/// A member in a server.
-pub(crate) type Served<S> = Member<S, Degradable<S, GroupCore<S>>, Outputs>;
-
 /// Where a replica takes part.
 pub(crate) struct Seat<'a> {
     /// The configuration in its generation.
@@ -180,12 +177,17 @@ fn decode<T: DeserializeOwned>(records: &[Vec<u8>]) -> Option<Vec<T>> {
 /// Recovers the member of one group.
 pub(crate) fn recover<S: Service<Command: Codec>>(
     (own, seat): (&mut Own, &Seat<'_>),
-    stored: Stored,
+    (stored, accepted): (Stored, AllAccepted),
     (mut state, merges): (S, Option<Box<dyn Merges<S>>>),
     now: Now,
-) -> Result<Served<S>, StartError> {
+) -> Result<ServedMember<S>, StartError> {
     let (Seat { config, generation, names, .. }, rules) = (seat, rules());
     let (id, members) = (GroupId::new(config.node.group.id), generation.members());
+    let mut lifecycle = Lifecycle::new(stored.held_back, own.wall_clock);
+    if id == DIRECTORY {
+        // A node that was away has nothing but these proofs to learn who the nodes are.
+        lifecycle = lifecycle.in_generation((*generation).clone());
+    }
     own.boot += 1;
     state.set_rules_number(rules);
     let group = group((own, seat), &stored, state, now)?;
@@ -221,17 +223,9 @@ pub(crate) fn recover<S: Service<Command: Codec>>(
     let inner = GroupCore::new(group, generation, config.ids())
         .calling(names.0.clone())
         .restored(first.map(|it| it.snapshot));
-    let record = GroupRecord::unused(book.me(), book.slot());
-    let mut driver = Driver::new(&config.node, Degradable { inner, alone }, book)
-        .with_short_form()
-        .saving_commits();
-    driver.observer_mut().set_council((*names).clone());
-    driver.observer_mut().note_unused(&config.unused);
-    let node =
-        raft::member::Member::new(id, driver, Outputs::new(record)).identified_as(config, &names.0);
-    let member = Member::new(id, council, node).among_many(own.clock.clone());
-    // The directory lists no clients. They only read it.
-    Ok(if id == DIRECTORY { member } else { member.with_tables(Tables::of(config)) })
+    let driver = Driver::new(&config.node, Degradable { inner, alone }, book);
+    let recovered = Recovered { config, names, driver, council, lifecycle, accepted };
+    Ok(ServedMember::start(now, recovered, Some(own.clock.clone())))
 }
 
 /// The replica begins at the snapshot at which its log begins. A later one may not be certified yet.
@@ -295,7 +289,7 @@ fn council<S: Service>(
     let states =
         stored.states.into_iter().filter(|it| it.0 == number).map(|it| (it.1, it.2)).collect();
     let read = (council_store::Stored { boot: own.boot, entries, states }, Arc::default());
-    // `Member::watch_turn` ends the turns.
+    // `HybridMember::watch_turn` ends the turns.
     let config = crate::config::council::Config { turn: None, ..seat.config.council.clone() };
     let member = recover_from(&config, seat.generation.beginning(), own.keys.clone(), read, rules)?;
     let seen =

@@ -1,6 +1,6 @@
 //! When a member of a hybrid group must end, and what it writes down for its next start.
 
-use super::{Generation, GroupHolder, MEMBERS_CHANGED, Member};
+use super::{Generation, GroupHolder, HybridMember, MEMBERS_CHANGED};
 use crate::group::Stopped;
 use crate::group::raft::member::Host;
 use crate::service::Service;
@@ -84,7 +84,7 @@ impl Lifecycle {
         &mut self,
         group: GroupId,
         copy: Generation,
-        member: &mut Member<S, M, H>,
+        member: &mut HybridMember<S, M, H>,
     ) -> Result<(), Stopped> {
         let present = self.present.as_ref().filter(|_| matches!(self.succession, Succession::None));
         if let Some(repaired) = present.and_then(|it| it.repaired::<S>(group, copy)) {
@@ -97,7 +97,7 @@ impl Lifecycle {
 
     /// Before a turn: ends a member that must not take part.
     pub(crate) fn check<S: Service<Command: Codec>, M, H>(
-        member: &Member<S, M, H>,
+        member: &HybridMember<S, M, H>,
     ) -> Result<(), Stopped> {
         if member.council.has_lost_disk() {
             return Err(Stopped::for_good(format!(
@@ -117,7 +117,7 @@ impl Lifecycle {
     pub(crate) fn follow<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host>(
         &mut self,
         now: Now,
-        member: &mut Member<S, M, H>,
+        member: &mut HybridMember<S, M, H>,
     ) -> Result<Option<&'static str>, Stopped> {
         let (stored, by) = (self.held_back, member.group().replica().held_back(now));
         let steps = self.clock.steps(now).filter(|_| S::MEASURES_TIME);

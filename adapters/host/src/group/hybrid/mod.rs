@@ -19,13 +19,14 @@ mod pauses;
 mod reads;
 pub(crate) mod rules;
 pub(crate) mod seating;
+pub(crate) mod served;
 
 pub use core::{GroupCore, GroupHolder};
 pub(crate) use council_clock::CouncilClock;
 pub use error::StartError;
 pub use generation::{Generation, MEMBERS_CHANGED, Present, Search, council_of, present_council};
 pub(crate) use lifecycle::Lifecycle;
-pub(crate) use member::{AllAccepted, Member};
+pub(crate) use member::{AllAccepted, HybridMember};
 pub use member::{Effect, Packet, PacketRewriter};
 pub use reads::Certified;
 pub use rules::{Decided, Epoch, Rules};

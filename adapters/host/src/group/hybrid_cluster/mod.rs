@@ -10,7 +10,7 @@
 //! - **K4** Each item of a frame has its own length, so a bad one costs no other group a message: `wire::items`. The quota for
 //!   signatures counts for each peer, over all groups.
 //! - **K5** The command that creates a group names its founders, and their seats are never given again: `Site::founders`.
-//! - **K6** A request, or the silence of its leader's node, wakes a quiesced member: `Running::watch` in the server. So Raft may let an idle
+//! - **K6** A request, or the silence of its leader's node, wakes a quiesced member: `ScheduledMember::watch` in the server. So Raft may let an idle
 //!   group quiesce.
 
 pub mod directory;

@@ -8,7 +8,7 @@ use crate::group::hybrid_cluster::directory::DIRECTORY;
 use crate::server::Io;
 use crate::server::connections::Port;
 use crate::server::disks::Disks;
-use crate::server::kind::hybrid_cluster::{HybridClusterNode, Of};
+use crate::server::kind::hybrid_cluster::{HybridClusterNode, RecipeFor};
 use crate::service::Service;
 use crate::start::{self, StartError};
 use crate::storage::clock_file::ClockWatch;
@@ -66,7 +66,7 @@ pub(super) fn open<S: Service<Command: Codec>, P: Platform>(
     let contact = Contact { is_cluster: true, hybrid_cluster: Some(config.clone()), ..contact };
     let (own, recipe) = (
         (opened.own, [(); 4].map(|()| platform.random())),
-        Of { state, merges: choices.merge.map(|it| it.1) },
+        RecipeFor { state, merges: choices.merge.map(|it| it.1) },
     );
     let it = HybridClusterNode::open(
         &mut io,

@@ -13,7 +13,7 @@ use super::handshake::signed::Signed;
 use super::handshake::signed_links::SignedLinks;
 use super::kind::Node;
 use super::kind::council::{CouncilLog, CouncilNode};
-use super::kind::hybrid::{HybridNode, Left};
+use super::kind::hybrid::{HybridNode, Inheritance};
 use super::kind::newcomer::Newcomer;
 use super::renewal::Renewal;
 use super::{ConnectionId, Io, Listener, Phase, Server};
@@ -24,12 +24,9 @@ use crate::config::{self, Config};
 use crate::disk::{self, log::Options};
 use crate::group::council::{self, Beginning};
 use crate::group::degraded::{Alone, Degradable, Merges, MergesOf, Merging};
-use crate::group::hybrid::listing::Tables;
+use crate::group::hybrid::served::{Recovered, ServedMember};
 use crate::group::hybrid::{self, Lifecycle, Search};
 use crate::group::raft::driver::Driver;
-use crate::group::raft::member::Member;
-use crate::group::raft::outputs::Outputs;
-use crate::group::raft::record::GroupRecord;
 use crate::logging::Logger;
 use crate::observer::recording::Recorder;
 use crate::service::Service;
@@ -310,7 +307,7 @@ fn renewing<S: Service, P: Platform>(
     let (mut server, listeners) = open(choices, platform, now)?;
     let platform = platform.clone();
     server.renewal.recover = Some(Box::new(move |now, leftover| {
-        if let Some(left) = leftover.and_then(|it| it.downcast::<Left<S>>().ok()) {
+        if let Some(left) = leftover.and_then(|it| it.downcast::<Inheritance<S>>().ok()) {
             (next.logger, next.hybrid_liar, next.accepted) =
                 (left.logger, left.liar, left.accepted);
         }
@@ -431,17 +428,21 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
     let contact =
         Contact { hybrid: Some(config.clone()), ..Contact::of(&book, group, identity.cloned()) };
 
-    let (members, record) = (Names(config.ids()), GroupRecord::unused(book.me(), book.slot()));
-    let mut driver =
-        Driver::new(&config.node, core, book).with_short_form().saving_commits().with_syncs(syncs);
-    driver.observer_mut().set_council(members.clone());
-    driver.observer_mut().note_unused(&config.unused);
-    driver.probe();
-    let node = Member::new(group, driver, Outputs::new(record)).identified_by_keys(&config);
-    let council =
-        council.0.with_rules_policy(settings.rules).with_probe(config.council.data.clone());
-    let member = hybrid::Member::new(group, council, node).with_tables(Tables::of(&config));
-    let member = member.inheriting(choices.accepted);
+    let members = Names(config.ids());
+    let mut recovered = Recovered {
+        config: &config,
+        names: &members,
+        driver: Driver::new(&config.node, core, book).with_syncs(syncs),
+        council: council
+            .0
+            .with_rules_policy(settings.rules)
+            .with_probe(config.council.data.clone()),
+        lifecycle: Lifecycle::new(held_back, clock).in_generation(present),
+        accepted: choices.accepted,
+    };
+    recovered.driver.probe();
+    let served = ServedMember::start(now, recovered, None);
+    let member = &served.member;
 
     // Each port has half of the files.
     let files = platform.connections();
@@ -464,13 +465,7 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
     };
     let search =
         (config.clone(), Search::beginning_at(&config, Some(generation), platform.random()));
-    let node = HybridNode::new(
-        &io,
-        (member, Lifecycle::new(held_back, clock).in_generation(present)),
-        (port, links, log),
-        search,
-        choices.hybrid_liar,
-    );
+    let node = HybridNode::new(&io, served, (port, links, log), search, choices.hybrid_liar);
     server(
         Box::new(node),
         io,
@@ -516,8 +511,11 @@ fn newcomer<S: Service<Command: Codec>, P: Platform>(
         Contact { hybrid: Some(config.clone()), ..Contact::new(nodes, group, identity.cloned()) };
     let search = Search::beginning_at(&config, None, 0).of_newcomer(member);
     let search = if choices.through.is_empty() { search } else { search.by_file(choices.through) };
-    let left =
-        Left::<S> { logger: choices.logger, liar: choices.hybrid_liar, accepted: choices.accepted };
+    let left = Inheritance::<S> {
+        logger: choices.logger,
+        liar: choices.hybrid_liar,
+        accepted: choices.accepted,
+    };
     server(
         Box::new(Newcomer::new(now.mono, config.clone(), search, left)),
         io(platform, now, identity, ports, disks),

@@ -14,8 +14,8 @@ use crate::server::{Io, Output};
 use crate::service::Service;
 use crate::signing::evidence::Evidence;
 use crate::signing::words::Names;
-use crate::signing::{Accusation, Verifier};
 use crate::storage::records::Record;
+use quorate::id::Slot;
 use quorate::pbft;
 use quorate::raft::Raft;
 use quorate::time::Instant;
@@ -50,11 +50,10 @@ impl CouncilLog {
     }
 
     /// Names a liar, and writes down the proof.
-    pub(super) fn accuse(&mut self, io: &mut Io, accusation: &Accusation, verifier: &Verifier) {
-        let liar = self.members.of(accusation.by());
+    pub(super) fn accuse(&mut self, io: &mut Io, liar: Slot, evidence: Option<Box<Evidence>>) {
+        let liar = self.members.of(liar);
         self.say(io, &format!("{liar} is proved to lie"));
-        let evidence = Evidence::of(accusation, verifier);
-        io.disks.records.waiting.extend(evidence.map(|it| Record::Evidence(Box::new(it), liar)));
+        io.disks.records.waiting.extend(evidence.map(|it| Record::Evidence(it, liar)));
     }
 
     /// Logs what the port and the links have to say.
@@ -115,7 +114,8 @@ impl<S: Service> CouncilNode<S> {
                 Effect::Reply(reply) => self.port.reply(io, &reply),
                 Effect::Disk(task) => io.disks.council.waiting.push(task),
                 Effect::Accuse(accusation) => {
-                    self.log.accuse(io, &accusation, &self.member.verifier())
+                    let evidence = Evidence::of(&accusation, &self.member.verifier());
+                    self.log.accuse(io, accusation.by(), evidence.map(Box::new))
                 }
                 Effect::Told(output) => self.log.told(io, output),
                 Effect::Event(event) => {

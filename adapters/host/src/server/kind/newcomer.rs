@@ -11,7 +11,7 @@ use crate::server::Io;
 use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
 use crate::server::io::ConnectionId;
-use crate::server::kind::hybrid::{COUNCIL, Left};
+use crate::server::kind::hybrid::{COUNCIL, Inheritance};
 use crate::server::renewal::Leftover;
 use crate::service::Service;
 use crate::wire::diagnostics::WAITING;
@@ -37,7 +37,7 @@ pub(in crate::server) struct Newcomer<S: Service> {
     searching: Searching,
     tell_at: Instant,
     is_stopped: bool,
-    left: Option<Left<S>>,
+    left: Option<Inheritance<S>>,
 }
 
 /// The id of a node, its key, and the keys that it trusts.
@@ -52,7 +52,7 @@ impl<S: Service<Command: Codec>> Newcomer<S> {
         now: Instant,
         config: Config,
         search: Search,
-        left: Left<S>,
+        left: Inheritance<S>,
     ) -> Self {
         let (id, group) = (config.node.node.id, GroupId::new(config.node.group.id));
         let name = name_of(&config);

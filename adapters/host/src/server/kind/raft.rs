@@ -56,7 +56,7 @@ pub(super) fn take<S: Service, M: Core<S>>(
 }
 
 /// Passes on what a member has for the disks and for the log.
-pub(super) fn write<S: Service, M: Core<S>>(io: &mut Io, member: &mut Served<S, M>) {
+fn write<S: Service, M: Core<S>>(io: &mut Io, member: &mut Served<S, M>) {
     let Outputs { record, tasks, .. } = &mut member.host;
     io.disks.log.add(tasks);
     io.disks.records.add(&mut record.to_write);

@@ -1,6 +1,6 @@
 //! Answers a critical command that the council has accepted, once it has taken effect here.
 
-use super::{Effect, Member};
+use super::{Effect, HybridMember};
 use crate::group::council::Answered;
 use crate::group::hybrid::batch;
 use crate::group::hybrid::core::GroupHolder;
@@ -62,7 +62,7 @@ fn keep(all: &mut AllAccepted, (client, index): (ClientId, Index), accepted: Acc
     }
 }
 
-impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
+impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
     /// The same member, which also answers what the council before has [left](Self::take_accepted).
     pub(crate) fn inheriting(self, inherited: AllAccepted) -> Self {
         Self { inherited, ..self }

@@ -1,6 +1,6 @@
 //! Gives clients the newest [certified backup](crate::group::hybrid::certified_backup) that the member has.
 
-use super::Member;
+use super::HybridMember;
 use crate::group::hybrid::GroupHolder;
 use crate::group::hybrid::certified_backup::Proof;
 use crate::group::hybrid::generation::End;
@@ -12,7 +12,7 @@ use crate::wire::diagnostics::CERTIFIED_BACKUP;
 use crate::wire::protocol::{Ask, Request};
 use quorate::codec::Codec;
 
-impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
+impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
     /// Takes the requests for a first part out of the inbox, and answers them. The driver gives the other parts.
     pub(super) fn give_backups(&mut self, inbox: &mut Inbox<S>) {
         inbox.events.retain(|it| {

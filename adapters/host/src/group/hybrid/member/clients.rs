@@ -1,6 +1,6 @@
 //! The member's part in listing the clients: it offers those of its file, and follows what the charter says of their keys.
 
-use super::{Effect, Member};
+use super::{Effect, HybridMember};
 use crate::group::council::{self, Understood};
 use crate::group::hybrid::listing::{Tables, give_keys};
 use crate::group::hybrid::rules::is_critical;
@@ -23,7 +23,7 @@ pub(super) struct Listing {
     offers_at: Option<Instant>,
 }
 
-impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
+impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
     /// The same member, which offers the clients of its file.
     pub(crate) fn with_tables(mut self, tables: Tables) -> Self {
         self.clients.tables = Some(tables);

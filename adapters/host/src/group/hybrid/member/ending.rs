@@ -4,14 +4,14 @@
 //! not connected, and a member leaves its council only with the signatures of a quorum. So no member leaves before enough
 //! correct members hold the opening, and the [search](crate::group::hybrid::Search) of each other member finds `f + 1` of them.
 
-use super::{Effect, GroupHolder, Host, Member, Packet};
+use super::{Effect, GroupHolder, Host, HybridMember, Packet};
 use crate::group::council;
 use crate::service::Service;
 use quorate::codec::Codec;
 use quorate::group::Mode;
 use quorate::pbft::Message;
 
-impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
+impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
     /// Whether the log holds the last opening that the council has decided.
     pub(super) fn has_opening(&self) -> bool {
         let (group, charter) = (self.group(), self.council.council().state().charter());

@@ -2,7 +2,7 @@
 //! checks and up to four fsyncs, whatever it holds, and an epoch would otherwise take about four. On a node with many groups, a wish waits for
 //! its turn like a critical command.
 
-use super::{Effect, Member};
+use super::{Effect, HybridMember};
 use crate::group::hybrid::GroupHolder;
 use crate::group::hybrid::rules::is_critical;
 use crate::group::raft::member::Host;
@@ -50,7 +50,7 @@ impl Closings {
     }
 }
 
-impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
+impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
     /// Proposes the requests that wait, unless a member is about to send one too. A busy node saves work rather than time, and names the
     /// members that it awaits. Otherwise the primary waits briefly, and only if it has left the epoch itself.
     pub(crate) fn propose_gathered(

@@ -3,7 +3,7 @@
 //! A member speaks only when it hears another one, so an idle group stays silent. A word travels as a [`Packet::State`]. An older program
 //! drops it, because its digest is wrong.
 
-use super::{Effect, Member, Packet};
+use super::{Effect, HybridMember, Packet};
 use crate::group::hybrid::GroupHolder;
 use crate::group::raft::member::Host;
 use crate::service::Service;
@@ -40,7 +40,7 @@ impl<C> Packet<C> {
     }
 }
 
-impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
+impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
     /// Call this for each packet that is no word. All members are told, because followers hear only their leader.
     pub(super) fn tell_held_back(
         &mut self,

@@ -1,7 +1,7 @@
 //! Handles the packets of other members.
 
 use super::packet::Packet;
-use super::{Effect, Member};
+use super::{Effect, HybridMember};
 use crate::group::council::{self, Heard};
 use crate::group::hybrid::chunks::{self, Message, Next, Place};
 use crate::group::hybrid::core::GroupHolder;
@@ -19,7 +19,7 @@ fn send_state<C>(to: Slot, bytes: Option<Vec<u8>>) -> Option<Effect<C>> {
     bytes.map(|it| Effect::Send(Members::only(to), Packet::State(it)))
 }
 
-impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
+impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
     /// Handles a checked packet of the council, or a client's critical request.
     pub(crate) fn hear(
         &mut self,

@@ -61,7 +61,7 @@ const BETWEEN_STATES: Span = Span::millis(100);
 const BETWEEN_CHUNKS: Span = Span::millis(1);
 
 /// A member, without its sockets and threads.
-pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
+pub(crate) struct HybridMember<S: Service<Command: Codec>, M, H> {
     me: Slot,
     group: GroupId,
     others: Members,
@@ -103,7 +103,7 @@ pub(crate) struct Member<S: Service<Command: Codec>, M, H> {
     told: held_back::Told,
 }
 
-impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
+impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
     /// A member, from what was recovered.
     pub(crate) fn new(
         group: GroupId,

@@ -1,7 +1,7 @@
 //! Ends the turn of a primary on a node with many groups. A timer would end it in all idle groups at once, and the councils' clocks differ
 //! between the nodes. So a turn ends at a position, which is the same for all members.
 
-use super::Member;
+use super::HybridMember;
 use crate::group::hybrid::GroupHolder;
 use crate::group::raft::member::Host;
 use crate::service::Service;
@@ -20,7 +20,7 @@ pub(super) struct Turn {
     rounds: u64,
 }
 
-impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> Member<S, M, H> {
+impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
     /// Call this in each turn of a member whose council does not limit the primary's time itself.
     pub(crate) fn watch_turn(&mut self, now: Instant) {
         let pbft = self.council.council().pbft();

@@ -1,7 +1,7 @@
 //! What a node does with the frames of its clients: it finds the group, or says why it cannot.
 
 use super::HybridClusterNode;
-use super::member::Member;
+use super::member::AnyMember;
 use super::port::Port;
 use super::replica::Replica;
 use crate::config::hybrid_cluster::CLERK;
@@ -107,7 +107,7 @@ impl HybridClusterNode {
     fn figures(&self) -> Vec<(&'static str, u64)> {
         let (directory, own) =
             (&self.groups.directory, self.groups.iter().filter(|it| it.0 != DIRECTORY));
-        let count = |is_meant: fn(&dyn Member) -> bool| {
+        let count = |is_meant: fn(&dyn AnyMember) -> bool| {
             own.clone().filter_map(|it| it.1.member()).filter(|it| is_meant(*it)).count()
         };
         let figures = [

@@ -1,7 +1,7 @@
 //! The replicas of a node: which of them it has, and which of them need a turn.
 
 use super::gate::Gate;
-use super::member::{May, Member, Recipe};
+use super::member::{Allowance, AnyMember, Recipe};
 use super::outlet::Outlet;
 use super::replica::{Origin, Replica};
 use crate::config::hybrid_cluster::Config;
@@ -33,7 +33,7 @@ const LEAST_SHARE: usize = 16;
 /// How many groups are admitted in one turn. A start takes about a millisecond, and the messages of the others wait meanwhile.
 const STARTS: usize = 4;
 
-/// A group takes the rules of the directory once it has used so many seats, or [needs them](Member::needs_rules). Until then rules 7 change nothing in
+/// A group takes the rules of the directory once it has used so many seats, or [needs them](AnyMember::needs_rules). Until then rules 7 change nothing in
 /// it, and a raise costs an epoch.
 const RAISES_AT: usize = Members::MOST - 4;
 /// The time between the raises of two groups: on a node with little work, and on one that is loaded.
@@ -165,7 +165,7 @@ impl Groups {
 
     /// Follows a newer state of the node's replica of the directory. No other word makes the node take or drop a replica (K2).
     fn follow_directory(&mut self, io: &mut Io, out: &mut Outlet) {
-        self.rules = self.member(DIRECTORY).map_or(self.rules, Member::rules).max(self.rules);
+        self.rules = self.member(DIRECTORY).map_or(self.rules, AnyMember::rules).max(self.rules);
         let state = self.member(DIRECTORY).and_then(|it| it.state().downcast_ref::<Directory>());
         let Some(newer) = state.filter(|it| it.version > self.directory.version).cloned() else {
             return;
@@ -227,7 +227,7 @@ impl Groups {
         self.all.get_mut(&DIRECTORY).map(|it| &mut it.replica)
     }
 
-    pub(super) fn member(&self, group: GroupId) -> Option<&dyn Member> {
+    pub(super) fn member(&self, group: GroupId) -> Option<&dyn AnyMember> {
         self.get(group)?.member()
     }
 
@@ -295,7 +295,14 @@ impl Groups {
             self.turn_of(
                 group,
                 (io, out),
-                (May { work: is_directory, campaign: is_directory, ..May::default() }, silent),
+                (
+                    Allowance {
+                        work: is_directory,
+                        campaign: is_directory,
+                        ..Allowance::default()
+                    },
+                    silent,
+                ),
             )?;
             if is_directory {
                 self.follow_directory(io, out);
@@ -307,12 +314,20 @@ impl Groups {
         {
             // It may have heard a leader meanwhile.
             let campaign = self.member(group).is_some_and(|it| it.wants_election(io.now.mono));
-            self.turn_of(group, (io, out), (May { campaign, ..May::default() }, silent))?;
+            self.turn_of(
+                group,
+                (io, out),
+                (Allowance { campaign, ..Allowance::default() }, silent),
+            )?;
             campaigns -= usize::from(campaign);
         }
         for _ in 0..STARTS {
             let Some(group) = self.gate.admit() else { break };
-            self.turn_of(group, (io, out), (May { work: true, ..May::default() }, silent))?;
+            self.turn_of(
+                group,
+                (io, out),
+                (Allowance { work: true, ..Allowance::default() }, silent),
+            )?;
         }
         Ok(())
     }
@@ -332,10 +347,10 @@ impl Groups {
         &mut self,
         group: GroupId,
         (io, out): (&mut Io, &mut Outlet),
-        (may, silent): (May, Members),
+        (may, silent): (Allowance, Members),
     ) -> Result<(), Stopped> {
         let how = (
-            May {
+            Allowance {
                 gather: group != DIRECTORY && self.gate.is_loaded(),
                 requests: self.share,
                 ..may
@@ -365,8 +380,8 @@ impl Groups {
             requeue(queue, group, timer, at);
         }
         requeue(&mut self.awaited, group, awaits, replica.awaits(out.journal.durable));
-        self.gate.note(group, replica.member().is_some_and(Member::works));
-        if replica.may_start() || replica.member().is_some_and(Member::holds_commands) {
+        self.gate.note(group, replica.member().is_some_and(AnyMember::works));
+        if replica.may_start() || replica.member().is_some_and(AnyMember::holds_commands) {
             self.gate.for_work.join(group);
         }
         Ok(())

@@ -5,13 +5,12 @@ use crate::config::hybrid::Config;
 use crate::group::council::{self, Heard, wire::check_rest};
 use crate::group::degraded::Merges;
 use crate::group::hybrid::rules::is_critical;
+use crate::group::hybrid::served::{Action, ServedMember, Written};
 use crate::group::hybrid::{
-    AllAccepted, Effect, Generation, GroupHolder as _, Lifecycle, Packet, Rules, Search, StartError,
+    AllAccepted, Generation, GroupHolder as _, Packet, Rules, Search, StartError,
 };
 use crate::group::hybrid_cluster::wire::Standing;
 use crate::group::raft::driver::{self, Core as _};
-use crate::group::raft::member::Inbox;
-use crate::group::raft::outputs::Output;
 use crate::group::{Stopped, earlier};
 use crate::logging::{Level, Line};
 use crate::observer::health::DiskProbe;
@@ -19,13 +18,9 @@ use crate::server::Io;
 use crate::server::io::ConnectionId;
 use crate::service::Service;
 use crate::service::size::command_in;
-use crate::signing::Reply;
-use crate::signing::evidence::Evidence;
 use crate::sorted::SortedMap;
-use crate::start::hybrid_cluster::{Own, Seat, Served, recover};
+use crate::start::hybrid_cluster::{Own, Seat, recover};
 use crate::storage::hybrid_replica::Stored;
-use crate::storage::records::Record;
-use crate::storage::{self, divergence, store};
 use crate::tls::Role;
 use crate::wire::protocol::{Ask, Request};
 use crate::wire::report::Report;
@@ -48,36 +43,12 @@ const POSTPONED: usize = 1_024;
 /// An epoch with so many entries will end to shorten the log.
 const LONG_EPOCH: u64 = 4_096;
 
-/// What a member wants done.
-pub(super) enum Want {
-    Say(Said),
-    Log(store::Task),
-    Council(storage::council::Task),
-    Divergence(divergence::Task),
-    Record(Record),
-    Line(Line),
-    Accuse(Slot, Option<Box<Evidence>>),
-}
-
-/// What it tells others.
-pub(super) enum Said {
-    /// A packet for these members, and whether it is bulk data.
-    Packet(Members, Vec<u8>, bool),
-    /// A frame for the client of normal commands on this connection.
-    Frame(u64, Vec<u8>),
-    Reply(Arc<Reply>),
-}
-
-/// What has become durable.
-pub(super) enum Done {
-    Log(store::Done),
-    Council(storage::council::Done),
-    Divergence(divergence::Outcome),
-}
+/// The bytes of a packet, and whether it is bulk data.
+pub(super) type Encoded = (Vec<u8>, bool);
 
 /// What a member may begin in a turn.
 #[derive(Clone, Copy, Default)]
-pub(super) struct May {
+pub(super) struct Allowance {
     /// Critical commands, although the group is not busy.
     pub(super) work: bool,
     pub(super) campaign: bool,
@@ -87,18 +58,14 @@ pub(super) struct May {
     pub(super) requests: usize,
 }
 
-/// What a member leaves to its next run.
-#[derive(Default)]
-pub(super) struct Left(AllAccepted);
-
 /// The type of a group's state.
 pub(super) trait Recipe: Send + Sync {
     fn recover(
         &self,
         at: (&mut Own, &Seat<'_>),
-        from: (Stored, Left),
+        from: (Stored, AllAccepted),
         now: Now,
-    ) -> Result<Box<dyn Member>, StartError>;
+    ) -> Result<Box<dyn AnyMember>, StartError>;
     /// As [`Generation::config`].
     fn config(&self, generation: &Generation, config: &Config) -> Result<Config, StartError>;
     /// As [`Generation::since`].
@@ -115,37 +82,20 @@ pub(super) trait Recipe: Send + Sync {
 type NewMerges<S> = fn() -> Box<dyn Merges<S>>;
 
 /// The recipe of groups with the state `S`.
-pub(in crate::server) struct Of<S: Service> {
+pub(in crate::server) struct RecipeFor<S: Service> {
     pub(in crate::server) state: Box<dyn Fn() -> S + Send + Sync>,
     pub(in crate::server) merges: Option<NewMerges<S>>,
 }
 
-impl<S: Service<Command: Codec>> Recipe for Of<S> {
+impl<S: Service<Command: Codec>> Recipe for RecipeFor<S> {
     fn recover(
         &self,
-        (own, seat): (&mut Own, &Seat<'_>),
-        (stored, left): (Stored, Left),
+        at: (&mut Own, &Seat<'_>),
+        from: (Stored, AllAccepted),
         now: Now,
-    ) -> Result<Box<dyn Member>, StartError> {
-        let (group, mut lifecycle) = (
-            GroupId::new(seat.config.node.group.id),
-            Lifecycle::new(stored.held_back, own.wall_clock),
-        );
-        if group == GroupId::ZERO {
-            // A node that was away has nothing but these proofs to learn who the nodes are.
-            lifecycle = lifecycle.in_generation(seat.generation.clone());
-        }
-        let mut it =
-            recover((own, seat), stored, ((self.state)(), self.merges.map(|it| it())), now)?
-                .inheriting(left.0);
-        let mut effects = Vec::new();
-        it.wake(now, &mut effects);
-        Ok(Box::new(Running {
-            group,
-            it,
-            lifecycle,
-            inbox: Inbox::new(),
-            effects,
+    ) -> Result<Box<dyn AnyMember>, StartError> {
+        Ok(Box::new(ScheduledMember {
+            served: recover(at, from, ((self.state)(), self.merges.map(|it| it())), now)?,
             held: SortedMap::new(),
             is_asked: false,
             is_swept: false,
@@ -174,7 +124,7 @@ impl<S: Service<Command: Codec>> Recipe for Of<S> {
 }
 
 /// A member that runs.
-pub(super) trait Member: Send {
+pub(super) trait AnyMember: Send {
     /// Takes the bytes of a packet. Returns it if its signatures must be checked. Without `has_room`, messages of Raft count as lost.
     fn receive(&mut self, now: Now, from: Slot, bytes: &[u8], has_room: bool) -> Option<Unchecked>;
     /// Returns a packet of the council that had this length, if the member wants it.
@@ -187,16 +137,16 @@ pub(super) trait Member: Send {
         from: (ConnectionId, Option<Role>),
         body: &[u8],
     ) -> Result<(), frame::Error>;
-    fn done(&mut self, now: Now, done: Done);
+    fn done(&mut self, now: Now, done: Written);
     /// Makes the next turn look at the time.
     fn tick(&mut self);
     fn hand_over(&mut self);
     /// Handles what has arrived. The nodes of the `silent` members are not heard. Returns `false` once it has handed over.
-    fn turn(&mut self, now: Now, may: May, silent: Members) -> Result<bool, Stopped>;
+    fn turn(&mut self, now: Now, may: Allowance, silent: Members) -> Result<bool, Stopped>;
     /// What it has wanted since the last call.
-    fn wants(&mut self, now: Now, out: &mut Vec<Want>);
+    fn wants(&mut self, now: Now, out: &mut Vec<Action<Encoded>>);
     /// Ends the wait of all clients of normal commands.
-    fn end(&mut self, now: Now) -> Left;
+    fn end(&mut self, now: Now) -> AllAccepted;
     /// Its deadline, and that of its council by the clock of the councils.
     fn deadlines(&self) -> [Option<Instant>; 2];
     /// Whether it has heard no leader for so long that it would ask for votes.
@@ -209,7 +159,7 @@ pub(super) trait Member: Send {
     fn holds_commands(&self) -> bool;
     /// Takes a newer generation that is proved. It `enters` that one, or only learns of it.
     fn find(&mut self, now: Now, generation: Generation, enters: bool);
-    /// As [`Lifecycle::repair`].
+    /// As [`ServedMember::repair`].
     fn repair(&mut self, copy: Generation) -> Result<(), Stopped>;
     /// The answer to a [question](crate::group::hybrid_cluster::wire::ToNode::Question).
     fn answer(&self, number: u64) -> Option<String>;
@@ -227,12 +177,9 @@ pub(super) trait Member: Send {
     fn state(&self) -> &dyn Any;
 }
 
-struct Running<S: Service<Command: Codec>> {
-    group: GroupId,
-    it: Served<S>,
-    lifecycle: Lifecycle,
-    inbox: Inbox<S>,
-    effects: Vec<Effect<S::Command>>,
+/// A member, and what waits until its node has room.
+struct ScheduledMember<S: Service<Command: Codec>> {
+    served: ServedMember<S>,
     /// The newest critical command of each client that waits to be admitted.
     held: SortedMap<ClientId, (Slot, Heard<Rules<S>>)>,
     /// Whether a client or the council has had a request since the last turn.
@@ -245,7 +192,7 @@ struct Running<S: Service<Command: Codec>> {
     may_wish: bool,
 }
 
-impl<S: Service<Command: Codec>> Running<S> {
+impl<S: Service<Command: Codec>> ScheduledMember<S> {
     /// Wakes a quiesced member that has a reason to doubt its leader, or a leader that may have no quorum (K6). At a sweep, a leader also
     /// tries again to reach the followers that it has left behind.
     fn watch(&mut self, now: Now, silent: Members) {
@@ -258,68 +205,58 @@ impl<S: Service<Command: Codec>> Running<S> {
                 .collect();
         }
         let has_left_behind = take(&mut self.is_swept) && !self.lagging.minus(silent).is_empty();
-        let (raft, [members, _]) = (self.raft(), self.it.group().members());
+        let (raft, [members, _]) = (self.raft(), self.served.member.group().members());
         let doubts = match raft.leads() {
             true => has_left_behind || silent.shared(members).len() > quorum::liars(members.len()),
             false => self.is_asked || raft.leader().is_some_and(|it| silent.contains(it)),
         };
         self.is_asked = false;
         if doubts {
-            self.it.unquiesce(now);
+            self.served.member.unquiesce(now);
         }
     }
 
     /// After a partition, an election costs a group far less than an epoch.
     fn hold_wishes(&mut self, now: Instant, silent: Members) {
-        let ([members, _], timeout) =
-            (self.it.group().members(), self.it.council.council().pbft().config().timeout);
+        let ([members, _], timeout) = (
+            self.served.member.group().members(),
+            self.served.member.council.council().pbft().config().timeout,
+        );
         let has_quorum = silent.shared(members).len() <= quorum::liars(members.len());
         self.wishes_from =
             has_quorum.then(|| self.wishes_from.unwrap_or(now.after(timeout.times(3))));
-        self.it.is_cut_off = !has_quorum;
+        self.served.member.is_cut_off = !has_quorum;
         self.may_wish = self.wishes_from.is_some_and(|at| now >= at);
     }
 
     /// Passes on the critical commands that wait to be admitted.
     fn admit(&mut self, now: Now) {
-        if self.it.has_all_clients() {
+        if self.served.member.has_all_clients() {
             take(&mut self.held)
                 .into_values()
-                .for_each(|(from, it)| self.it.hear(now, from, it, &mut self.effects));
+                .for_each(|(from, it)| self.served.hear(now, from, it));
         }
-    }
-
-    fn say(to: Members, packet: &Packet<S::Command>) -> Want {
-        Want::Say(Said::Packet(to, packet.to_bytes(), packet.is_bulk()))
     }
 }
 
-impl<S: Service<Command: Codec>> Member for Running<S> {
+impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
     fn receive(&mut self, now: Now, from: Slot, bytes: &[u8], has_room: bool) -> Option<Unchecked> {
-        match Packet::from_bytes(bytes)? {
-            Packet::Council(packet) => return self.sift(from, packet, bytes.len()),
-            // A node that has lost its disk could contradict its former votes, and report a log that lacks what it acknowledged.
-            packet
-                if (self.it.council.doubts_node() || !has_room) && packet.held_back().is_none() => {
-            }
-            packet => {
-                self.inbox.events.extend(self.it.receive(now, from, packet, &mut self.effects))
-            }
-        }
-        None
+        let packet = self.served.receive(now, from, Packet::from_bytes(bytes)?, has_room)?;
+        self.sift(from, packet, bytes.len())
     }
 
     fn sift(&self, from: Slot, packet: council::Packet, length: usize) -> Option<Unchecked> {
-        let (packet, verifier) = (self.it.council.sift(from, packet)?, self.it.verifier());
+        let (packet, verifier) =
+            (self.served.member.council.sift(from, packet)?, self.served.member.verifier());
         let check = |verifier: &_, packet, verdict| {
             check_rest::<Rules<S>>(verifier, packet, verdict).map(|it| Box::new(it) as _)
         };
-        Some(Unchecked { group: self.group, from, verifier, packet, length, check })
+        Some(Unchecked { group: self.served.group, from, verifier, packet, length, check })
     }
 
     fn hear(&mut self, now: Now, Checked { from, verifier, heard, .. }: Checked) {
         // A job can outlast a change of the members.
-        let is_present = Arc::ptr_eq(&verifier, &self.it.verifier());
+        let is_present = Arc::ptr_eq(&verifier, &self.served.member.verifier());
         let Some(heard) = heard.downcast::<Heard<Rules<S>>>().ok().filter(|_| is_present) else {
             return;
         };
@@ -337,9 +274,9 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
             Heard::Request(it) if matches!(&it.request.work, Work::Command(it) if it.early_report().is_some()) =>
             {
                 self.admit(now);
-                self.it.hear(now, from, *heard, &mut self.effects);
+                self.served.hear(now, from, *heard);
             }
-            _ => self.it.hear(now, from, *heard, &mut self.effects),
+            _ => self.served.hear(now, from, *heard),
         }
     }
 
@@ -350,29 +287,27 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
         body: &[u8],
     ) -> Result<(), frame::Error> {
         let Ok(request) = frame::decode::<Request<S::Command, S::Query>>(body) else {
-            return io.refuse_unreadable::<S>((id, self.group), body);
+            return io.refuse_unreadable::<S>((id, self.served.group), body);
         };
         let too_long = || {
-            io.refuse_long::<S>((self.group, request.number), body.len(), command_in(&request.ask))
+            io.refuse_long::<S>(
+                (self.served.group, request.number),
+                body.len(),
+                command_in(&request.ask),
+            )
         };
-        match Role::refuse::<S>(role, self.group, &request).or_else(too_long) {
+        match Role::refuse::<S>(role, self.served.group, &request).or_else(too_long) {
             Some(refusal) => io.reply(id, refusal),
             None => {
                 self.is_asked |= matches!(request.ask, Ask::Submit(_) | Ask::Query(_));
-                self.inbox.events.push(driver::Event::Request(id.number(), request));
+                self.served.inbox.events.push(driver::Event::Request(id.number(), request));
             }
         }
         Ok(())
     }
 
-    fn done(&mut self, now: Now, done: Done) {
-        match done {
-            Done::Log(done) => self.inbox.events.push(driver::Event::Disk(done)),
-            Done::Council(done) => self.it.done(now, done, &mut self.effects),
-            Done::Divergence(outcome) => {
-                self.it.node.driver.core_mut().disk().into_iter().for_each(|it| it.hear(outcome))
-            }
-        }
+    fn done(&mut self, now: Now, done: Written) {
+        self.served.written(now, done);
     }
 
     fn tick(&mut self) {
@@ -380,195 +315,156 @@ impl<S: Service<Command: Codec>> Member for Running<S> {
     }
 
     fn hand_over(&mut self) {
-        self.inbox.events.push(driver::Event::HandOver);
+        self.served.inbox.events.push(driver::Event::HandOver);
     }
 
-    fn turn(&mut self, now: Now, may: May, silent: Members) -> Result<bool, Stopped> {
+    fn turn(&mut self, now: Now, may: Allowance, silent: Members) -> Result<bool, Stopped> {
         self.hold_wishes(now.mono, silent);
         if may.work || (!self.held.is_empty() && self.is_busy()) {
             self.admit(now);
         }
-        Lifecycle::check(&self.it)?;
-        self.it.node.defers_tick = !may.campaign && self.wants_election(now.mono);
-        if self.is_swept && !self.it.node.defers_tick {
-            self.inbox.events.push(driver::Event::Tick);
+        self.served.member.node.defers_tick = !may.campaign && self.wants_election(now.mono);
+        if self.is_swept && !self.served.member.node.defers_tick {
+            self.served.inbox.events.push(driver::Event::Tick);
         }
-        let (mut seen, takes_all) = (0, self.inbox.events.len() > POSTPONED);
+        let (mut seen, takes_all) = (0, self.served.inbox.events.len() > POSTPONED);
         let is_later = |it: &mut _| {
             !takes_all
                 && matches!(it, driver::Event::Request(..))
                 && (seen += 1, seen > may.requests).1
         };
-        let later = Vec::from_iter(self.inbox.events.extract_if(.., is_later));
-        let goes_on = self.it.turn(now, &mut self.inbox, &mut self.effects);
-        self.inbox.events.extend(later);
+        let later = Vec::from_iter(self.served.inbox.events.extract_if(.., is_later));
+        let goes_on = self.served.turn(now);
+        self.served.inbox.events.extend(later);
         let goes_on = goes_on?;
         // A wish that another member has sent has been admitted there.
-        let has_begun =
-            || self.is_busy() || !self.it.council.council().state().charter().wishes().is_empty();
-        if self.may_wish && self.it.holds_wish() && (may.work || has_begun()) {
-            self.it.admit_wish(now, &mut self.effects);
+        let has_begun = || {
+            self.is_busy()
+                || !self.served.member.council.council().state().charter().wishes().is_empty()
+        };
+        if self.may_wish && self.served.member.holds_wish() && (may.work || has_begun()) {
+            self.served.member.admit_wish(now, &mut self.served.effects);
         }
-        let awaited = may.gather.then(|| self.it.group().members()[0].minus(silent));
-        self.it.propose_gathered(now, awaited, &mut self.effects);
-        self.it.watch_turn(now.mono);
+        let awaited = may.gather.then(|| self.served.member.group().members()[0].minus(silent));
+        self.served.member.propose_gathered(now, awaited, &mut self.served.effects);
+        self.served.member.watch_turn(now.mono);
         self.watch(now, silent);
         if let Some(line) =
-            self.lifecycle.follow(now, &mut self.it)?.filter(|_| self.group == GroupId::ZERO)
+            self.served.conclude(now)?.filter(|_| self.served.group == GroupId::ZERO)
         {
-            self.it.node.host.record.to_log.push(Line::new(Level::Warn, line));
+            self.served.member.node.host.record.to_log.push(Line::new(Level::Warn, line));
         }
         Ok(goes_on)
     }
 
-    fn wants(&mut self, now: Now, out: &mut Vec<Want>) {
-        for effect in take(&mut self.effects) {
-            match effect {
-                Effect::Send(to, packet) => out.push(Self::say(to, &packet)),
-                Effect::Reply(reply) => out.push(Want::Say(Said::Reply(reply))),
-                Effect::Disk(task) => out.push(Want::Council(task)),
-                Effect::Accuse(it) => out.push(Want::Accuse(
-                    it.by(),
-                    Evidence::of(&it, &self.it.verifier()).map(Box::new),
-                )),
-                // The events say the same.
-                Effect::Told(_) => {}
-                Effect::Event(event) => self.it.observe(now, event),
-            }
-        }
-        let host = &mut self.it.node.host;
-        let mut outputs = host.network.drain(..).peekable();
-        while let Some(output) = outputs.next() {
-            match output {
-                Output::Reply(to, frame) => out.push(Want::Say(Said::Frame(to, frame))),
-                Output::Send(first, frame) => {
-                    let to = Output::receivers(first, &frame, &mut outputs);
-                    out.push(Self::say(to, &Packet::Log(frame.to_vec())));
-                }
-                // The directory says who the nodes are.
-                Output::Connect(_) | Output::Disconnect => {}
-            }
-        }
-        drop(outputs);
-        out.extend(host.tasks.drain(..).map(Want::Log));
-        out.extend(host.record.to_log.drain(..).map(Want::Line));
-        out.extend(
-            self.it
-                .node
-                .driver
-                .core_mut()
-                .disk()
-                .into_iter()
-                .flat_map(|it| it.tasks.drain(..))
-                .map(Want::Divergence),
-        );
-        out.extend(self.it.council.records().take().into_iter().map(Want::Record));
+    fn wants(&mut self, now: Now, out: &mut Vec<Action<Encoded>>) {
+        self.served.act(now, |it| (it.to_bytes(), it.is_bulk()), |it| out.push(it));
     }
 
-    fn end(&mut self, now: Now) -> Left {
-        let (driver, host) = (&mut self.it.node.driver, &mut self.it.node.host);
+    fn end(&mut self, now: Now) -> AllAccepted {
+        let (driver, host) =
+            (&mut self.served.member.node.driver, &mut self.served.member.node.host);
         driver.core_mut().alone.iter_mut().for_each(|it| it.abandon());
-        driver.end_waits(now, take(&mut self.inbox.events), host);
-        Left(self.it.take_accepted())
+        driver.end_waits(now, take(&mut self.served.inbox.events), host);
+        self.served.member.take_accepted()
     }
 
     fn deadlines(&self) -> [Option<Instant>; 2] {
-        let of_council = self.it.council.deadline().filter(|_| !self.it.is_cut_off);
+        let of_council =
+            self.served.member.council.deadline().filter(|_| !self.served.member.is_cut_off);
         [
             earlier(
-                earlier(self.it.deadline_of_log(), self.lifecycle.deadline()),
-                self.inbox.events.first().map(|_| Instant::ORIGIN),
+                earlier(self.served.member.deadline_of_log(), self.served.lifecycle.deadline()),
+                self.served.inbox.events.first().map(|_| Instant::ORIGIN),
             ),
-            earlier(of_council, self.it.gathers_until),
+            earlier(of_council, self.served.member.gathers_until),
         ]
     }
 
     fn wants_election(&self, now: Instant) -> bool {
         !self.raft().leads()
             && self.raft().deadline().is_some_and(|at| at <= now)
-            && self.it.group().mode() == Mode::Open
+            && self.served.member.group().mode() == Mode::Open
     }
 
     fn is_busy(&self) -> bool {
-        let council = &self.it.council;
+        let council = &self.served.member.council;
         council.is_joining()
             || council.council().waiting() > 0
-            || self.it.group().mode() != Mode::Open
-            || !self.it.has_all_clients()
+            || self.served.member.group().mode() != Mode::Open
+            || !self.served.member.has_all_clients()
     }
 
     fn works(&self) -> bool {
-        !self.it.is_cut_off && self.is_busy()
+        !self.served.member.is_cut_off && self.is_busy()
     }
 
     fn holds_commands(&self) -> bool {
         // Before, the state would not know for which holder a client speaks.
-        (!self.held.is_empty() && self.it.has_all_clients())
-            || (self.may_wish && self.it.holds_wish())
+        (!self.held.is_empty() && self.served.member.has_all_clients())
+            || (self.may_wish && self.served.member.holds_wish())
     }
 
     fn find(&mut self, now: Now, generation: Generation, enters: bool) {
-        match enters {
-            true => self.lifecycle.found::<S>(now.mono, generation),
-            false => self.it.learn(now, &generation, &mut self.effects),
-        }
+        self.served.find(now, generation, enters);
     }
 
     fn repair(&mut self, copy: Generation) -> Result<(), Stopped> {
-        self.lifecycle.repair(self.group, copy, &mut self.it)
+        self.served.repair(copy)
     }
 
     fn answer(&self, number: u64) -> Option<String> {
         if number == diagnostics::FIGURES {
             Some(format!("rules {}", self.rules()))
         } else {
-            self.it.node.driver.core().inner().answer(number)
+            self.served.member.node.driver.core().inner().answer(number)
         }
     }
 
     fn rules(&self) -> RulesNumber {
-        self.it.council.rules().unwrap_or_default().number
+        self.served.member.council.rules().unwrap_or_default().number
     }
 
     fn needs_rules(&self, rules: RulesNumber) -> bool {
-        let (opening, replica) = (self.it.group().opening(), self.it.group().replica());
+        let (opening, replica) =
+            (self.served.member.group().opening(), self.served.member.group().replica());
         let is_used = || {
             (S::MEASURES_TIME && replica.state().due().is_some())
                 || opening.commands.iter().any(|it| it.client != ClientId::ZERO)
                 || replica.raft().log().last().index.above(opening.end.entry.index) > LONG_EPOCH
         };
-        self.it.council.rules().is_some_and(|it| it.known < rules) && is_used()
+        self.served.member.council.rules().is_some_and(|it| it.known < rules) && is_used()
     }
 
     fn raise_rules(&mut self, now: Now, to: RulesNumber) {
-        self.it.raise_rules(now, to, &mut self.effects);
+        self.served.member.raise_rules(now, to, &mut self.served.effects);
     }
 
     fn standing(&self) -> Standing {
-        let is_ready = self.it.group().mode() != Mode::Behind
-            && !self.it.council.is_joining()
-            && self.it.has_all_clients();
-        Standing { is_ready, accused: self.it.council.accused(), ..Standing::default() }
+        let is_ready = self.served.member.group().mode() != Mode::Behind
+            && !self.served.member.council.is_joining()
+            && self.served.member.has_all_clients();
+        Standing { is_ready, accused: self.served.member.council.accused(), ..Standing::default() }
     }
 
     fn report(&mut self) -> Option<Report> {
-        self.it.node.report()
+        self.served.member.node.report()
     }
 
     fn show(&mut self, io: &Io, figures: Vec<(&'static str, u64)>) {
-        (self.it.node.host.connections, self.it.node.host.of_node) =
+        (self.served.member.node.host.connections, self.served.member.node.host.of_node) =
             (io.connections.figures(), figures);
     }
 
     fn probe(&mut self) -> &mut DiskProbe {
-        self.it.node.driver.probe()
+        self.served.member.node.driver.probe()
     }
 
     fn raft(&self) -> &Raft {
-        self.it.group().replica().raft()
+        self.served.member.group().replica().raft()
     }
 
     fn state(&self) -> &dyn Any {
-        self.it.group().replica().state()
+        self.served.member.group().replica().state()
     }
 }

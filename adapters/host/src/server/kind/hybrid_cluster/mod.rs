@@ -12,7 +12,7 @@ mod outlet;
 mod port;
 mod replica;
 
-pub(in crate::server) use member::Of;
+pub(in crate::server) use member::RecipeFor;
 pub use outlet::Liar;
 
 use super::hybrid::COUNCIL;
@@ -83,7 +83,7 @@ impl HybridClusterNode {
         file: (Config, Option<String>),
         own_and_secret: (Own, [u64; 4]),
         stored: (Directory, Records),
-        (recipe, liar): (Of<S>, Option<Liar>),
+        (recipe, liar): (RecipeFor<S>, Option<Liar>),
     ) -> Result<Self, StartError> {
         Self::open_with(io, file, own_and_secret, stored, (Arc::new(recipe), liar))
     }
@@ -99,7 +99,8 @@ impl HybridClusterNode {
     ) -> Result<Self, StartError> {
         let (port, mut out) =
             (Port::new(&config, own.keys.clone(), secret), Outlet::new(own, liar));
-        let of_directory = Arc::new(Of { state: Box::new(Directory::default), merges: None });
+        let of_directory =
+            Arc::new(RecipeFor { state: Box::new(Directory::default), merges: None });
         let groups = Groups::open(
             (io, &mut out),
             (config.clone(), join.is_some()),
@@ -338,10 +339,10 @@ impl Node for HybridClusterNode {
     }
 
     fn raft_in(&self, group: GroupId) -> Option<&Raft> {
-        self.groups.member(group).map(member::Member::raft)
+        self.groups.member(group).map(member::AnyMember::raft)
     }
 
     fn state_in(&self, group: GroupId) -> Option<&dyn std::any::Any> {
-        self.groups.member(group).map(member::Member::state)
+        self.groups.member(group).map(member::AnyMember::state)
     }
 }

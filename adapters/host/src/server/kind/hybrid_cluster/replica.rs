@@ -1,11 +1,12 @@
 //! The life of one replica: it waits for its first generation, runs, and is recovered anew when its members change.
 
-use super::member::{Done, Left, May, Member, Recipe, Said, Want};
+use super::member::{Allowance, AnyMember, Encoded, Recipe};
 use super::outlet::Outlet;
 use super::port::Unchecked;
 use crate::config::hybrid::Config;
 use crate::config::hybrid_cluster::LEAST;
-use crate::group::hybrid::{Generation, MEMBERS_CHANGED, Search, StartError};
+use crate::group::hybrid::served::{Action, Said, Written};
+use crate::group::hybrid::{AllAccepted, Generation, MEMBERS_CHANGED, Search, StartError};
 use crate::group::hybrid_cluster::site::Site;
 use crate::group::hybrid_cluster::wire::{Carried, Standing};
 use crate::group::{Stopped, earlier};
@@ -42,7 +43,7 @@ pub(super) enum Origin {
 enum Stage {
     /// It has its records, and has not started.
     Holds(Box<Stored>),
-    Runs(Box<dyn Member>),
+    Runs(Box<dyn AnyMember>),
     /// It waits until the log returns its records.
     Recalls,
     /// It has handed over, because the node stops.
@@ -65,7 +66,7 @@ pub(super) struct Replica {
     origin: Origin,
     store: Store,
     stage: Stage,
-    left: Left,
+    accepted: AllAccepted,
     /// The generation in which it takes part, or will when it starts.
     generation: Option<u32>,
     /// The members in it, and the id of the node at each slot.
@@ -77,11 +78,11 @@ pub(super) struct Replica {
     lies_as: Option<Box<Config>>,
     seeking: Option<Box<Seeking>>,
     /// What to report once the log has so many durable records.
-    awaited: VecDeque<(u64, Done)>,
+    awaited: VecDeque<(u64, Written)>,
     /// Its last record, and the last one that is a promise. It says nothing until that one is durable.
     written: u64,
     promised: u64,
-    unsaid: Vec<(u32, Said)>,
+    unsaid: Vec<(u32, Said<Encoded>)>,
     failure: Option<Stopped>,
 }
 
@@ -110,7 +111,7 @@ impl Replica {
             origin,
             store,
             stage: Stage::Recalls,
-            left: Left::default(),
+            accepted: AllAccepted::default(),
             generation: None,
             members: Members::NONE,
             names: Names::default(),
@@ -152,16 +153,16 @@ impl Replica {
         (self.origin, self.seeking) = (Origin::Directory(Box::new(site)), None);
     }
 
-    pub(super) fn member(&self) -> Option<&dyn Member> {
+    pub(super) fn member(&self) -> Option<&dyn AnyMember> {
         if let Stage::Runs(it) = &self.stage { Some(&**it) } else { None }
     }
 
-    pub(super) fn member_mut(&mut self) -> Option<&mut (dyn Member + 'static)> {
+    pub(super) fn member_mut(&mut self) -> Option<&mut (dyn AnyMember + 'static)> {
         if let Stage::Runs(it) = &mut self.stage { Some(&mut **it) } else { None }
     }
 
     /// The member, if it takes part in this generation.
-    pub(super) fn member_in(&mut self, generation: u32) -> Option<&mut (dyn Member + 'static)> {
+    pub(super) fn member_in(&mut self, generation: u32) -> Option<&mut (dyn AnyMember + 'static)> {
         let is_present = self.generation == Some(generation);
         self.member_mut().filter(|_| is_present)
     }
@@ -184,7 +185,7 @@ impl Replica {
             return Ok(());
         }
         let Stage::Holds(stored) = replace(&mut self.stage, Stage::Recalls) else { return Ok(()) };
-        let left = take(&mut self.left);
+        let accepted = take(&mut self.accepted);
         let (known, site) = (generation_in(&stored)?, self.site());
         let (base, first) = match &self.origin {
             Origin::File { config, .. } => (&**config, Generation::first(config)),
@@ -212,7 +213,7 @@ impl Replica {
         let blank = site.and_then(|it| it.blank.as_deref());
         let seat =
             Seat { config: &config, generation: &generation, names: &names, voters, since, blank };
-        let member = self.recipe.recover((&mut out.own, &seat), (*stored, left), io.now)?;
+        let member = self.recipe.recover((&mut out.own, &seat), (*stored, accepted), io.now)?;
         if known.is_none() {
             // So nodes that are added to the file later do not count as founders.
             self.store.record(&mut out.journal, generation.record());
@@ -362,7 +363,7 @@ impl Replica {
         &mut self,
         io: &mut Io,
         out: &mut Outlet,
-        (may, silent): (May, Members),
+        (may, silent): (Allowance, Members),
     ) -> Result<(), Stopped> {
         if may.work {
             self.start(io, out);
@@ -401,7 +402,7 @@ impl Replica {
     }
 
     fn end(&mut self, io: &mut Io, out: &mut Outlet, next: Stage) {
-        self.left = self.member_mut().map(|it| it.end(io.now)).unwrap_or_default();
+        self.accepted = self.member_mut().map(|it| it.end(io.now)).unwrap_or_default();
         self.perform(io, out);
         (self.stage, self.awaited) = (next, VecDeque::new());
     }
@@ -414,22 +415,25 @@ impl Replica {
         for want in wants {
             let (store, journal, mut done) = (&mut self.store, &mut out.journal, None);
             match want {
-                Want::Say(_) if self.promised > journal.durable && self.unsaid.len() >= UNSAID => {}
-                Want::Say(said) => self.unsaid.push((generation, said)),
-                Want::Log(task) => done = store.log(journal, task).map(Done::Log),
-                Want::Council(task) => {
-                    done = store.council(journal, generation, task).map(Done::Council)
+                Action::Say(_)
+                    if self.promised > journal.durable && self.unsaid.len() >= UNSAID => {}
+                Action::Say(said) => self.unsaid.push((generation, said)),
+                Action::Log(task) => done = store.log(journal, task).map(Written::Log),
+                Action::Council(task) => {
+                    done = store.council(journal, generation, task).map(Written::Council)
                 }
-                Want::Divergence(task) => {
-                    done = store.divergence(journal, task).map(Done::Divergence)
+                Action::Divergence(task) => {
+                    done = store.divergence(journal, task).map(Written::Divergence)
                 }
-                Want::Record(record) => {
+                Action::Record(record) => {
                     let is_promise = record.is_promise();
                     store.record(journal, record);
                     self.promised = if is_promise { journal.issued } else { self.promised };
                 }
-                Want::Line(line) => out.log(io, self.group, line),
-                Want::Accuse(by, evidence) => {
+                Action::Line(line) => out.log(io, self.group, line),
+                // The events say the same.
+                Action::Told(_) => {}
+                Action::Accuse(by, evidence) => {
                     let (node, name) = (self.node_at(by), self.names.of(by));
                     if node.is_some_and(|it| out.accuse(it)) {
                         io.warn(format!("{name} is proved to lie, first in group {}", self.group));
@@ -447,9 +451,9 @@ impl Replica {
         }
     }
 
-    fn say(&self, io: &mut Io, out: &mut Outlet, generation: u32, said: Said) {
+    fn say(&self, io: &mut Io, out: &mut Outlet, generation: u32, said: Said<Encoded>) {
         match said {
-            Said::Packet(to, bytes, is_bulk) => {
+            Said::Packet(to, (bytes, is_bulk)) => {
                 let told = out
                     .liar
                     .as_mut()
@@ -497,9 +501,9 @@ impl Replica {
         self.awaited.front().map(|it| it.0).into_iter().chain(promise).min()
     }
 
-    /// As [`Member::deadlines`].
+    /// As [`AnyMember::deadlines`].
     pub(super) fn deadlines(&self) -> [Option<Instant>; 2] {
-        let [own, of_council] = self.member().map(Member::deadlines).unwrap_or_default();
+        let [own, of_council] = self.member().map(AnyMember::deadlines).unwrap_or_default();
         [earlier(own, self.seeking.as_ref().map(|it| it.at)), of_council]
     }
 
