@@ -61,19 +61,19 @@ async fn calls(program: &str, home: &Path) -> Result<Vec<f64>, Failed> {
     let group = Group::start(program, folder.path()).await?;
     tokio::time::sleep(START).await;
     for (clients, rounds) in ROWS {
-        let perf = group.repeat(clients, rounds, || attach(&group)).await?;
-        let text = String::from_utf8(perf.wait_with_output()?.stderr)?;
-        let count = text.lines().find_map(|it| it.split(',').next()?.parse().ok());
-        sums.push(count.ok_or(text)?);
+        let perf = group
+            .repeat(clients, rounds, || attach(group.processes(), "raw_syscalls:sys_enter"))
+            .await?;
+        sums.push(total(perf)?);
     }
     Ok(sums)
 }
 
 /// Starts `perf`. It counts while `cat` runs, which shows by its echo that it has begun, and ends with its input.
-fn attach(group: &Group) -> Result<Child, Failed> {
-    let processes = group.processes().map(|it| it.to_string()).collect::<Vec<_>>().join(",");
+pub(crate) fn attach(processes: impl Iterator<Item = u32>, events: &str) -> Result<Child, Failed> {
+    let processes = processes.map(|it| it.to_string()).collect::<Vec<_>>().join(",");
     let mut perf = Command::new("perf");
-    perf.args(["stat", "-x,", "-e", "raw_syscalls:sys_enter", "-p", &processes, "--", "cat"]);
+    perf.args(["stat", "-x,", "-e", events, "-p", &processes, "--", "cat"]);
     let mut perf =
         perf.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
     if let (Some(input), Some(output)) = (&mut perf.stdin, &mut perf.stdout) {
@@ -81,4 +81,11 @@ fn attach(group: &Group) -> Result<Child, Failed> {
         let _ = input.write_all(b"\n").and_then(|()| output.read_exact(&mut [0]));
     }
     Ok(perf)
+}
+
+/// Ends `perf`, and adds up what it has counted.
+pub(crate) fn total(perf: Child) -> Result<f64, Failed> {
+    let text = String::from_utf8(perf.wait_with_output()?.stderr)?;
+    let counts = text.lines().filter_map(|it| it.split(',').next()?.parse::<f64>().ok());
+    Ok(counts.reduce(|sum, it| sum + it).ok_or(text)?)
 }

@@ -103,8 +103,8 @@ fn main() -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let measure = async {
         if let Some(only) = &mixed {
-            let run = mixed::run(&programs, Path::new(env!("CARGO_TARGET_TMPDIR")), seconds, only);
-            return tokio::task::LocalSet::new().run_until(run).await;
+            return mixed::run(&programs, Path::new(env!("CARGO_TARGET_TMPDIR")), seconds, only)
+                .await;
         }
         if counts {
             return count::run(&programs, Path::new(env!("CARGO_TARGET_TMPDIR"))).await;
@@ -132,7 +132,7 @@ fn usage() -> ExitCode {
          --ours     without etcd\n\
          --alone    only the rows of a node without a quorum\n\
          --count    instead of rates, the instructions and system calls of a command; needs valgrind and perf\n\
-         --mixed    instead, normal and critical commands on five nodes with TLS: all, hybrid, cluster, crowd\n\
+         --mixed    instead, normal and critical commands on five nodes with TLS: all, hybrid, cluster, raft, crowd, http\n\
          --seconds  how long each row is measured, at least 1\n\
          --row      only this row, by its work, clients and connections: lease,256,8\n\
          --program  another `quorate` than the one of this build; several take turns, each with a line of its own"

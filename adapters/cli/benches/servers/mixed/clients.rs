@@ -15,38 +15,82 @@ use quorate_host::group::hybrid::{Decided, Rules};
 use quorate_host::service::either::Extended;
 use quorate_std::council::client::Client as Blocking;
 use quorate_tokio::council::Client;
-use quorate_tokio::{Handle, ServerConfig};
-use std::rc::Rc;
+use quorate_tokio::{CriticalHandle, Handle, ServerConfig};
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::TcpStream;
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::spawn_blocking;
 
 /// A command fails if it is not answered in this time.
 const WITHIN: Duration = Duration::from_secs(10);
 
-fn call(send: impl AsyncFn() -> bool + 'static) -> Call {
-    let send = Rc::new(send);
-    Rc::new(move || {
-        let send = Rc::clone(&send);
-        Box::pin(async move { tokio::time::timeout(WITHIN, send()).await.unwrap_or(false) })
-    })
-}
-
-/// Adds one to a counter.
-pub(super) fn normal(nodes: &Nodes, group: GroupId) -> Result<Call, Failed> {
-    let handle = Handle::<State>::secured(&nodes.addresses, group, WITHIN, nodes.identity()?)?;
-    let add = Extended::Second(data::Command::Add { name: Name::new("visits")?, amount: 1 });
-    Ok(call(async move || {
-        matches!(handle.propose(add.clone()).await, Ok(Extended::Second(data::Response::Count(_))))
+/// Adds one to a counter, through so many handles.
+pub(super) fn normal(nodes: &Nodes, group: GroupId, handles: usize) -> Result<Call, Failed> {
+    let identity = nodes.identity()?;
+    let handle = |_| Handle::<State>::secured(&nodes.addresses, group, WITHIN, identity.clone());
+    let (all, name) =
+        ((0..handles).map(handle).collect::<Result<Vec<_>, _>>()?, Name::new("visits")?);
+    Ok(Call::new(if group == GROUP { "normal" } else { "neighbour" }, move |nth| {
+        let (handle, add) = (
+            all[nth % handles].within(WITHIN),
+            Extended::Second(data::Command::Add { name, amount: 1 }),
+        );
+        async move {
+            matches!(handle.propose(add).await, Ok(Extended::Second(data::Response::Count(_))))
+        }
     }))
 }
 
-/// Asks for a lease.
+/// The same over HTTP at the first node, with a connection for each of so many clients.
+pub(super) async fn http(nodes: &Nodes, clients: usize) -> Result<Call, Failed> {
+    let mut all = Vec::new();
+    for _ in 0..clients {
+        all.push(Arc::new(Mutex::new(BufReader::new(TcpStream::connect(&nodes.http).await?))));
+    }
+    Ok(Call::new("HTTP", move |nth| {
+        let own = Arc::clone(&all[nth % clients]);
+        async move { post(&mut *own.lock().await).await.unwrap_or(false) }
+    }))
+}
+
+async fn post(to: &mut BufReader<TcpStream>) -> Result<bool, Failed> {
+    to.write_all(b"POST /v1/data/visits/count HTTP/1.1\r\nHost: localhost\r\nContent-Length: 12\r\n\r\n{\"amount\":1}").await?;
+    let mut head = String::new();
+    while to.read_line(&mut head).await? > 2 {}
+    let length =
+        head.lines().find_map(|it| it.strip_prefix("content-length: ")).ok_or("no length")?;
+    to.read_exact(&mut vec![0; length.parse()?]).await?;
+    Ok(head.starts_with("HTTP/1.1 200"))
+}
+
+fn acquire() -> Result<lease::Command, Failed> {
+    let scope = Name::new("baton")?;
+    Ok(lease::Command::Acquire { scope, holder: scope, duration: Span::secs(600) })
+}
+
+/// Asks for a lease, always as the same client of a hybrid group.
+pub(super) fn of_one_client(nodes: &Nodes) -> Result<Option<Call>, Failed> {
+    let ServerConfig::Hybrid(config, _) = nodes.config()? else { return Ok(None) };
+    let handle = CriticalHandle::<Custody>::secured(
+        &config,
+        nodes.identity()?.as_ref(),
+        nodes.client_keys(1)?,
+        WITHIN,
+    )?;
+    let acquire = acquire()?;
+    Ok(Some(Call::new("one signer", move |_| {
+        let handle = handle.clone();
+        async move { handle.propose(custody::Command::Lease(acquire)).await.is_ok() }
+    })))
+}
+
+/// Asks for a lease, as any client that has no command under way.
 pub(super) fn critical(nodes: &Nodes) -> Result<Call, Failed> {
-    let (scope, identity) = (Name::new("baton")?, nodes.identity()?);
-    let acquire = lease::Command::Acquire { scope, holder: scope, duration: Span::secs(600) };
+    let (acquire, identity) = (acquire()?, nodes.identity()?);
     let decree = move || Decree::Critical(custody::Command::Lease(acquire));
-    Ok(match ServerConfig::load(&nodes.file("node1.toml"))? {
+    Ok(match nodes.config()? {
         ServerConfig::Council(config, _) => {
             let client = Client::<Table>::multiplexed(
                 &config,
@@ -54,7 +98,10 @@ pub(super) fn critical(nodes: &Nodes) -> Result<Call, Failed> {
                 nodes.client_keys(1)?,
                 WITHIN,
             )?;
-            call(async move || client.propose(acquire).await.is_ok())
+            Call::new("PBFT alone", move |_| {
+                let client = client.clone();
+                async move { client.propose(acquire).await.is_ok() }
+            })
         }
         ServerConfig::Hybrid(config, _) => {
             let client = Client::<Rules<Custody>>::multiplexed(
@@ -63,7 +110,10 @@ pub(super) fn critical(nodes: &Nodes) -> Result<Call, Failed> {
                 nodes.client_keys(1)?,
                 WITHIN,
             )?;
-            call(async move || matches!(client.propose(decree()).await, Ok(Decided::Done(_))))
+            Call::new("critical", move |_| {
+                let client = client.clone();
+                async move { matches!(client.propose(decree()).await, Ok(Decided::Done(_))) }
+            })
         }
         ServerConfig::HybridCluster(config, _) => {
             let (free, idle) = mpsc::unbounded_channel();
@@ -81,18 +131,18 @@ pub(super) fn critical(nodes: &Nodes) -> Result<Call, Failed> {
                     WITHIN,
                 )));
             }
-            let idle = Mutex::new(idle);
-            call(async move || {
-                let (free, Some(mut client)) = (free.clone(), idle.lock().await.recv().await)
-                else {
-                    return false;
-                };
-                let asking = spawn_blocking(move || {
-                    let answer = client.ask::<Rules<Custody>>(&Asked::Command(decree()));
-                    drop(free.send(client));
-                    matches!(answer, Ok((_, Answered::Done(Decided::Done(_)))))
-                });
-                asking.await.unwrap_or(false)
+            let idle = Arc::new(Mutex::new(idle));
+            Call::new("critical", move |_| {
+                let (free, idle) = (free.clone(), Arc::clone(&idle));
+                async move {
+                    let Some(mut client) = idle.lock().await.recv().await else { return false };
+                    let asking = spawn_blocking(move || {
+                        let answer = client.ask::<Rules<Custody>>(&Asked::Command(decree()));
+                        drop(free.send(client));
+                        matches!(answer, Ok((_, Answered::Done(Decided::Done(_)))))
+                    });
+                    asking.await.unwrap_or(false)
+                }
             })
         }
         _ => return Err("these nodes take no critical commands".into()),

@@ -1,38 +1,53 @@
-//! Normal and critical commands at the same time, on five nodes of each kind that has both or many groups.
+//! Normal and critical commands at the same time, overload, and HTTP, on five nodes of each kind.
 
 mod clients;
 mod load;
 mod nodes;
+mod row;
 
 use crate::ours::GROUP;
 use crate::{Failed, START};
 use load::Call;
-use load::Offer::{self, Clients, Rate};
+use load::Offer::{Clients, Crowd, Rate};
 use nodes::{Kind, Nodes, Plan};
 use quorate::id::GroupId;
+use row::{HEADING, Row};
 use std::path::Path;
 use std::time::Duration;
+use tokio::runtime;
 
+const SECOND: Duration = Duration::from_secs(1);
 const LAN: u32 = 150;
 const WAN: u32 = 1_000;
 /// So many signers are measured alone, because each position of the council stores the last answer to each.
 const CROWD: usize = 1_024;
-const FLOOD: Offer = Clients(256);
+/// How many commands a handle has under way.
+const HANDLE: usize = 256;
+/// Overload is so many times the peak rate. Normal commands then come through so many handles.
+const OVERLOAD: usize = 5;
 
-const PLANS: [(&str, Plan); 7] = [
-    ("hybrid-lan", Plan { kind: Kind::Hybrid, timeout: LAN, signers: 16 }),
-    ("hybrid-wan", Plan { kind: Kind::Hybrid, timeout: WAN, signers: 16 }),
-    ("hybrid-cluster-lan", Plan { kind: Kind::HybridCluster, timeout: LAN, signers: 16 }),
-    ("hybrid-cluster-wan", Plan { kind: Kind::HybridCluster, timeout: WAN, signers: 16 }),
-    ("cluster", Plan { kind: Kind::Cluster, timeout: LAN, signers: 0 }),
-    ("crowd-hybrid", Plan { kind: Kind::Hybrid, timeout: LAN, signers: CROWD }),
-    ("crowd-council", Plan { kind: Kind::Council, timeout: LAN, signers: CROWD }),
+const fn secured(kind: Kind, timeout: u32, signers: usize) -> Plan {
+    Plan { kind, timeout, signers, has_tls: true }
+}
+
+const fn plain(kind: Kind, timeout: u32, signers: usize) -> Plan {
+    Plan { kind, timeout, signers, has_tls: false }
+}
+
+const PLANS: [(&str, Plan); 12] = [
+    ("hybrid-lan", secured(Kind::Hybrid, LAN, 16)),
+    ("hybrid-wan", secured(Kind::Hybrid, WAN, 16)),
+    ("hybrid-cluster-lan", secured(Kind::HybridCluster, LAN, 16)),
+    ("hybrid-cluster-wan", secured(Kind::HybridCluster, WAN, 16)),
+    ("cluster-lan", secured(Kind::Cluster, LAN, 0)),
+    ("cluster-wan", secured(Kind::Cluster, WAN, 0)),
+    ("raft-lan", secured(Kind::Raft, LAN, 0)),
+    ("raft-wan", secured(Kind::Raft, WAN, 0)),
+    ("crowd-lan", plain(Kind::Hybrid, LAN, CROWD)),
+    ("crowd-wan", plain(Kind::Hybrid, WAN, CROWD)),
+    ("http-lan", plain(Kind::Raft, LAN, 0)),
+    ("http-wan", plain(Kind::Raft, WAN, 0)),
 ];
-
-const HEADING: &str = "commands   offered        |   a second   median      p99  failed | µs a command  epochs  elections";
-
-/// Commands of one kind: their name, how to send one, and how they are offered.
-type Stream<'a> = (&'a str, &'a Call, Offer);
 
 /// Measures the plans whose names begin with `only`.
 pub(crate) async fn run(
@@ -45,77 +60,102 @@ pub(crate) async fn run(
     if plans.is_empty() {
         return Err(format!("the nodes are {}", PLANS.map(|it| it.0).join(", ")).into());
     }
+    // The second of two streams has a thread of its own, as another program would.
+    let beside = Box::leak(Box::new(
+        runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?,
+    ));
     for (name, plan) in plans {
         for program in programs {
             println!("\n{name}: {program}\n{HEADING}");
-            measure(&Nodes::start(program, home, plan)?, Duration::from_secs(seconds.into()))
-                .await?;
+            let nodes = Nodes::start(program, home, plan)?;
+            if plan.signers == CROWD {
+                let council = Nodes::start(program, home, Plan { kind: Kind::Council, ..plan })?;
+                // After a pause each signer first asks for its number.
+                measure(crowds([&nodes, &council]).await?, seconds.div_ceil(2), SECOND, 2 * SECOND)
+                    .await?;
+            } else {
+                measure(loads(&nodes, beside.handle()).await?, seconds, Duration::ZERO, SECOND)
+                    .await?;
+            }
         }
     }
     Ok(())
 }
 
-async fn measure(nodes: &Nodes, length: Duration) -> Result<(), Failed> {
-    let Plan { kind, signers, .. } = nodes.plan;
-    let row = async |first: Stream<'_>, second: Option<Stream<'_>>| {
-        row(nodes, length, first, second).await
-    };
-    tokio::time::sleep(START).await;
-    if signers == CROWD {
-        let critical = warm(clients::critical(nodes)?, Clients(CROWD)).await?;
-        return row(("critical", &critical, Clients(CROWD)), None).await;
+async fn measure(
+    mut rows: Vec<Row<'_>>,
+    slices: u32,
+    warm_up: Duration,
+    length: Duration,
+) -> Result<(), Failed> {
+    for _ in 0..slices {
+        for row in &mut rows {
+            row.measure(warm_up, length).await?;
+        }
     }
-    let normal = warm(clients::normal(nodes, GROUP)?, FLOOD).await?;
-    let flood = ("normal", &normal, FLOOD);
-    if signers > 0 {
-        let critical = warm(clients::critical(nodes)?, Clients(signers)).await?;
-        row(("critical", &critical, Rate(4)), None).await?;
-        row(("normal", &normal, Rate(2_000)), None).await?;
-        row(("normal", &normal, Rate(2_000)), Some(("critical", &critical, Rate(20)))).await?;
-        row(flood, Some(("critical", &critical, Rate(10)))).await?;
-    }
-    row(flood, None).await?;
-    if kind != Kind::Hybrid {
-        let neighbour = warm(clients::normal(nodes, GroupId::new(2))?, Clients(1)).await?;
-        row(flood, Some(("neighbour", &neighbour, Clients(1)))).await?;
-        row(("neighbour", &neighbour, Clients(1)), None).await?;
-    }
+    rows.iter().for_each(|it| println!("{it}"));
     Ok(())
 }
 
+async fn crowds(both: [&Nodes; 2]) -> Result<Vec<Row<'_>>, Failed> {
+    tokio::time::sleep(START).await;
+    let mut rows = Vec::new();
+    for nodes in both {
+        rows.extend(
+            overload(nodes, &warm(clients::critical(nodes)?, CROWD).await?, [CROWD; 2]).await,
+        );
+    }
+    Ok(rows)
+}
+
+async fn loads<'a>(nodes: &'a Nodes, beside: &runtime::Handle) -> Result<Vec<Row<'a>>, Failed> {
+    let (Plan { kind, signers, has_tls, .. }, mut rows) = (nodes.plan, Vec::new());
+    let mut add = |streams: &[(&Call, _)]| rows.push(Row::new(nodes, streams));
+    let beside = |make: &dyn Fn() -> Result<Call, Failed>| {
+        let _entered = beside.enter();
+        make()
+    };
+    tokio::time::sleep(START).await;
+    let normal = warm(clients::normal(nodes, GROUP, 1)?, HANDLE).await?;
+    let flood = (&normal, Clients(HANDLE));
+    if signers > 0 {
+        let critical = warm(beside(&|| clients::critical(nodes))?, signers).await?;
+        add(&[(&critical, Clients(signers))]);
+        if let Some(call) = clients::of_one_client(nodes)? {
+            add(&[(&warm(call, signers).await?, Clients(signers))]);
+        }
+        add(&[(&critical, Rate(4))]);
+        add(&[(&normal, Rate(2_000)), (&critical, Rate(20))]);
+        add(&[flood, (&critical, Rate(10))]);
+    }
+    add(&[flood]);
+    if matches!(kind, Kind::Cluster | Kind::HybridCluster) {
+        let neighbour = warm(beside(&|| clients::normal(nodes, GroupId::new(2), 1))?, 1).await?;
+        add(&[flood, (&neighbour, Clients(1))]);
+        add(&[(&neighbour, Clients(1))]);
+    }
+    if has_tls {
+        let crowd = warm(clients::normal(nodes, GROUP, OVERLOAD)?, OVERLOAD * HANDLE).await?;
+        rows.extend(overload(nodes, &crowd, [3 * HANDLE, OVERLOAD * HANDLE]).await);
+    } else {
+        add(&[(&warm(clients::http(nodes, HANDLE).await?, HANDLE).await?, flood.1)]);
+    }
+    Ok(rows)
+}
+
+/// The peak with `enough` clients, overload from `all`, and then a light load, which shows whether the overload has ended.
+async fn overload<'a>(nodes: &'a Nodes, call: &Call, [enough, all]: [usize; 2]) -> [Row<'a>; 3] {
+    let peak = call.run(Clients(enough), SECOND).await.latencies.len();
+    [Clients(enough), Crowd((OVERLOAD * peak) as u32, all), Rate(4)]
+        .map(|it| Row::new(nodes, &[(call, it)]))
+}
+
 /// Opens connections and sessions.
-async fn warm(call: Call, offer: Offer) -> Result<Call, Failed> {
+async fn warm(call: Call, clients: usize) -> Result<Call, Failed> {
     for _ in 0..6 {
-        if load::run(&call, offer, Duration::from_secs(1)).await.answered > 0 {
+        if !call.run(Clients(clients), SECOND).await.latencies.is_empty() {
             return Ok(call);
         }
     }
     Err("the nodes answer no command".into())
-}
-
-/// Runs one stream or two together. The costs are those of all nodes, for both streams.
-async fn row(
-    nodes: &Nodes,
-    length: Duration,
-    first: Stream<'_>,
-    second: Option<Stream<'_>>,
-) -> Result<(), Failed> {
-    let (before, busy) = (nodes.epochs_and_elections()?, nodes.busy());
-    let run = async |stream: Option<Stream<'_>>| {
-        let (name, call, offer) = stream?;
-        let offered = match offer {
-            Rate(rate) => format!("{rate} a second"),
-            Clients(count) => format!("{count} at a time"),
-        };
-        let it = load::run(call, offer, length).await;
-        Some((format!("{name:<10} {offered:<14} | {} {:>7}", it.figures, it.failed), it.answered))
-    };
-    let both: [_; 2] = tokio::join!(run(Some(first)), run(second)).into();
-    let (lines, answered): (Vec<_>, Vec<_>) = both.into_iter().flatten().unzip();
-    let micros = nodes.busy().saturating_sub(busy).as_micros() as usize
-        / answered.iter().sum::<usize>().max(1);
-    let after = nodes.epochs_and_elections()?;
-    let [epochs, elections] = [0, 1].map(|it| after[it].saturating_sub(before[it]));
-    println!("{} | {micros:>12} {epochs:>7} {elections:>10}", lines.join(" | together with\n"));
-    Ok(())
 }

@@ -3,20 +3,23 @@
 use crate::Failed;
 use crate::ours::GROUP;
 use crate::processes::{Processes, free_ports};
+use quorate::id::ClientId;
 use quorate_host::signing::{Keys, PublicKey};
 use quorate_host::tls::Identity;
 use quorate_host::wire::diagnostics::FIGURES;
 use quorate_std::ask::Asker;
+use quorate_tokio::ServerConfig;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 use tempfile::TempDir;
 
-const COUNT: usize = 5;
+pub(super) const COUNT: usize = 5;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
+    Raft,
     Hybrid,
     Council,
     Cluster,
@@ -31,29 +34,27 @@ pub(super) struct Plan {
     pub(super) timeout: u32,
     /// How many clients sign. Those of a hybrid cluster have a key each, and the others share the first.
     pub(super) signers: usize,
-}
-
-impl Plan {
-    /// The file of a council has no `[tls]`, so the nodes that are compared with one have none either.
-    const fn has_tls(self) -> bool {
-        self.signers < super::CROWD
-    }
+    /// The file of a council has no `[tls]`, and the benchmark speaks no HTTPS. The nodes that are compared with these have none either.
+    pub(super) has_tls: bool,
 }
 
 pub(super) struct Nodes {
-    processes: Processes,
+    pub(super) processes: Processes,
     folder: TempDir,
     pub(super) plan: Plan,
     pub(super) addresses: Vec<String>,
+    /// Where the first node answers HTTP.
+    pub(super) http: String,
 }
 
 impl Nodes {
     /// A cluster gets the groups 1 and 2.
     pub(super) fn start(program: &str, home: &Path, plan: Plan) -> Result<Self, Failed> {
         let mut addresses =
-            free_ports::<{ 2 * COUNT }>()?.map(|it| format!("127.0.0.1:{it}")).to_vec();
+            free_ports::<{ 2 * COUNT + 1 }>()?.map(|it| format!("127.0.0.1:{it}")).to_vec();
+        let http = addresses.remove(2 * COUNT);
         let (councils, folder) = (addresses.split_off(COUNT), tempfile::tempdir_in(home)?);
-        let mut it = Self { processes: Processes::default(), folder, plan, addresses };
+        let mut it = Self { processes: Processes::default(), folder, plan, addresses, http };
         let is_cluster = matches!(plan.kind, Kind::Cluster | Kind::HybridCluster);
         let (group, suffix) = if is_cluster { (0, ".group-0") } else { (1, "") };
         it.run(
@@ -67,16 +68,17 @@ impl Nodes {
             let (name, config) = (it.name(id), it.file(&format!("node{id}.toml")));
             let own = format!("[node]\n{name}\nlisten = '{listen}'\ndata = 'data{id}'\n");
             let tls = format!("[tls]\nidentity = 'keys/node-{id}{suffix}.pem'\n");
-            fs::write(&config, own + if plan.has_tls() { &tls } else { "" } + &shared)?;
+            fs::write(&config, own + if plan.has_tls { &tls } else { "" } + &shared)?;
             let (mut node, log) =
                 (Command::new(program), File::create(it.file(&format!("node{id}.log")))?);
             node.args((plan.kind == Kind::Council).then_some("council"));
-            it.processes.spawn(node.args(["serve", "--config"]).arg(config).stderr(log))?;
+            node.args(["serve", "--config"]).arg(config).stderr(log);
+            it.processes.spawn(node.args(["--http", &it.http].iter().filter(|_| id == 1)))?;
         }
         let whom = match plan.kind {
             Kind::Cluster => format!("--nodes {}", it.addresses.join(",")),
             Kind::HybridCluster => "--config node1.toml --key keys/operator.key".to_owned(),
-            Kind::Hybrid | Kind::Council => return Ok(it),
+            Kind::Raft | Kind::Hybrid | Kind::Council => return Ok(it),
         };
         it.run(
             program,
@@ -101,7 +103,7 @@ impl Nodes {
     pub(super) fn identity(&self) -> Result<Option<Identity>, Failed> {
         Ok(self
             .plan
-            .has_tls()
+            .has_tls
             .then(|| Identity::load(&self.file("keys/admin.pem"), None))
             .transpose()?)
     }
@@ -130,12 +132,13 @@ impl Nodes {
 
     fn shared_tables(&self, councils: &[String]) -> Result<String, Failed> {
         let key = |name: &str| -> Result<PublicKey, Failed> { Ok(self.keys(name)?.public()) };
-        let Plan { kind, timeout, signers } = self.plan;
+        let Plan { kind, timeout, signers, .. } = self.plan;
         let raft = format!(
             "[consensus_group]\nreplication_factor = {COUNT}\nheartbeat_timeout_ms = {timeout}\n"
         );
         let hybrid = format!("{raft}tolerates = 'byzantine'\n");
         let mut text = match kind {
+            Kind::Raft => raft,
             Kind::Hybrid => hybrid,
             Kind::Council => "[group]\n".to_owned(),
             Kind::Cluster => format!("[groups]\n{raft}"),
@@ -149,7 +152,7 @@ impl Nodes {
         for (id, (address, council)) in (1..).zip(self.addresses.iter().zip(councils)) {
             text += &format!("[[member]]\n{}\naddress = '{address}'\n", self.name(id));
             text += &match kind {
-                Kind::Cluster => String::new(),
+                Kind::Raft | Kind::Cluster => String::new(),
                 Kind::Council => format!("key = '{}'\n", key(&format!("data{id}/key"))?),
                 _ => format!(
                     "council = '{council}'\nkey = '{}'\n",
@@ -169,22 +172,37 @@ impl Nodes {
         Duration::from_nanos(texts.filter_map(|it| it.split(' ').next()?.parse::<u64>().ok()).sum())
     }
 
-    /// The epochs of the first group and its elections so far. Zero unless the nodes are hybrid.
-    pub(super) fn epochs_and_elections(&self) -> Result<[u64; 2], Failed> {
-        let (asker, [mut epochs, mut elections]) = (Asker::new(self.identity()?), [0; 2]);
-        for address in self
-            .addresses
-            .iter()
-            .filter(|_| matches!(self.plan.kind, Kind::Hybrid | Kind::HybridCluster))
-        {
-            let text =
-                asker.answer(address, GROUP, Duration::from_secs(30), FIGURES)?.unwrap_or_default();
-            let figure = |name| {
-                text.lines().find_map(|it| it.strip_prefix(name)?.trim().parse::<u64>().ok())
-            };
-            epochs = epochs.max(figure("epochs_opened").unwrap_or(0));
-            elections += figure("elections_started").unwrap_or(0);
+    pub(super) fn config(&self) -> Result<ServerConfig, Failed> {
+        Ok(ServerConfig::load(&self.file("node1.toml"))?)
+    }
+
+    /// For each name, the sum of the figures that begin with it, of all members of the first group. `None` if they have no such figure.
+    pub(super) fn counts<const N: usize>(
+        &self,
+        names: [&str; N],
+    ) -> Result<[Option<u64>; N], Failed> {
+        let (mut texts, within) = (Vec::new(), Duration::from_secs(30));
+        if let ServerConfig::Council(config, _) = self.config()? {
+            for (_, it) in quorate_std::council::status::ask(
+                &config,
+                None,
+                self.client_keys(1)?,
+                ClientId::new(1),
+                within,
+            )? {
+                texts.push(it?.to_string());
+            }
+        } else {
+            let asker = Asker::new(self.identity()?);
+            for address in &self.addresses {
+                texts.extend(asker.answer(address, GROUP, within, FIGURES)?);
+            }
         }
-        Ok([epochs, elections])
+        Ok(names.map(|name| {
+            let lines = texts.iter().flat_map(|it| it.lines()).filter(|it| it.starts_with(name));
+            lines
+                .filter_map(|it| it.split_once(' ')?.1.parse::<u64>().ok())
+                .reduce(|sum, it| sum + it)
+        }))
     }
 }
