@@ -30,6 +30,13 @@ const SHARING: Span = Span::millis(100);
 const REQUESTS: usize = 256;
 const LEAST_SHARE: usize = 16;
 
+/// If more than `FEW` groups have had work in a turn, the next one begins at least this long after it. More packets then share a frame and a
+/// batch of signatures.
+const PACE: Span = Span::millis(1);
+const FEW: usize = 4;
+/// The same while many councils have work.
+const LOADED_PACE: Span = Span::millis(4);
+
 /// How many groups are admitted in one turn. A start takes about a millisecond, and the messages of the others wait meanwhile.
 const STARTS: usize = 4;
 
@@ -67,6 +74,8 @@ pub(super) struct Groups {
     asked: (GroupId, Instant),
     /// How many requests each group takes in this turn.
     share: usize,
+    /// How many groups have had work in it.
+    served: usize,
     sweep_at: Instant,
     /// How far the civil clock was ahead of the monotonic one then, in microseconds.
     offset: Option<i128>,
@@ -110,6 +119,7 @@ impl Groups {
             gate,
             asked: (DIRECTORY, Instant::ORIGIN),
             share: usize::MAX,
+            served: 0,
             sweep_at: Instant::ORIGIN,
             offset: None,
         };
@@ -264,7 +274,16 @@ impl Groups {
         group == DIRECTORY || (self.all.contains_key(&group) && self.gate.may_begin(group, node))
     }
 
-    pub(super) fn is_loaded(&self) -> bool {
+    /// The least time from the beginning of the last turn to that of the next.
+    pub(super) fn pace(&self) -> Span {
+        match self.served {
+            _ if self.is_loaded() => LOADED_PACE,
+            0..=FEW => Span::ZERO,
+            _ => PACE,
+        }
+    }
+
+    fn is_loaded(&self) -> bool {
         self.gate.is_loaded()
     }
 
@@ -288,6 +307,7 @@ impl Groups {
         self.stirred.extend(
             self.awaited.iter().take_while(|it| it.0 <= out.journal.durable).map(|it| it.1),
         );
+        self.served = self.stirred.len();
         let share = (REQUESTS / self.stirred.len().max(2)).max(LEAST_SHARE);
         self.share = if io.now.mono < self.asked.1 { share } else { usize::MAX };
         while let Some(group) = self.stirred.pop_first() {

@@ -49,11 +49,6 @@ use quorate::time::{Instant, Span};
 use replica::Replica;
 use std::sync::Arc;
 
-/// Two turns begin at least this long after each other. Under load more packets then share a frame and a batch of signatures.
-const PACE: Span = Span::millis(1);
-/// The same while many councils have work.
-const LOADED_PACE: Span = Span::millis(4);
-
 pub(in crate::server) struct HybridClusterNode {
     config: Config,
     groups: Groups,
@@ -307,9 +302,8 @@ impl Node for HybridClusterNode {
         }
         self.has_news = io.now.mono < self.turn_at;
         if !self.has_news {
-            self.turn_at =
-                io.now.mono.after(if self.groups.is_loaded() { LOADED_PACE } else { PACE });
             self.turn(io)?;
+            self.turn_at = io.now.mono.after(self.groups.pace());
         }
         Ok(!(self.must_stop && !self.has_news && self.groups.iter().all(|it| it.1.has_ended())))
     }
