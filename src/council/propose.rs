@@ -54,6 +54,12 @@ impl<S: StateMachine> Council<S> {
         all.take(crate::limits::MOST.batch).map(|it| (it.digest, &it.request))
     }
 
+    /// Whether a request of this client waits, and this member has not proposed it in the present view.
+    #[must_use]
+    pub fn is_to_propose(&self, client: ClientId) -> bool {
+        self.pool.get(client).is_some_and(|it| it.proposed != Some(self.pbft.view()))
+    }
+
     /// Stores a client's request until it is executed. If it was executed before, repeats the
     /// answer.
     pub(super) fn request<X: Outbox<Output> + ?Sized>(

@@ -81,6 +81,10 @@ impl<C: Clone + PartialEq> Pool<C> {
         self.waiting.iter().map(|it| &it.1)
     }
 
+    pub(super) fn get(&self, client: ClientId) -> Option<&Waiting<C>> {
+        self.waiting.get(client)
+    }
+
     pub(super) fn admit(
         &mut self,
         digest: Digest,

@@ -10,6 +10,9 @@
 //! something changes. So a member that is unreachable costs one message a minute, and when it
 //! returns, it learns within a minute, or with the first request, that it is behind.
 //!
+//! **A member that advances is sent nothing again.** Under load, what it lacks is on its way, and copies would add to the load. Only a
+//! member that has stood still is helped, and then until it is less than a burst behind.
+//!
 //! **A repeated status is a question**: its sender lacks this member's status, or what this member
 //! would retransmit. So it is answered even by a member that is silent. An answer gets no answer,
 //! since a member answers each other member with its status at most once in each timeout.
@@ -36,6 +39,11 @@ pub(super) struct Heard {
     answered: Option<Instant>,
     /// When it was last sent this member's status as an answer.
     told: Option<Instant>,
+    /// The last position for which this member had sent a vote when the status arrived.
+    voted: Index,
+    /// Whether votes are retransmitted to it, and whether checkpoints are.
+    needs_votes: bool,
+    needs_checkpoints: bool,
 }
 
 /// What this member has, and what it waits for. After each change it sends its status to all.
@@ -148,11 +156,15 @@ impl Pbft {
         if is_repeated && self.may_tell(from) {
             out.push(Output::Send { to, message: Message::Status(self.status()) });
         }
-        if status.stable < self.window.low() {
+        let heard = self.heard.iter().find(|it| it.from == from);
+        let (needs_votes, needs_checkpoints) =
+            heard.map_or((true, true), |it| (it.needs_votes, it.needs_checkpoints));
+        if needs_checkpoints && status.stable < self.window.low() {
             out.push(Output::SendStable { to, stable: self.stable });
         }
         let is_here = |it: &&(Slot, super::Checkpoint)| it.0 == self.config.me;
-        if let Some((_, mine)) = self.checkpoints.iter().find(is_here) {
+        if let Some((_, mine)) = self.checkpoints.iter().find(is_here).filter(|_| needs_checkpoints)
+        {
             out.push(Output::Send { to, message: Message::Checkpoint(*mine) });
         }
         // If the primary has sent it another new-view message, the two are evidence against the
@@ -172,7 +184,7 @@ impl Pbft {
             {
                 out.push(Output::SendViewChange { to });
             }
-            ViewState::Active if status.view == self.view => {
+            ViewState::Active if status.view == self.view && needs_votes => {
                 self.retransmit_votes(to, &status, out);
             }
             _ => {}
@@ -183,10 +195,27 @@ impl Pbft {
     /// Stores a member's status, and returns whether it is the same as its last one.
     fn note_status(&mut self, from: Slot, status: Status) -> bool {
         if let Some(known) = self.heard.iter_mut().find(|it| it.from == from) {
-            return core::mem::replace(&mut known.status, status) == status;
+            let before = core::mem::replace(&mut known.status, status);
+            let reached = |it: &Status| it.committed.min(it.prepared);
+            // The vote that it lacks was on its way already when its status before arrived.
+            let has_stood_still =
+                reached(&status) <= reached(&before) && reached(&status) < known.voted;
+            known.voted = self.announced.voted;
+            let is_far_behind = self.committed.above(status.committed) >= BURST as u64;
+            known.needs_votes = has_stood_still || (known.needs_votes && is_far_behind);
+            known.needs_checkpoints = status.stable <= before.stable;
+            return before == status;
         }
         // There is room for one status of each member.
-        let _ = self.heard.push(Heard { from, status, answered: None, told: None });
+        let _ = self.heard.push(Heard {
+            from,
+            status,
+            answered: None,
+            told: None,
+            voted: self.announced.voted,
+            needs_votes: true,
+            needs_checkpoints: true,
+        });
         false
     }
 

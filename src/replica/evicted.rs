@@ -26,12 +26,18 @@ impl<R> Evicted<R> {
     /// Keeps a response, if necessary in the place of older ones. A replica that applies its log again brings older ones too.
     #[cold]
     pub(super) fn keep(&mut self, (session, sequence): (ClientId, u64), epoch: u32, response: R) {
-        let own = |from| self.0.iter_from(&(session, from)).take_while(|it| it.0.0 == session);
-        if own(sequence).next().is_some() {
-            return;
+        let (mut first, mut count) = (None, 0_usize);
+        for (&key, &(since, _)) in
+            self.0.iter_from(&(session, 0)).take(OF_ONE_SESSION).take_while(|it| it.0.0 == session)
+        {
+            if key.1 >= sequence {
+                return;
+            }
+            (first, count) = (first.or(Some((key, since))), count.saturating_add(1));
         }
-        let former = own(0).next().filter(|it| epoch.saturating_sub(it.1.0) >= RECENT);
-        if let Some((&key, _)) = former.filter(|_| own(0).nth(OF_ONE_SESSION - 1).is_some()) {
+        if let Some((key, _)) =
+            first.filter(|it| count == OF_ONE_SESSION && epoch.saturating_sub(it.1) >= RECENT)
+        {
             self.0.remove(&key);
         } else if self.0.len() == COUNT {
             // A whole epoch at once, so that there is one search for each epoch and not for each command.

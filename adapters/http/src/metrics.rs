@@ -162,7 +162,7 @@ fn help(name: &str) -> &'static str {
     HELP.iter().find(|it| it.0 == name).map_or("A figure of a later version", |it| it.1)
 }
 
-const HELP: [(&str, &str); 80] = [
+const HELP: [(&str, &str); 82] = [
     ("clock_ahead", "How far the clock of the node is ahead of the group's time"),
     ("clock_behind", "How far the clock of the node is behind the group's time"),
     ("connections", "The open connections of members and clients"),
@@ -226,6 +226,7 @@ const HELP: [(&str, &str); 80] = [
     ("rules_known", "The highest rules number to which the node agrees"),
     ("sessions_evicted", "How often a client's session has made room for another"),
     ("signatures_checked", "How many signatures the member has checked"),
+    ("signatures_made", "How many signatures the member has made"),
     ("snapshots_installed", "How often a snapshot of another node has replaced the log"),
     ("snapshots_taken", "How often a snapshot has replaced the entries that it covers"),
     ("snapshot_running", "Whether another thread encodes or saves a snapshot"),
@@ -255,6 +256,7 @@ const HELP: [(&str, &str); 80] = [
     ),
     ("view", "The view that the member is in or wants to enter"),
     ("views_entered", "How often the member of the council has entered a view"),
+    ("votes_resent", "How often the member of the council has sent a vote again"),
 ];
 
 /// How a figure is shown.

@@ -13,6 +13,7 @@ use quorate::id::{ClientId, Slot, View};
 use quorate::pbft::{Message, Scope, Statement, ViewChange};
 use quorate::state_machine::Position;
 use std::fmt;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Signs as one member.
 #[derive(Debug)]
@@ -20,6 +21,7 @@ pub struct Signer {
     keys: Keys,
     scope: Scope,
     me: Slot,
+    made: AtomicU64,
 }
 
 /// The answer to a request that was ordered.
@@ -66,19 +68,32 @@ impl Signer {
     /// [`NotMine`].
     pub fn new(keys: Keys, roll: &Roll, scope: Scope, me: Slot) -> Result<Self, NotMine> {
         match roll.member(me) {
-            Some(known) if known.as_ref() == keys.public().bytes() => Ok(Self { keys, scope, me }),
+            Some(known) if known.as_ref() == keys.public().bytes() => {
+                Ok(Self { keys, scope, me, made: AtomicU64::new(0) })
+            }
             _ => Err(NotMine),
         }
     }
 
+    /// The keys, for one signature.
+    fn counted(&self) -> &Keys {
+        self.made.fetch_add(1, Ordering::Relaxed);
+        &self.keys
+    }
+
+    /// How many signatures it has made.
+    pub(crate) fn made(&self) -> u64 {
+        self.made.load(Ordering::Relaxed)
+    }
+
     pub(super) fn sign(&self, statement: &Statement<'_>) -> Signature {
-        self.keys.sign(&signed_bytes(statement, &self.scope, self.me))
+        self.counted().sign(&signed_bytes(statement, &self.scope, self.me))
     }
 
     /// Signs a hello for the member that has sent this nonce.
     #[must_use]
     pub fn hello(&self, to: Slot, nonce: u64) -> Hello {
-        Hello::sign(&self.keys, &self.scope, Speaker::Member(self.me), to, nonce)
+        Hello::sign(self.counted(), &self.scope, Speaker::Member(self.me), to, nonce)
     }
 
     /// Signs a message.
@@ -114,7 +129,7 @@ impl Signer {
     /// Signs a request of this member, as a client of its council. `None` if the command is too long.
     #[must_use]
     pub fn request(&self, client: ClientId, sequence: u64, command: &[u8]) -> Option<Request> {
-        Request::sign(&self.keys, &self.scope, client, sequence, command)
+        Request::sign(self.counted(), &self.scope, client, sequence, command)
     }
 
     /// Signs an answer to a client. `None` if the answer is too long for a frame.
@@ -159,7 +174,7 @@ impl Signer {
                 };
                 signed_bytes(&said, &self.scope, self.me)
             };
-            let (signature, paths) = shared::sign(&self.keys, some.iter().map(said));
+            let (signature, paths) = shared::sign(self.counted(), some.iter().map(said));
             replies.extend(
                 some.iter().zip(paths).filter_map(|(it, path)| {
                     let (

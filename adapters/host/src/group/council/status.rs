@@ -143,7 +143,6 @@ impl<S: Service> Member<S> {
     pub fn status(&self) -> MemberStatus {
         let (council, pbft) = (self.council(), self.council().pbft());
         let (executed, committed) = (council.executed(), pbft.committed());
-        let checks = self.verifier().checks();
         let own = [
             ("view", pbft.view().number()),
             ("primary", pbft.primary().number().into()),
@@ -155,11 +154,11 @@ impl<S: Service> Member<S> {
             ("lag", pbft.known_committed().above(executed)),
             ("requests_waiting", council.waiting() as u64),
             ("is_joining", self.is_joining().into()),
-            ("signatures_checked", checks.made),
         ];
         let counters =
             self.counters().filter(|(name, _)| COUNTERS.iter().any(|it| name.starts_with(it)));
-        let named = own.into_iter().chain(self.verifier().refused()).chain(counters);
+        let named =
+            own.into_iter().chain(self.costs()).chain(self.verifier().refused()).chain(counters);
         let named = named.chain(council.state().figures());
         let mut figures: BTreeMap<_, _> =
             named.map(|(name, value)| (name.to_owned(), value)).collect();

@@ -59,20 +59,22 @@ pub(super) struct CouncilView {
     /// The members that are proved to lie.
     pub(super) accused: Members,
     pub(super) rules: Standing,
+    pub(super) costs: [(&'static str, u64); 3],
     /// How far its last timestamp is ahead of the node's civil clock.
     pub(super) ahead: Span,
 }
 
 impl CouncilView {
     fn figures(self, node_at: impl Fn(Slot) -> u64) -> Vec<(&'static str, u64)> {
-        vec![
+        let own = [
             ("council_view", self.view.number()),
             ("council_primary", node_at(self.primary)),
             ("council_has_primary", self.is_active.into()),
             ("council_committed", self.committed.number()),
             ("council_waiting", self.waiting as u64),
             ("council_accused", self.accused.len() as u64),
-        ]
+        ];
+        [&own[..], &self.costs].concat()
     }
 
     /// The same in one line for operators.

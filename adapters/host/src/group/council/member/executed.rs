@@ -35,6 +35,8 @@ pub(super) enum Fate {
 struct History {
     /// The number of the last request that was executed.
     last: u64,
+    /// Its name, if that is known. Each image of the log has it, for all clients.
+    name: Option<Digest>,
     /// All executed requests with a higher number than this one are in `recent`.
     since: u64,
     recent: VecDeque<(u64, Digest)>,
@@ -60,7 +62,7 @@ impl Executed {
         if is_named || !(sequence > history.last || sequence == newest) {
             return;
         }
-        history.last = sequence;
+        (history.last, history.name) = (sequence, Some(name));
         history.recent.push_back((sequence, name));
         if history.recent.len() > RECENT
             && let Some((oldest, _)) = history.recent.pop_front()
@@ -84,7 +86,13 @@ impl Executed {
     pub(crate) fn restore(&mut self, it: LastRequest) {
         let LastRequest { client, sequence, name } = it;
         let recent = VecDeque::from([(sequence, name)]);
-        let history = History { last: sequence, since: sequence, recent, ..History::default() };
+        let history = History {
+            last: sequence,
+            name: Some(name),
+            since: sequence,
+            recent,
+            ..History::default()
+        };
         self.clients.insert(client, history);
     }
 
@@ -107,8 +115,7 @@ impl Executed {
 
     /// The name of the last request of a client.
     pub(super) fn name_of_last(&self, client: ClientId) -> Option<Digest> {
-        let history = self.clients.get(&client)?;
-        history.recent.back().filter(|it| it.0 == history.last).map(|it| it.1)
+        self.clients.get(&client)?.name
     }
 
     /// The number of the last request of a client, or zero.
@@ -132,18 +139,22 @@ impl Executed {
     /// The last request of each client that was not returned before.
     pub(super) fn take_unsaved(&mut self) -> Vec<LastRequest> {
         let unsaved = std::mem::take(&mut self.unsaved);
-        unsaved.into_iter().filter_map(|client| self.last_request(client)).collect()
+        unsaved
+            .into_iter()
+            .filter_map(|client| self.clients.get(&client)?.last_request(client))
+            .collect()
     }
 
     /// The last request of each client.
     pub(super) fn all(&mut self) -> Vec<LastRequest> {
         self.unsaved.clear();
-        self.clients.keys().filter_map(|client| self.last_request(*client)).collect()
+        self.clients.iter().filter_map(|(client, it)| it.last_request(*client)).collect()
     }
+}
 
+impl History {
     fn last_request(&self, client: ClientId) -> Option<LastRequest> {
-        let name = self.name_of_last(client)?;
-        Some(LastRequest { client, sequence: self.last(client), name })
+        Some(LastRequest { client, sequence: self.last, name: self.name? })
     }
 }
 

@@ -11,9 +11,10 @@ use crate::service::Service;
 use crate::service::rules::is_too_new;
 use crate::signing::{Kept, Reply, payload_digest};
 use crate::storage::council::{Entry, Task};
+use quorate::Refused;
 use quorate::council::{Input, Request, Work};
 use quorate::id::{ClientId, Digest, Index, Members, Slot};
-use quorate::limits::MOST;
+use quorate::limits::{MOST, REQUESTS};
 use quorate::pbft::{self, Message, Phase, Vote};
 use quorate::state_machine::Position;
 use quorate::time::Now;
@@ -305,6 +306,17 @@ impl<S: Service> Member<S> {
         it: Understood<S>,
         effects: &mut Vec<Effect>,
     ) {
+        self.take_request(now, from, it, effects);
+        self.go_on(now, effects);
+    }
+
+    pub(super) fn take_request(
+        &mut self,
+        now: Now,
+        from: Slot,
+        it: Understood<S>,
+        effects: &mut Vec<Effect>,
+    ) {
         let (client, sequence) = (it.request.client, it.request.sequence);
         let is_forwarded = self.is_forwarded(from);
         if it.signed.command.is_empty() {
@@ -350,11 +362,15 @@ impl<S: Service> Member<S> {
             return;
         }
         let input = Input::Request { digest: it.name, request: &it.request };
-        let is_taken = self.step(now, input, effects).is_ok();
-        if is_taken && self.council.is_waiting(it.name) {
-            self.requests.insert(client, (it.name, it.signed));
+        match self.step(now, input, effects) {
+            Ok(()) if self.council.is_waiting(it.name) => {
+                drop(self.requests.insert(client, (it.name, it.signed)))
+            }
+            Err(Refused::Full(_)) if self.council.waiting() >= REQUESTS => {
+                self.overflow.push(from, it, is_forwarded || from == self.me)
+            }
+            _ => {}
         }
-        self.go_on(now, effects);
     }
 
     /// Tells a client the number of its last executed request, and whether this request will never be executed.

@@ -6,6 +6,7 @@ mod health;
 mod input;
 mod joining;
 mod output;
+mod overflow;
 mod quota;
 mod rules;
 mod seen;
@@ -119,6 +120,9 @@ pub struct Member<S: Service> {
     convicted: Members,
     agreement: Agreement,
     counters: EventLog,
+    /// How often it has sent a vote to one member that may have lacked it.
+    resent: u64,
+    overflow: overflow::Overflow<S>,
     health: health::Health,
     /// Tells its store whether states and images may be [appended](crate::storage::council).
     pub(crate) appends: Arc<AtomicBool>,
@@ -187,6 +191,8 @@ impl<S: Service> Member<S> {
             slow: Members::NONE,
             convicted: Members::NONE,
             counters: EventLog::default(),
+            resent: 0,
+            overflow: overflow::Overflow::new(),
             health: health::Health::default(),
             appends: Arc::default(),
             syncs,
@@ -222,6 +228,15 @@ impl<S: Service> Member<S> {
     /// The counters of the machine's events, by name.
     pub(super) fn counters(&self) -> impl Iterator<Item = (&'static str, u64)> {
         self.counters.figures()
+    }
+
+    /// What its work has cost so far, by name.
+    pub(crate) fn costs(&self) -> [(&'static str, u64); 3] {
+        [
+            ("signatures_made", self.signer.made()),
+            ("signatures_checked", self.verifier.checks().made),
+            ("votes_resent", self.resent),
+        ]
     }
 
     pub(super) fn syncs(&self) -> &Durations {
@@ -373,6 +388,7 @@ impl<S: Service> Member<S> {
     /// Drops the request of a client whose key has changed.
     pub(crate) fn drop_request(&mut self, now: Now, client: ClientId, effects: &mut Vec<Effect>) {
         self.requests.remove(&client);
+        self.overflow.remove(client);
         let mut out = Out::default();
         // Only a machine that has stopped refuses this.
         let _ = self.council.drop_request(now, client, &mut out.collect());

@@ -79,6 +79,10 @@ impl<S: Service> Member<S> {
                 effects.push(Effect::Disk(task));
             }
             pbft::Output::Send { to, message } => {
+                self.resent += u64::from(
+                    matches!(message, Message::Vote(_))
+                        && to != self.council.pbft().config().members.without(self.me),
+                );
                 // A message that is sent again has the same signature.
                 let signed = self.vault.said(self.me, message).unwrap_or_else(|| {
                     let signed = self.signer.message(message);

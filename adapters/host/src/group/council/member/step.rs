@@ -6,6 +6,7 @@ use crate::service::Service;
 use crate::signing::{Request, shared, state_digest};
 use quorate::council::{Input, Output};
 use quorate::hlc::Stamp;
+use quorate::limits::REQUESTS;
 use quorate::machine::Machine;
 use quorate::pbft::Checkpoint;
 use quorate::time::Now;
@@ -41,6 +42,11 @@ impl<S: Service> Member<S> {
     /// have taken long.
     pub(super) fn go_on(&mut self, now: Now, effects: &mut Vec<Effect>) {
         self.fetch_claimed(now, effects);
+        while self.council.waiting() < REQUESTS
+            && let Some((from, request)) = self.overflow.pop()
+        {
+            self.take_request(now, from, request, effects);
+        }
         loop {
             if let Some(digest) = self.wanted.pop() {
                 self.load_payload(now, digest, effects);

@@ -14,6 +14,7 @@ use quorate::group::{Answer, client_of, lister_of};
 use quorate::id::{ClientId, Index, Slot};
 use quorate::replica::Outcome;
 use quorate::state_machine::Position;
+use std::collections::VecDeque;
 use std::mem::{replace, take};
 use std::sync::Arc;
 
@@ -53,6 +54,9 @@ pub(super) fn is_sent(client: ClientId, result: &[u8]) -> bool {
 /// Such commands, by their client and their position in the council.
 pub(crate) type AllAccepted = SortedMap<(ClientId, Index), Accepted>;
 
+/// The same by their client alone, the oldest first.
+pub(super) type AllAnswered = SortedMap<ClientId, VecDeque<((ClientId, Index), Accepted)>>;
+
 /// Adds a command, and drops the oldest one of its client if that has too many.
 fn keep(all: &mut AllAccepted, (client, index): (ClientId, Index), accepted: Accepted) {
     all.insert((client, index), accepted);
@@ -71,7 +75,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
     /// The commands whose clients may ask the next council for their responses.
     pub(crate) fn take_accepted(&mut self) -> AllAccepted {
         let (mut all, answered) = (take(&mut self.inherited), take(&mut self.answered));
-        for (place, it) in answered.into_iter().chain(take(&mut self.accepted)) {
+        for (place, it) in answered.into_values().flatten().chain(take(&mut self.accepted)) {
             keep(&mut all, place, it);
         }
         all
@@ -115,7 +119,13 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
                 false => last,
             };
             answers.extend(result.map(|it| accepted.answer(it)));
-            keep(&mut self.answered, place, accepted);
+            let answered = self.answered.entry(client).or_default();
+            if answered.back().is_some_and(|it| it.0 >= place) {
+                // Its client has asked again.
+                answered.retain(|it| it.0 != place);
+            }
+            answered.drain(..answered.len().saturating_sub(ACCEPTED - 1));
+            answered.push_back((place, accepted));
         }
         if !answers.is_empty() {
             effects.extend(

@@ -3,6 +3,7 @@
 //! its turn like a critical command.
 
 use super::{Effect, HybridMember};
+use crate::group::earlier;
 use crate::group::hybrid::GroupHolder;
 use crate::group::hybrid::rules::is_critical;
 use crate::group::raft::member::Host;
@@ -15,6 +16,8 @@ use quorate::time::{Instant, Now, Span};
 
 /// The primary waits for at most this part of the council's timeout, by the council's clock. That also keeps a slow node from falling far behind.
 const PARTS: u64 = 10;
+/// If so many commands are ordered and wait for the next opening, further ones get no position before that of the reports.
+const WORTH_AN_EPOCH: usize = 64;
 
 /// What the end of the last epoch says about the next one.
 pub(super) struct Closings {
@@ -52,7 +55,7 @@ impl Closings {
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
     /// Proposes the requests that wait, unless a member is about to send one too. A busy node saves work rather than time, and names the
-    /// members that it awaits. Otherwise the primary waits briefly, and only if it has left the epoch itself.
+    /// members that it awaits. Otherwise the primary waits briefly, and only if it has left the epoch itself or is about to.
     pub(crate) fn propose_gathered(
         &mut self,
         now: Now,
@@ -64,10 +67,17 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             return self.gathers_until = None;
         }
         let longest = council.pbft().config().timeout.divided(PARTS);
-        let (awaited, wait) =
-            awaited.map_or_else(|| self.closings.awaited(self.me), |it| (it, longest));
-        if self.expects_more(awaited.minus(self.council.accused()))
-            && slow.mono < *self.gathers_until.get_or_insert(slow.mono.after(wait.min(longest)))
+        let is_queue_long = council.state().charter().queue().len() >= WORTH_AN_EPOCH;
+        let (awaited, wait) = match awaited {
+            Some(members) => (members, longest),
+            None if is_queue_long && self.closings.since.is_none() => {
+                (Members::only(self.me), longest)
+            }
+            None => self.closings.awaited(self.me),
+        };
+        self.gathers_until = earlier(self.gathers_until, Some(slow.mono.after(wait.min(longest))));
+        if Some(slow.mono) < self.gathers_until
+            && self.expects_more(awaited.minus(self.council.accused()))
         {
             return;
         }
@@ -94,7 +104,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
     }
 
     fn expects_more(&self, awaited: Members) -> bool {
-        let (waiting, charter) =
+        let (mut waiting, charter) =
             (self.council.council().to_propose(), self.council.council().state().charter());
         let concerns_all = |work: &Work<_>| match work {
             _ if is_critical(work) => true,
@@ -104,10 +114,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             Work::Command(Decree::Offer(_)) => !charter.clients().is_complete(),
             _ => charter.is_closing(),
         };
-        let has_sent = |member: Slot| {
-            waiting.clone().any(|it| [client_of(member), lister_of(member)].contains(&it.1.client))
-        };
-        waiting.clone().any(|it| concerns_all(&it.1.work))
-            && !awaited.minus(charter.reported()).iter().all(has_sent)
+        let is_unproposed = |client| self.council.council().is_to_propose(client);
+        let has_sent =
+            |member: Slot| [client_of(member), lister_of(member)].into_iter().any(is_unproposed);
+        !awaited.minus(charter.reported()).iter().all(has_sent)
+            && waiting.any(|it| concerns_all(&it.1.work))
     }
 }

@@ -72,7 +72,7 @@ pub(crate) struct HybridMember<S: Service<Command: Codec>, M, H> {
     unchecked: Vec<(ClientId, Index)>,
     checked_at: (u32, Index),
     /// The last ones that were answered. These answers may be lost when the members change.
-    answered: AllAccepted,
+    answered: accepted::AllAnswered,
     /// Those that earlier councils have accepted. They are answered when their clients ask this one.
     inherited: AllAccepted,
     /// The last position of the council that the group knows.
@@ -395,6 +395,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             waiting: council.waiting(),
             accused: self.council.accused(),
             rules: self.council.rules().unwrap_or_default(),
+            costs: self.council.costs(),
             ahead: now.wall.map_or(Span::ZERO, |it| {
                 council.at().stamp.since(Stamp::at_millis(it.as_millis()))
             }),
