@@ -2,25 +2,24 @@
 //! shared log. A group gets its [`Merging`] only when a client or another member needs it, so an idle group pays nothing.
 
 use super::Io;
-use super::clients::{Body, reply, reply_with};
+use super::clients::Body;
 use super::directory::DIRECTORY;
 use super::driver::Driver;
 use super::leftovers::Leftovers;
-use super::state::{Inner, OneOf, RequestOf, State, of_service, request_of};
+use super::report::Figure;
+use super::state::{Inner, OneOf, RequestOf, State};
 use super::wire::{NODES, encode_marked};
 use crate::group::degraded::{Merges, Merging, Seen};
 use crate::group::raft::driver::Errand;
 use crate::group::raft::driver::age::Freshness;
 use crate::logging::{Level, Line};
 use crate::service::Service;
-use crate::service::queries::TOO_MUCH;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::asides::{Key, Records};
 use crate::storage::divergence::{self, OpenError, Outcome};
 use crate::storage::shared_log::Task;
 use crate::wire::degraded::{accepts, age_in, answered};
 use crate::wire::protocol::{Ask, ReplyBody};
-use quorate::Refused;
 use quorate::group::degraded::Config;
 use quorate::id::{GroupId, Index, NodeId};
 use quorate::node::{Input, Node};
@@ -29,6 +28,7 @@ use quorate::replica::{self, Replica};
 use quorate::rng::Rng;
 use quorate::time::{Instant, Now, Span};
 use std::collections::VecDeque;
+use std::ops::RangeInclusive;
 
 /// What the bytes of the messages between such members begin with.
 const MARK: &[u8] = b"alone";
@@ -43,7 +43,7 @@ pub(crate) struct Alone<S: Service> {
     config: Config,
     /// `None` unless the state merges.
     pub(super) merges: Option<Box<dyn Merges<S>>>,
-    groups: SortedMap<GroupId, Scheduled<S>>,
+    pub(super) groups: SortedMap<GroupId, Scheduled<S>>,
     due: SortedSet<(Instant, GroupId)>,
     /// Those of the replicas that this node has given up, the oldest first. A client may still repeat a change.
     former: VecDeque<(GroupId, Box<dyn Merging<S>>)>,
@@ -96,16 +96,11 @@ impl<S: Service> Alone<S> {
         }
     }
 
-    /// The figures of one group, or for the directory their sums over all groups.
-    pub(super) fn figures(&self, group: GroupId) -> SortedMap<&'static str, u64> {
-        let names = ["degraded", "degraded_overdue", "unmerged_bytes"].into_iter();
-        let mut sums =
-            SortedMap::from_iter(names.filter(|_| self.merges.is_some()).map(|it| (it, 0)));
-        let last = if group == DIRECTORY { NODES } else { group };
-        for (name, value) in self.groups.range(group..=last).flat_map(|it| it.1.0.figures()) {
-            *sums.entry(name).or_default() += value;
-        }
-        sums
+    /// The figures of each of these groups. A state that merges always has them.
+    pub(super) fn figures(&self, groups: RangeInclusive<GroupId>) -> impl Iterator<Item = Figure> {
+        let zeros = ["degraded", "degraded_overdue", "unmerged_bytes"].map(|it| (it, 0));
+        let all = self.groups.range(groups).map(|it| it.1.0.figures());
+        all.chain(self.merges.as_ref().map(|_| zeros)).flatten()
     }
 
     /// What a group does without a quorum, or for the directory how many have none.
@@ -186,95 +181,30 @@ impl<S: Service> Driver<S> {
         Some(())
     }
 
-    /// Answers a request that accepts it, if the group has no quorum. Returns every other request.
-    pub(super) fn answer_alone(
-        &mut self,
-        group: GroupId,
-        connection: u64,
-        mut request: RequestOf<S>,
-        io: &mut impl Io,
-    ) -> Option<RequestOf<S>> {
+    /// The age of a group's state, if it has no quorum and the request accepts that. The group gets its [`Merging`] for a change.
+    #[inline]
+    pub(super) fn age_for(&mut self, group: GroupId, request: &RequestOf<S>) -> Option<Span> {
         let has_waited = |at| self.now.mono.since(at) >= self.alone.config.after;
-        let is_meant = accepts(request.number) && self.lost_at(group).is_some_and(has_waited);
-        if let Some(body) = self.repeated(group, &request, is_meant) {
-            let number = if accepts(request.number) {
-                answered(request.number, self.age(group))
-            } else {
-                request.number
-            };
-            reply::<S>(group, (connection, number), body, io);
-            return None;
-        }
-        if is_meant && matches!(request.ask, Ask::Submit(_)) {
-            self.begin_alone(group);
-        }
-        if let Some((it, _)) = self.alone.groups.get_mut(&group)
-            && let Some(replica) = seen(&self.node, group)
-        {
-            it.set_removed(self.view.record(self.view.me).is_some_and(|it| it.leaves));
-            let left = it.take(replica, self.now, connection, of_service::<S>(request)?);
-            self.alone.stir(group);
-            request = request_of(left?, OneOf::Service, OneOf::Service);
-        }
-        let Some(state) = self.node.group(group).map(Replica::state).filter(|_| is_meant) else {
-            return Some(request);
-        };
-        let body = match &request.ask {
-            Ask::Query(OneOf::Service(query)) if S::IS_DETACHED => {
-                let (from, committed) = (
-                    (connection, answered(request.number, self.age(group))),
-                    self.node.group(group)?.applied(),
-                );
-                self.defer(group, from, Some(query.clone()), committed.entry.index);
-                return None;
+        (accepts(request.number) && self.lost_at(group).is_some_and(has_waited)).then(|| {
+            if matches!(request.ask, Ask::Submit(_)) {
+                self.begin_alone(group);
             }
-            Ask::Query(query) if state.is_too_long(query) => {
-                ReplyBody::Rejected(TOO_MUCH.to_owned())
-            }
-            Ask::Query(query) => {
-                state.answer(query).map_or(ReplyBody::Unknown, |it| ReplyBody::Answer(Inner(it)))
-            }
-            Ask::Submit(replica::Request::Command { .. }) => {
-                ReplyBody::Busy(self.why_no_change(group))
-            }
-            _ => return Some(request),
-        };
-        reply::<S>(group, (connection, answered(request.number, self.age(group))), body, io);
-        None
+            self.age(group)
+        })
     }
 
-    /// The reply to a command that an earlier replica on this node has taken or, if the group has no quorum, that the log has applied.
-    fn repeated(&self, group: GroupId, request: &RequestOf<S>, is_alone: bool) -> Option<Body<S>> {
-        let Ask::Submit(replica::Request::Command { client, sequence, .. }) = request.ask else {
+    /// The reply to a command that an earlier replica on this node has taken, with its number.
+    pub(super) fn repeated(&self, group: GroupId, it: &RequestOf<S>) -> Option<(u64, Body<S>)> {
+        let Ask::Submit(replica::Request::Command { client, sequence, .. }) = it.ask else {
             return None;
         };
         let mut former = self.alone.former.iter().filter(|it| it.0 == group);
-        if let Some(response) = former.find_map(|it| it.1.response(client, sequence)) {
-            let is_durable = self.alone.writing.iter().all(|it| it.0.0 != group);
-            return Some(if is_durable {
-                ReplyBody::Done(Inner(OneOf::Service(response)))
-            } else {
-                ReplyBody::Unknown
-            });
-        }
-        match self.node.group(group).filter(|_| is_alone)?.outcome(client, sequence) {
-            replica::Outcome::Done(response) => Some(ReplyBody::Done(Inner(response.clone()))),
-            replica::Outcome::Superseded => Some(ReplyBody::Superseded),
-            replica::Outcome::Opened | replica::Outcome::NoSession => None,
-        }
-    }
-
-    fn why_no_change(&self, group: GroupId) -> String {
-        match self.view.map() {
-            _ if self.alone.merges.is_none() || group == DIRECTORY => {
-                Refused::NeedsQuorum.to_string()
-            }
-            None => super::preconditions::NO_MAP.to_owned(),
-            Some(_) => {
-                "its state may lack changes that it has taken before its start; ask another node"
-                    .to_owned()
-            }
-        }
+        let response =
+            Inner(OneOf::Service(former.find_map(|it| it.1.response(client, sequence))?));
+        let is_durable = self.alone.writing.iter().all(|it| it.0.0 != group);
+        let number =
+            if accepts(it.number) { answered(it.number, self.age(group)) } else { it.number };
+        Some((number, if is_durable { ReplyBody::Done(response) } else { ReplyBody::Unknown }))
     }
 
     /// An idle group sends nothing by which a member could know that its state is current. So the age counts from its last entry.
@@ -341,7 +271,7 @@ impl<S: Service> Driver<S> {
 
     fn step_alone(&mut self, group: GroupId, io: &mut impl Io) -> Option<()> {
         let (it, _) = self.alone.groups.get_mut(&group)?;
-        let errands = it.errands(seen(&self.node, group)?, self.now);
+        let mut errands = it.errands(seen(&self.node, group)?, self.now);
         let (tasks, deadline) = (std::mem::take(&mut it.disk().tasks), it.deadline());
         match it.trouble() {
             Some(_) => self.alone.degraded.insert(group),
@@ -360,27 +290,13 @@ impl<S: Service> Driver<S> {
                 divergence::Task::Keep(values, it) => io.disk(Task::Keep(group, values, it)),
             }
         }
-        for errand in errands {
-            match errand {
-                Errand::Send { to, bytes } => {
-                    let epoch = self.placement(group).map_or(0, |it| it.0.epoch);
-                    let frames =
-                        self.node.node_in(group, to).and_then(|it| self.frames.get_mut(&it));
-                    frames
-                        .into_iter()
-                        .for_each(|it| it.push(&encode_marked(MARK, &(group, epoch, &bytes))));
-                }
-                Errand::Reply { connection, number, body } => {
-                    let number =
-                        age_in(number).map_or(number, |_| answered(number, self.age(group)));
-                    reply_with(group, (connection, number), body, io);
-                }
-                Errand::Submit(requests) => self.submit_to_service(group, requests, io),
-                // One line tells of all groups.
-                Errand::Log(_) | Errand::Line(_) => {}
-                Errand::Frame(connection, frame) => io.reply(connection, frame),
+        for errand in &mut errands {
+            if let Errand::Reply { number, .. } = errand {
+                *number = age_in(*number).map_or(*number, |_| answered(*number, self.age(group)));
             }
         }
+        let epoch = self.placement(group).map_or(0, |it| it.0.epoch);
+        self.run_errands(group, errands, |it| encode_marked(MARK, &(group, epoch, it)), io);
         Some(())
     }
 
@@ -394,10 +310,7 @@ impl<S: Service> Driver<S> {
         let requests = Vec::from_iter(
             requests.into_iter().map(|it| super::state::submitted(it, OneOf::Service)),
         );
-        self.step(
-            Input::Group { group, input: replica::Input::Submit { requests: &requests } },
-            io,
-        );
+        self.submit(group, &requests, io);
     }
 
     /// Writes a record beside the groups. `number` is what the group's [`Merging`] calls it.

@@ -1,85 +1,144 @@
-//! Replies to clients: reads, what a node knows without asking others, and what becomes of those that wait when the leader
-//! changes.
+//! Passes the requests of clients to the members of their groups, and answers those about the node.
 
 use super::Io;
-use super::clients::{Body, Reading, reply};
-use super::directory::{DIRECTORY, Directory};
+use super::clients::{Body, reply};
+use super::directory::DIRECTORY;
 use super::driver::Driver;
-use super::state::{CommandOf, Inner, OneOf, QueryOf};
-use crate::logging::{Level, Line};
+use super::state::{CommandOf, QueryOf, RequestOf};
+use crate::group::raft_member::{Caller, NodeView as _, Reading};
 use crate::service::Service;
-use crate::service::queries::TOO_MUCH;
 use crate::wire::diagnostics;
-use crate::wire::protocol::{Ask, ReplyBody};
+use crate::wire::protocol::{Ask, ReplyBody, Request};
 use crate::wire::read_lease;
 use crate::wire::transfer::Transfer;
-use quorate::Refused;
-use quorate::id::{GroupId, Index, Slot};
+use quorate::id::GroupId;
+use quorate::membership::detector::Verdict;
 use quorate::node::Input;
 use quorate::replica;
 
-/// The most reads that wait in one group.
-const READS: usize = 4_096;
+type AskOf<S> = Ask<CommandOf<S>, QueryOf<S>>;
 
 impl<S: Service> Driver<S> {
-    /// Begins a linearizable read.
-    pub(super) fn read(&mut self, group: GroupId, reading: Reading<S>, io: &mut impl Io) {
-        let Some(it) = self.groups.get_mut(&group) else { return };
-        if it.clients.reads() >= READS {
-            let body = || ReplyBody::Busy("too many reads wait; try again later".to_owned());
-            return self.end_read(group, reading, body, io);
-        }
-        it.clients.begins(reading);
-        self.step(Input::Group { group, input: replica::Input::Read }, io);
-    }
-
-    pub(super) fn answer(
+    /// Refuses a request, answers it without a quorum, or lets it wait for its group's turn.
+    #[inline]
+    pub(super) fn request(
         &mut self,
         group: GroupId,
-        from: (u64, u64),
-        ask: Ask<CommandOf<S>, QueryOf<S>>,
+        connection: u64,
+        mut request: RequestOf<S>,
         io: &mut impl Io,
     ) {
-        if let (Ask::Status, Some(part)) = (&ask, diagnostics::part_asked(from.1)) {
-            return self.ask_for_backup(group, from, part, io);
-        }
-        if let (Ask::Status, Some(nth), true) =
-            (&ask, diagnostics::export_asked(from.1), self.databases.has(group))
+        if group == DIRECTORY
+            && let Some(body) = self.objection(&mut request)
         {
-            return if nth == 0 {
-                self.read(group, Reading::Backup(from), io)
-            } else {
-                self.pull_backup(group, from.0, nth)
-            };
+            return reply::<S>(group, (connection, request.number), body, io);
+        }
+        if let Some((number, body)) = self.repeated(group, &request) {
+            return reply::<S>(group, (connection, number), body, io);
+        }
+        let (now, age) = (self.now, self.age_for(group, &request));
+        let Some(mut member) = self.member(group, io) else {
+            return self.queue_request(group, connection, request, io);
+        };
+        if member.refuses(connection, &request) {
+            if member.0.replica.is_too_large() {
+                // A quiesced group has no timer by which it would measure its state again.
+                self.step(Input::Group { group, input: replica::Input::Tick }, io);
+            }
+            return;
+        }
+        let left = match age {
+            Some(age) => member.answer_alone((now, age), connection, request),
+            None => member.0.offer(now, connection, request),
+        };
+        match left {
+            Some(request) => self.queue_request(group, connection, request, io),
+            None => self.databases.stir(group),
+        }
+    }
+
+    /// Appends requests to the log of a group, or refuses the clients that submit them.
+    pub(super) fn submit(
+        &mut self,
+        group: GroupId,
+        requests: &[replica::Request<CommandOf<S>>],
+        io: &mut impl Io,
+    ) {
+        let input = replica::Input::Submit { requests };
+        if let Err(refused) = self.try_step(Input::Group { group, input }, io)
+            && let Some(mut member) = self.member(group, io)
+        {
+            member.refuse_submitted(refused);
+        }
+    }
+
+    /// Collects a read. Those of one group and one turn begin together.
+    pub(super) fn read(
+        &mut self,
+        group: GroupId,
+        from: Caller,
+        what: Reading<CommandOf<S>, QueryOf<S>>,
+        io: &mut impl Io,
+    ) {
+        if let Some(mut member) = self.member(group, io) {
+            member.read(from, what);
+            self.reading.insert(group);
+        }
+    }
+
+    /// Begins the reads that were collected.
+    pub(super) fn begin_reads(&mut self, io: &mut impl Io) {
+        while let Some(group) = self.reading.pop_first() {
+            let input = Input::Group { group, input: replica::Input::Read };
+            if self.groups.get(&group).is_some_and(|it| it.clients.wants_read())
+                && let Err(refused) = self.try_step(input, io)
+                && let Some(mut member) = self.member(group, io)
+            {
+                member.refuse_collected(|it| it.refusal(refused));
+            }
+        }
+    }
+
+    /// Begins a transfer of leadership, or says how it stands.
+    fn transfer(&mut self, group: GroupId, asked: Transfer, io: &mut impl Io) -> Option<Body<S>> {
+        let node = self.node.node_in(group, asked.to);
+        let verdict = node.and_then(|node| self.node.detector().verdict(node));
+        self.member(group, io)?.transfer(asked, verdict != Some(Verdict::Alive)).or_else(|| {
+            let input = replica::Input::Transfer(asked.to);
+            match self.try_step(Input::Group { group, input }, io) {
+                Ok(()) => Some(ReplyBody::Leaving),
+                Err(refused) => Some(self.member(group, io)?.refusal(refused)),
+            }
+        })
+    }
+
+    pub(super) fn answer(&mut self, group: GroupId, from: Caller, ask: AskOf<S>, io: &mut impl Io) {
+        if let (Ask::Status, Some(nth @ 1..)) = (&ask, diagnostics::export_asked(from.1))
+            && let Some(it) = self.databases.get_mut(group)
+        {
+            it.database.pull_backup(self.now.mono, from.0, nth);
+            return self.databases.stir(group);
         }
         let body = match ask {
-            Ask::Submit(_) => return, // `work_on` submits these together.
+            Ask::Submit(_) => return, // `take_requests` submits these together.
             Ask::Query(_) if read_lease::is_marked(from.1) => {
                 ReplyBody::Rejected(read_lease::IN_MANY_GROUPS.to_owned())
             }
-            Ask::Query(query) => return self.read(group, Reading::Query(from, query), io),
-            Ask::Status if from.1 == diagnostics::FIGURES => ReplyBody::Busy(self.figures(group)),
-            Ask::Status if from.1 == diagnostics::UNUSED && !self.unused().is_empty() => {
-                ReplyBody::Busy(self.unused().join("\n"))
+            Ask::Query(query) => return self.read(group, from, Reading::Query(query), io),
+            Ask::Status if group == DIRECTORY && diagnostics::part_asked(from.1).is_some() => {
+                let why = "has only the list of groups in group 0; take a backup of each group that `quorate group list` shows, or give a folder such as backups/ for all";
+                ReplyBody::Rejected(why.to_owned())
             }
-            Ask::Status if from.1 == diagnostics::REMOVED && self.directory().is_some() => {
-                let ranges = self.directory().into_iter().flat_map(Directory::removed);
-                ReplyBody::Busy(ranges.map(|(first, last)| format!("{first}-{last} ")).collect())
+            Ask::Status if self.member(group, io).is_some_and(|mut it| it.gives_backup(from)) => {
+                self.reading.insert(group);
+                return;
             }
-            Ask::Status if from.1 == diagnostics::NUMBER => {
-                let status = || ReplyBody::Status(self.status(group));
-                self.trouble().map_or_else(status, ReplyBody::Busy)
-            }
-            Ask::Status if from.1 == diagnostics::DEGRADED => {
-                self.alone.trouble(group).map_or_else(|| ReplyBody::Status(self.status(group)), ReplyBody::Busy)
-            }
-            Ask::Status if from.1 == diagnostics::READY => ReplyBody::Busy(self.readiness().into_answer()),
             Ask::Status => match Transfer::asked(from.1) {
-                Some(transfer) => self.transfer(group, transfer, io),
-                None => ReplyBody::Status(self.status(group)),
+                Some(it) => self.transfer(group, it, io).unwrap_or(ReplyBody::NotLeader { leader: None }),
+                None => self.diagnose(group, from.1),
             },
             Ask::Members => ReplyBody::Members(self.members(group)),
-            Ask::Leave { node } if group == DIRECTORY => self.dismiss(node),
+            Ask::Leave { node } if group == DIRECTORY => self.dismiss(node, io),
             Ask::Leave { node } => ReplyBody::Rejected(format!(
                 "a node leaves all groups of its cluster together; run: quorate leave {node} --group 0"
             )),
@@ -99,8 +158,8 @@ impl<S: Service> Driver<S> {
     pub(super) fn answer_without_replica(
         &mut self,
         group: GroupId,
-        from: (u64, u64),
-        ask: &Ask<CommandOf<S>, QueryOf<S>>,
+        from: Caller,
+        ask: &AskOf<S>,
         io: &mut impl Io,
     ) {
         let is_placed = self.placement(group).is_some();
@@ -119,103 +178,27 @@ impl<S: Service> Driver<S> {
         }
     }
 
-    /// The reply to a request that a group has refused.
-    pub(super) fn refusal(&self, group: GroupId, refused: Refused) -> Body<S> {
-        match refused {
-            Refused::NotLeader { leader } => {
-                ReplyBody::NotLeader { leader: leader.and_then(|it| self.place(group, it)) }
-            }
-            Refused::Meaningless | Refused::Unfit(_) => ReplyBody::Rejected(refused.to_string()),
-            _ => ReplyBody::Busy(refused.to_string()),
-        }
-    }
-
-    /// Ends the wait of all clients of a group, because this node does not lead it.
-    pub(super) fn follow(&mut self, group: GroupId, leader: Option<Slot>, io: &mut impl Io) {
-        let Some(it) = self.groups.get_mut(&group) else { return };
-        if leader.is_some() {
-            it.holds_back = None;
-        }
-        it.lost_at = leader.is_none().then(|| it.lost_at.unwrap_or(self.now.mono));
-        self.alone.stir(group);
-        let (submitted, reads) = it.clients.all();
-        for from in submitted {
-            reply::<S>(group, from, ReplyBody::Unknown, io);
-        }
-        let leader = leader.and_then(|slot| self.place(group, slot));
-        for reading in reads {
-            let leader = leader.clone();
-            self.end_read(group, reading, || ReplyBody::NotLeader { leader }, io);
-        }
-        let stopped = self.node.group(group).and_then(|it| it.raft().stopped());
-        if let Some(why) = stopped {
-            let line = format!("group {group} has stopped on this node: {why:?}; the others go on");
-            io.log(&Line::new(Level::Error, line).by(self.settings.me));
-        }
-    }
-
-    /// Answers a read that is linearizable now.
-    pub(super) fn answer_read(&mut self, group: GroupId, reading: Reading<S>, io: &mut impl Io) {
-        match reading {
-            Reading::Query(from, OneOf::Service(query)) if S::IS_DETACHED => {
-                self.defer(group, from, Some(query), Index::ZERO)
-            }
-            Reading::Backup(from) if S::IS_DETACHED => self.defer(group, from, None, Index::ZERO),
-            Reading::Query(from, query)
-                if self.node.group(group).is_some_and(|it| it.state().is_too_long(&query)) =>
-            {
-                reply::<S>(group, from, ReplyBody::Rejected(TOO_MUCH.to_owned()), io);
-            }
-            Reading::Query(from, query) => {
-                let answer = self.node.group(group).and_then(|it| it.state().answer(&query));
-                let body = answer.map_or(ReplyBody::Unknown, |it| ReplyBody::Answer(Inner(it)));
-                reply::<S>(group, from, body, io);
-            }
-            Reading::Backup(from) => self.begin_backup(group, from, io),
-            Reading::Group(wanted, connection, request) => {
-                // The directory may have the group by now.
-                self.follow_directory(io);
-                if self.groups.contains_key(&wanted) || self.is_elsewhere(wanted) {
-                    return self.queue_request(wanted, connection, request, io);
-                }
-                if self.directory().is_some_and(|it| it.has(wanted)) {
-                    let why =
-                        format!("group {wanted} is being placed on its nodes; try again later");
-                    return reply::<S>(
-                        wanted,
-                        (connection, request.number),
-                        ReplyBody::Busy(why),
-                        io,
-                    );
-                }
-                let was_removed = self.directory().is_some_and(|it| it.was_removed(wanted));
-                let why = if was_removed {
-                    format!("group {wanted} was removed; create one with another number")
-                } else {
-                    format!(
-                        "group {wanted} does not exist; create it first (quorate group create {wanted})"
-                    )
-                };
-                reply::<S>(wanted, (connection, request.number), ReplyBody::Rejected(why), io);
-            }
-        }
-    }
-
-    /// Ends a read that this node cannot serve.
-    pub(super) fn end_read(
+    /// Goes on with a request for a group that this node did not have, now that its directory is known to be current.
+    pub(super) fn looked_up(
         &mut self,
-        group: GroupId,
-        reading: Reading<S>,
-        body: impl FnOnce() -> Body<S>,
+        (group, from, ask): (GroupId, Caller, AskOf<S>),
         io: &mut impl Io,
     ) {
-        match reading {
-            Reading::Query(from, _) | Reading::Backup(from) => reply::<S>(group, from, body(), io),
-            // Another node may know whether the group exists.
-            Reading::Group(wanted, connection, request) => {
-                let body = ReplyBody::NotLeader { leader: None };
-                reply::<S>(wanted, (connection, request.number), body, io);
-            }
+        self.follow_directory(io);
+        if self.groups.contains_key(&group) || self.is_elsewhere(group) {
+            return self.request(group, from.0, Request { number: from.1, ask }, io);
         }
+        let body = match self.directory() {
+            Some(it) if it.has(group) => ReplyBody::Busy(format!(
+                "group {group} is being placed on its nodes; try again later"
+            )),
+            Some(it) if it.was_removed(group) => ReplyBody::Rejected(format!(
+                "group {group} was removed; create one with another number"
+            )),
+            _ => ReplyBody::Rejected(format!(
+                "group {group} does not exist; create it first (quorate group create {group})"
+            )),
+        };
+        reply::<S>(group, from, body, io);
     }
 }

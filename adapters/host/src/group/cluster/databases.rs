@@ -4,18 +4,17 @@
 //! A database is removed only once the log no longer has its group. Otherwise a crash would leave a log without its state.
 
 use super::Io;
-use super::clients::{From, reply_with};
 use super::directory::DIRECTORY;
 use super::driver::Driver;
 use super::fetching::Fetching;
 use super::jobs::Done;
+use super::report::Figure;
 use super::state::{CommandOf, OneOf, State};
 use super::wire::{NODES, encode_beside};
 use crate::group::raft::database::{Attachment, Entries, Log};
-use crate::group::raft::driver::Errand;
 use crate::group::raft::jobs::{Finished, Job};
+use crate::group::raft_member::Caller;
 use crate::group::{Stopped, earlier};
-use crate::logging::Line;
 use crate::service::Service;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::asides;
@@ -46,10 +45,10 @@ pub(crate) trait Maker<S: Service>: Send {
     fn remove(&self, key: Key) -> Job;
 }
 
-struct Open<S: Service> {
+pub(super) struct Open<S: Service> {
     since: u64,
-    backlog: Backlog,
-    database: Box<dyn Attachment<S>>,
+    pub(super) backlog: Backlog,
+    pub(super) database: Box<dyn Attachment<S>>,
     jobs: usize,
     due: Option<Instant>,
 }
@@ -75,8 +74,9 @@ impl<S: Service> Default for Databases<S> {
 }
 
 impl<S: Service> Databases<S> {
-    pub(super) fn has(&self, group: GroupId) -> bool {
-        S::IS_DETACHED && self.open.contains_key(&group)
+    #[inline]
+    pub(super) fn get_mut(&mut self, group: GroupId) -> Option<&mut Open<S>> {
+        if S::IS_DETACHED { self.open.get_mut(&group) } else { None }
     }
 
     /// The last entry that the database of a group has applied.
@@ -145,30 +145,14 @@ impl<S: Service> Databases<S> {
         both.map_or(usize::MAX, |(it, replica)| it.backlog.room_for_requests(replica))
     }
 
-    /// The figures of one database, or for the directory their sums.
-    pub(super) fn figures(
-        &self,
-        node: &Node<State<S>>,
-        group: GroupId,
-    ) -> SortedMap<&'static str, u64> {
-        let (mut sums, last) = (SortedMap::new(), if group == DIRECTORY { NODES } else { group });
-        for (it, replica) in
-            self.open.range(group..=last).filter_map(|it| Some((it.1, node.group(*it.0)?)))
-        {
-            for (name, value) in
-                it.database.figures(&Log::of(replica, &it.backlog, &Inner(replica)))
-            {
-                *sums.entry(name).or_default() += value;
-            }
-        }
-        sums
+    pub(super) fn figures(&self, group: GroupId, replica: &Replica<State<S>>) -> Vec<Figure> {
+        let of = |it: &Open<S>| it.database.figures(&Log::of(replica, &it.backlog));
+        self.open.get(&group).map(of).unwrap_or_default()
     }
 }
 
 /// The log of a service's group, with the commands of that service.
-struct Inner<'a, S: Service>(&'a Replica<State<S>>);
-
-impl<S: Service> Entries<S::Command> for Inner<'_, S> {
+impl<S: Service> Entries<S::Command> for Replica<State<S>> {
     fn copies(&self, first: Index, last: Index) -> Vec<(EntryId, Stamp, Body<S::Command>)> {
         let inner = |body: &Body<CommandOf<S>>| match *body {
             Body::Request(Request::Open { client }) => Body::Request(Request::Open { client }),
@@ -180,7 +164,7 @@ impl<S: Service> Entries<S::Command> for Inner<'_, S> {
             // No other entry changes a database.
             _ => Body::Barrier,
         };
-        committed(self.0, first, last).map(|(at, body)| (at.entry, at.stamp, inner(body))).collect()
+        committed(self, first, last).map(|(at, body)| (at.entry, at.stamp, inner(body))).collect()
     }
 }
 
@@ -219,7 +203,7 @@ impl<S: Service> Driver<S> {
 
     /// The node gives up a replica, whose removal from the log is in the same job as this turn's other records. Returns the clients that
     /// have waited for its database.
-    pub(super) fn close_database(&mut self, group: GroupId, io: &mut impl Io) -> Vec<From> {
+    pub(super) fn close_database(&mut self, group: GroupId, io: &mut impl Io) -> Vec<Caller> {
         self.databases.schedule(group, None);
         self.databases.fetching.remove(group);
         let Some(mut it) = self.databases.open.remove(&group) else { return Vec::new() };
@@ -290,47 +274,9 @@ impl<S: Service> Driver<S> {
             .iter()
             .find(|it| self.node.node_in(group, *it) == Some(from))?;
         let (it, replica) = self.databases.open.get_mut(&group).zip(self.node.group(group))?;
-        it.database.hear(
-            self.now.mono,
-            slot,
-            bytes,
-            &Log::of(replica, &it.backlog, &Inner(replica)),
-        );
+        it.database.hear(self.now.mono, slot, bytes, &Log::of(replica, &it.backlog));
         self.databases.stir(group);
         Some(())
-    }
-
-    /// Lets the database answer a query, or begin a backup, once it has this entry.
-    pub(super) fn defer(
-        &mut self,
-        group: GroupId,
-        from: From,
-        query: Option<S::Query>,
-        after: Index,
-    ) {
-        if let Some(it) = self.databases.open.get_mut(&group) {
-            it.database.defer(self.now.mono, from, query, after.max(it.backlog.applied()));
-            self.databases.stir(group);
-        }
-    }
-
-    /// Takes a client's request for a further part of its backup.
-    pub(super) fn pull_backup(&mut self, group: GroupId, connection: u64, nth: u64) {
-        if let Some(it) = self.databases.open.get_mut(&group) {
-            it.database.pull_backup(self.now.mono, connection, nth);
-            self.databases.stir(group);
-        }
-    }
-
-    /// Answers the clients whose entries the database has applied.
-    pub(super) fn answer_applied(&mut self, group: GroupId, index: Index, io: &mut impl Io) {
-        if let Some((it, open)) =
-            self.groups.get_mut(&group).zip(self.databases.open.get_mut(&group))
-        {
-            for (index, from) in it.clients.up_to(index) {
-                reply_with(group, from, open.database.outcome(index), io);
-            }
-        }
     }
 
     /// Lets the databases settle that are due.
@@ -347,7 +293,7 @@ impl<S: Service> Driver<S> {
         let (it, replica) = self.databases.open.get_mut(&group).zip(self.node.group(group))?;
         it.backlog.settle(now, replica, &mut outputs);
         for output in &outputs {
-            it.database.obey(now, *output, &Log::of(replica, &it.backlog, &Inner(replica)));
+            it.database.obey(now, *output, &Log::of(replica, &it.backlog));
         }
         let (lacks, advanced_at) = (it.backlog.lacks(replica).is_some(), it.database.advanced_at());
         for output in outputs {
@@ -360,8 +306,7 @@ impl<S: Service> Driver<S> {
             self.databases.fetching.remove(group);
         }
         let (it, replica) = self.databases.open.get_mut(&group).zip(self.node.group(group))?;
-        let inner = Inner(replica);
-        let mut log = Log::of(replica, &it.backlog, &inner);
+        let mut log = Log::of(replica, &it.backlog);
         log.may_fetch = may_fetch;
         let (errands, key) = (it.database.errands(now, &log), (group, it.since));
         while let Some(work) = it.database.next_job() {
@@ -371,28 +316,8 @@ impl<S: Service> Driver<S> {
         let deadline = it.database.deadline();
         self.databases.schedule(group, deadline);
         self.wake_requests(group);
-        errands.into_iter().for_each(|it| self.run_errand(group, it, io));
+        let wrap = |it: &[u8]| encode_beside([MARK, &group.number().to_le_bytes(), it].concat());
+        self.run_errands(group, errands, wrap, io);
         Some(())
-    }
-
-    fn run_errand(&mut self, group: GroupId, errand: Errand<S>, io: &mut impl Io) {
-        match errand {
-            Errand::Send { to, bytes } => {
-                if let Some(frames) =
-                    self.node.node_in(group, to).and_then(|it| self.frames.get_mut(&it))
-                {
-                    frames.push(&encode_beside(
-                        [MARK, &group.number().to_le_bytes(), &bytes].concat(),
-                    ));
-                }
-            }
-            Errand::Reply { connection, number, body } => {
-                reply_with(group, (connection, number), body, io)
-            }
-            Errand::Frame(connection, frame) => io.reply(connection, frame),
-            Errand::Line(line) => io
-                .log(&Line::new(line.level, format!("group {group}: {}", line.text)).by(self.me())),
-            Errand::Log(_) | Errand::Submit(_) => {}
-        }
     }
 }

@@ -79,13 +79,11 @@ impl<S: Service> Driver<S> {
         self.close_database(group, io)
             .into_iter()
             .for_each(|from| reply::<S>(group, from, why(), io));
-        let _ = self.node.close(group);
-        let Some(mut gone) = self.groups.remove(&group) else { return };
-        let (submitted, reads) = gone.clients.all();
-        submitted.into_iter().for_each(|from| reply::<S>(group, from, ReplyBody::Unknown, io));
-        for reading in reads {
-            self.end_read(group, reading, &why, io);
+        if let Some(mut member) = self.member(group, io) {
+            member.close(&why);
         }
+        let _ = self.node.close(group);
+        let Some(gone) = self.groups.remove(&group) else { return };
         for (connection, request) in self.backlog.remove(gone.queues) {
             reply::<S>(group, (connection, request.number), why(), io);
         }

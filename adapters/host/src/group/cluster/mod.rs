@@ -34,6 +34,7 @@ mod liveness;
 pub(crate) mod map;
 mod members;
 mod moves;
+mod node_view;
 mod planner;
 mod preconditions;
 mod queues;
@@ -44,7 +45,6 @@ pub(crate) mod rules;
 pub(crate) mod settings;
 mod spreading;
 pub mod state;
-mod transfer;
 pub(crate) mod view;
 pub mod wire;
 

@@ -16,8 +16,7 @@ use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::backup::is_from_clock;
 use quorate::StateMachine as _;
 use quorate::id::{ClientId, Index, NodeId, Slot};
-use quorate::node::Input;
-use quorate::replica::{self, Request};
+use quorate::replica::Request;
 use quorate::time::{Instant, Span};
 
 /// The shortest time between two changes of the map, and the longest between two looks at the nodes.
@@ -70,7 +69,7 @@ impl<S: Service> Driver<S> {
         self.planner.next_at = now.after(PAUSE);
         let mut changes = std::mem::take(&mut self.view.wishes);
         if self.directory().and_then(Directory::map).is_none() {
-            return self.submit(Vec::from_iter(self.first_map()), io);
+            return self.submit_changes(Vec::from_iter(self.first_map()), io);
         }
         let silent = self.silent_nodes();
         changes.extend(self.eviction(&silent, io));
@@ -92,7 +91,7 @@ impl<S: Service> Driver<S> {
                 it => it,
             }));
         }
-        self.submit(changes, io);
+        self.submit_changes(changes, io);
     }
 
     /// `None` until this node has met the present incarnation of each node.
@@ -172,7 +171,7 @@ impl<S: Service> Driver<S> {
     }
 
     /// Submits as many of the changes as fit one batch. The others are made again.
-    fn submit(&mut self, mut changes: Vec<Change>, io: &mut impl Io) {
+    fn submit_changes(&mut self, mut changes: Vec<Change>, io: &mut impl Io) {
         // The length of the list takes two bytes.
         let mut size = 2;
         let fits = |it: &&Change| {
@@ -191,13 +190,7 @@ impl<S: Service> Driver<S> {
             let command = OneOf::Directory(Command::Part(part));
             requests.push(Request::Command { client, sequence: self.planner.sequence, command });
         }
-        self.step(
-            Input::Group {
-                group: DIRECTORY,
-                input: replica::Input::Submit { requests: &requests },
-            },
-            io,
-        );
+        self.submit(DIRECTORY, &requests, io);
         self.planner.submitted =
             self.node.group(DIRECTORY).map_or(Index::ZERO, |it| it.raft().log().last().index);
         self.planner.look_at = Some(self.planner.next_at);

@@ -1,6 +1,7 @@
 //! Commands for the directory that would do harm at this moment. The directory cannot know: its state does not say which nodes
 //! run.
 
+use super::Io;
 use super::clients::Body;
 use super::directory::{Command, DIRECTORY, Directory};
 use super::driver::Driver;
@@ -12,7 +13,6 @@ use crate::group::running::{self, Prospect};
 use crate::service::Service;
 use crate::wire::protocol::Ask;
 use crate::wire::protocol::ReplyBody;
-use quorate::Refused;
 use quorate::id::NodeId;
 use quorate::replica::Request::Command as Submitted;
 
@@ -23,17 +23,9 @@ fn no_node(node: NodeId) -> String {
     format!("there is no node {node}; `quorate members --group 0` lists the nodes")
 }
 
-/// Why a request must not be submitted.
-pub(super) enum Objection {
-    /// It may be possible a moment later.
-    Now(String),
-    /// It is wrong.
-    Ever(String),
-}
-
 impl<S: Service> Driver<S> {
     /// Why a request to the directory must not be submitted. A forced replacement becomes a plain one, which every program reads.
-    pub(super) fn objection(&self, request: &mut RequestOf<S>) -> Option<Objection> {
+    pub(super) fn objection(&self, request: &mut RequestOf<S>) -> Option<Body<S>> {
         if let Ask::Submit(Submitted { command: OneOf::Directory(command), .. }) = &mut request.ask
             && let Command::ForceReplace(node) = *command
         {
@@ -48,16 +40,18 @@ impl<S: Service> Driver<S> {
                 command: OneOf::Directory(Command::Create { .. }), ..
             }) => self.objection_to_creating(),
             Ask::Submit(Submitted { command: OneOf::Directory(Command::Part(_)), .. }) => {
-                Some(Objection::Ever("only the nodes of a cluster change its map".to_owned()))
+                Some(ReplyBody::Rejected("only the nodes of a cluster change its map".to_owned()))
             }
             Ask::Submit(Submitted {
                 command: OneOf::Directory(Command::SetReplicationFactor(factor)),
                 ..
             }) => match self.view.map() {
-                _ if !(1..=NODES).contains(&(*factor).into()) => Some(Objection::Ever(format!(
-                    "a group cannot have {factor} replicas; give a number from 1 to {NODES}"
-                ))),
-                None => Some(Objection::Now(NO_MAP.to_owned())),
+                _ if !(1..=NODES).contains(&(*factor).into()) => {
+                    Some(ReplyBody::Rejected(format!(
+                        "a group cannot have {factor} replicas; give a number from 1 to {NODES}"
+                    )))
+                }
+                None => Some(ReplyBody::Busy(NO_MAP.to_owned())),
                 Some(_) => None,
             },
             _ => None,
@@ -65,10 +59,10 @@ impl<S: Service> Driver<S> {
     }
 
     /// Begins to let a node leave, or says how that stands.
-    pub(super) fn dismiss(&mut self, node: NodeId) -> Body<S> {
+    pub(super) fn dismiss(&mut self, node: NodeId, io: &mut impl Io) -> Body<S> {
         if !self.takes_commands(DIRECTORY) {
-            let leader = self.node.group(DIRECTORY).and_then(|it| it.raft().leader());
-            return self.refusal(DIRECTORY, Refused::NotLeader { leader });
+            let body = self.member(DIRECTORY, io).map(|it| it.redirection());
+            return body.unwrap_or(ReplyBody::NotLeader { leader: None });
         }
         let Some(nodes) = self.view.membership() else { return ReplyBody::Busy(NO_MAP.to_owned()) };
         match nodes.nodes.get(&node) {
@@ -101,21 +95,21 @@ impl<S: Service> Driver<S> {
     }
 
     /// The data folder of a replaced node is refused for ever, so it must be lost already.
-    fn objection_to_replacing(&self, node: NodeId) -> Option<Objection> {
+    fn objection_to_replacing(&self, node: NodeId) -> Option<Body<S>> {
         match self.view.record(node) {
             Some(it) if it.incarnation.is_none() => return None,
             None if !self.view.nodes().contains(&node) => {
-                return Some(Objection::Ever(no_node(node)));
+                return Some(ReplyBody::Rejected(no_node(node)));
             }
             _ => {}
         }
         // Perhaps the failure detector has not noticed yet that it does not.
         let why = || format!("node {node} runs with its data, so there is nothing to replace");
-        self.runs(node).then(|| Objection::Now(why()))
+        self.runs(node).then(|| ReplyBody::Busy(why()))
     }
 
     /// A group gets a new replica only by its own quorum. Without a map, every group has the nodes of the directory, which has one.
-    fn objection_to_losing(&self, node: NodeId) -> Option<Objection> {
+    fn objection_to_losing(&self, node: NodeId) -> Option<Body<S>> {
         let map = self
             .view
             .map()
@@ -129,7 +123,7 @@ impl<S: Service> Driver<S> {
             (*group, Prospect::among_crashes(voters.collect(), running.collect()))
         }))
         .err()?;
-        Some(Objection::Ever(format!(
+        Some(ReplyBody::Rejected(format!(
             "without the data of node {node}, {why}; start the other nodes with their data first. If that is lost too, save what is left \
              with `quorate recover --into FOLDER`, or give these groups up with --force"
         )))
@@ -137,13 +131,13 @@ impl<S: Service> Driver<S> {
 
     /// Below rules 5 a group begins with the members that have the first slots. If most of these were replaced, it would never get a
     /// leader. Without a map it begins on all nodes.
-    fn objection_to_creating(&self) -> Option<Objection> {
+    fn objection_to_creating(&self) -> Option<Body<S>> {
         let is_too_wide = self
             .settings
             .replication_factor
             .is_some_and(|it| usize::from(it) < self.settings.nodes.len());
         if is_too_wide && self.view.map().is_none() {
-            return Some(Objection::Now(NO_MAP.to_owned()));
+            return Some(ReplyBody::Busy(NO_MAP.to_owned()));
         }
         if !self.view.is_founder
             || self.view.map().is_some()
@@ -155,6 +149,6 @@ impl<S: Service> Driver<S> {
         let founders = self.settings.slots().filter(|(slot, _)| slot.position() < count).count();
         let why = "most nodes were replaced since the first start, so new groups need rules 5; `quorate status --group 0` shows which node \
                    holds them back";
-        (founders <= count / 2).then(|| Objection::Now(why.to_owned()))
+        (founders <= count / 2).then(|| ReplyBody::Busy(why.to_owned()))
     }
 }

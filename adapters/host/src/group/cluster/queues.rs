@@ -5,17 +5,17 @@
 //! If the messages waited instead, for longer than the election timeout, all groups would hold elections.
 
 use super::Io;
-use super::clients::{Reading, reply};
+use super::clients::reply;
 use super::directory::DIRECTORY;
 use super::driver::{Driver, WAITING, WAITING_IN_ALL};
 use super::state::{CommandOf, RequestOf, State};
+use crate::group::raft_member::Reading;
 use crate::service::Service;
 use crate::service::size::{WAITING_BYTES, weight_of};
 use crate::wire::frame::MOST_REQUEST;
 use crate::wire::protocol::{Ask, MemberMessage, ReplyBody};
 use quorate::id::{GroupId, Incarnation, NodeId};
-use quorate::node::{Input, Turns};
-use quorate::replica;
+use quorate::node::Turns;
 use quorate::time::{Instant, Span};
 use std::collections::VecDeque;
 
@@ -129,9 +129,6 @@ impl<S: Service> Driver<S> {
         request: RequestOf<S>,
         io: &mut impl Io,
     ) {
-        if let Some(refusal) = self.refuse_too_new(group, &request) {
-            return reply::<S>(group, (connection, request.number), refusal, io);
-        }
         let bytes = match &request.ask {
             Ask::Submit(it) => weight_of::<State<S>>(it),
             _ => 0,
@@ -159,7 +156,10 @@ impl<S: Service> Driver<S> {
         } else if bytes <= MOST_REQUEST as u64
             || self.groups.get(&DIRECTORY).is_some_and(|it| it.clients.reads() < UNKNOWN_GROUPS)
         {
-            return self.read(DIRECTORY, Reading::Group(group, connection, request), io);
+            let lookup = Reading::Lookup(group, Box::new(request.ask));
+            self.read(DIRECTORY, (connection, request.number), lookup, io);
+            // At once, because only a few long commands may wait there.
+            return self.begin_reads(io);
         }
         let why = "the group has too many requests; try again later".to_owned();
         reply::<S>(group, (connection, request.number), ReplyBody::Busy(why), io);
@@ -262,10 +262,7 @@ impl<S: Service> Driver<S> {
             self.backlog.requests.count -= count;
             spent += count as u64;
             if !batch.is_empty() {
-                self.step(
-                    Input::Group { group, input: replica::Input::Submit { requests: &batch } },
-                    io,
-                );
+                self.submit(group, &batch, io);
             } else if let Some((connection, request)) = it.queues.requests.pop_front() {
                 self.answer(group, (connection, request.number), request.ask, io);
             }

@@ -1,53 +1,71 @@
 //! What a node says about itself and its groups.
 
+use super::clients::Body;
 use super::directory::DIRECTORY;
 use super::driver::Driver;
 use super::map::placement::Course;
 use super::state::State;
 use super::wire::NODES;
+use crate::group::raft_member::{NO_ROLE, lines_of, role_of};
 use crate::observer::health::Readiness;
 use crate::service::{Service, size};
 use crate::sorted::SortedMap;
-use crate::wire::protocol::{Member, Status};
+use crate::wire::diagnostics;
+use crate::wire::protocol::{Member, ReplyBody, Status};
 use quorate::StateMachine as _;
 use quorate::id::{GroupId, NodeId, Slot};
 use quorate::replica::Replica;
 use quorate::rules::RulesNumber;
 
-/// The role of a node that has no replica of a group, or whose replica is not in the configuration.
-const NONE: &str = "none";
+pub(super) type Figure = (&'static str, u64);
+
+/// One line for each name among the figures of several groups.
+fn combined(all: impl Iterator<Item = Figure>, combine: fn(u64, u64) -> u64) -> String {
+    let mut by_name = SortedMap::new();
+    for (name, value) in all {
+        by_name.entry(name).and_modify(|it| *it = combine(*it, value)).or_insert(value);
+    }
+    lines_of(by_name)
+}
 
 impl<S: Service> Driver<S> {
-    pub(super) fn figures(&self, group: GroupId) -> String {
-        let state = self.node.group(group).map(Replica::state);
-        let mut text: String = match state {
-            Some(State::Service(it)) => {
-                it.figures().iter().map(|(name, value)| format!("{name} {value}\n")).collect()
-            }
-            _ if group != DIRECTORY => String::new(),
-            _ => self
-                .figures_of_cluster()
-                .iter()
-                .map(|(name, value)| format!("{name} {value}\n"))
-                .collect(),
+    /// What the node says under one of the numbers in [`diagnostics`], or else its status.
+    pub(super) fn diagnose(&mut self, group: GroupId, number: u64) -> Body<S> {
+        let word = |(first, last)| format!("{first}-{last} ");
+        let text = match number {
+            diagnostics::NUMBER => self.trouble(),
+            diagnostics::READY => Some(self.readiness().into_answer()),
+            diagnostics::FIGURES => Some(self.figures(group)),
+            diagnostics::UNUSED => Some(self.unused().join("\n")).filter(|it| !it.is_empty()),
+            diagnostics::DEGRADED => self.alone.trouble(group),
+            diagnostics::REMOVED => self.directory().map(|it| it.removed().map(word).collect()),
+            _ => None,
         };
-        text.extend(
-            self.alone.figures(group).iter().map(|(name, value)| format!("{name} {value}\n")),
-        );
-        let of_state = self
-            .databases
-            .figures(&self.node, group)
-            .into_iter()
-            .chain(self.figures_of_size(group));
-        text.extend(of_state.map(|(name, value)| format!("{name} {value}\n")));
+        text.map_or_else(|| ReplyBody::Status(self.status(group)), ReplyBody::Busy)
+    }
+
+    fn figures(&self, group: GroupId) -> String {
+        let state = self.node.group(group).map(Replica::state);
+        let mut text = match state {
+            Some(State::Service(it)) => lines_of(it.figures()),
+            _ if group != DIRECTORY => String::new(),
+            _ => lines_of(self.figures_of_cluster()),
+        };
+        // The directory stands for all groups.
+        let groups = || group..=if group == DIRECTORY { NODES } else { group };
+        let replica = |it: GroupId| Some((it, self.node.group(it)?));
+        let all = || self.groups.range(groups()).filter_map(|it| replica(*it.0));
+        let of_databases = all().flat_map(|it| self.databases.figures(it.0, it.1));
+        text += &combined(self.alone.figures(groups()), u64::saturating_add);
+        text += &combined(of_databases, u64::saturating_add);
+        text += &combined(all().flat_map(|it| size::figures(it.1)), u64::max);
         let led = self.node.groups().filter(|group| self.takes_commands(*group));
-        text += &format!("groups_led {}\n", led.count());
         let (ahead, behind) = self.clock_offsets();
-        text += &format!(
-            "clock_ahead_ms {}\nclock_behind_ms {}\n",
-            ahead.as_millis(),
-            behind.as_millis()
-        );
+        text += &lines_of([
+            ("groups_led", led.count() as u64),
+            ("clock_ahead_ms", ahead.as_millis()),
+            ("clock_behind_ms", behind.as_millis()),
+        ]);
         let node = |slot: Slot| {
             self.settings.slots().find(|it| it.0 == slot).map_or(0, |it| it.1.number())
         };
@@ -58,21 +76,7 @@ impl<S: Service> Driver<S> {
             .and(RulesNumber::new(super::map::RULES));
         let rules =
             of_map.or_else(|| state?.rules_number()).map(|it| self.raising.agreement.standing(it));
-        for (name, value) in rules.iter().flat_map(|it| it.figures(&node)) {
-            text += &format!("{name} {value}\n");
-        }
-        text
-    }
-
-    /// The size of one state in memory, or for the directory the highest values of all groups.
-    fn figures_of_size(&self, group: GroupId) -> SortedMap<&'static str, u64> {
-        let groups = self.groups.range(group..=if group == DIRECTORY { NODES } else { group });
-        let mut most = SortedMap::new();
-        for (name, value) in groups.filter_map(|it| self.node.group(*it.0)).flat_map(size::figures)
-        {
-            most.entry(name).and_modify(|it| *it = value.max(*it)).or_insert(value);
-        }
-        most
+        text + &lines_of(rules.iter().flat_map(|it| it.figures(&node)))
     }
 
     fn figures_of_cluster(&self) -> [(&'static str, usize); 10] {
@@ -154,7 +158,7 @@ impl<S: Service> Driver<S> {
             None => Status {
                 node,
                 group: group.number(),
-                role: NONE.to_owned(),
+                role: NO_ROLE.to_owned(),
                 term: 0,
                 leader: None,
                 first: 0,
@@ -182,12 +186,10 @@ impl<S: Service> Driver<S> {
                 .and_then(|(it, nodes)| it.on(node, nodes))
                 .map(|it| it.course);
             let role = match slot.zip(raft) {
-                Some((slot, raft)) if raft.leader() == Some(slot) => "leader",
-                Some((slot, raft)) if raft.configuration().electorate().contains(slot) => "voter",
-                Some((slot, raft)) if raft.configuration().learners().contains(slot) => "learner",
+                Some((slot, raft)) => role_of(raft, slot),
                 None if course == Some(Course::Joins) => "learner",
                 None if course.is_some() => "voter",
-                _ => NONE,
+                _ => NO_ROLE,
             };
             let record = self.view.record(node);
             Member {

@@ -38,11 +38,6 @@ impl<S: Service> Driver<S> {
         nodes.get(at as usize).copied()
     }
 
-    /// The node in a slot of an open group, with its address.
-    pub(super) fn place(&self, group: GroupId, slot: Slot) -> Option<(NodeId, String)> {
-        self.node.node_in(group, slot).map(|node| (node, self.view.address(node)))
-    }
-
     /// For a group that this node does not have: a member that runs, if possible the one that should lead.
     pub(super) fn redirection(&self, group: GroupId) -> Option<(NodeId, String)> {
         let (placement, nodes) = self.placement(group)?;

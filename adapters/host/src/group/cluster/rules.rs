@@ -2,21 +2,19 @@
 //! groups that it leads.
 
 use super::Io;
-use super::clients::Body;
 use super::directory::{DIRECTORY, Directory};
 use super::driver::Driver;
-use super::state::{OneOf, RequestOf, State};
+use super::state::{OneOf, State};
+use super::view::View;
 use super::wire::encode_beside;
 use crate::group::agreement::{Agreement, Group, Message};
 use crate::observer::rules_line;
 use crate::service::Service;
 use crate::service::rules::{self, Policy};
-use crate::service::size::command_in;
 use crate::sorted::SortedSet;
-use crate::wire::protocol::ReplyBody;
 use quorate::StateMachine as _;
 use quorate::id::{GroupId, Members, NodeId, Slot};
-use quorate::node::Input;
+use quorate::node::Node;
 use quorate::replica;
 use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Span};
@@ -57,6 +55,11 @@ impl Raising {
     }
 }
 
+/// The number of the cluster. A node with a map may have no replica of the directory, or one that is still receiving its log.
+pub(super) fn of_cluster<S: Service>(node: &Node<State<S>>, view: &View) -> Option<RulesNumber> {
+    view.membership().and(Some(HIGHEST)).or_else(|| node.group(DIRECTORY)?.state().rules_number())
+}
+
 impl<S: Service> Driver<S> {
     /// Handles another node's message about the rules number.
     pub(super) fn hear_rules(&mut self, (slot, from): (Slot, NodeId), bytes: &[u8]) {
@@ -71,29 +74,9 @@ impl<S: Service> Driver<S> {
         receivers.for_each(|(_, frames)| frames.push(&item));
     }
 
-    /// The number of the cluster. A node with a map may have no replica of the directory, or one that is still receiving its log.
-    fn rules(&self) -> Option<RulesNumber> {
-        let of_map = self.view.membership().and(Some(HIGHEST));
-        of_map.or_else(|| self.directory()?.rules_number())
-    }
-
-    /// Refuses a command that a member's program may be unable to read.
-    pub(super) fn refuse_too_new(&self, group: GroupId, request: &RequestOf<S>) -> Option<Body<S>> {
-        let command = command_in(&request.ask)?;
-        let needed =
-            Some(State::<S>::rules_needed_by(command)).filter(|it| *it > RulesNumber::FIRST)?;
-        rules::is_too_new(self.node.group(group)?.state(), command).then(|| {
-            if self.rules() >= Some(needed) {
-                ReplyBody::Busy("the group is raising its rules number; try again later".to_owned())
-            } else {
-                ReplyBody::Rejected(rules::TOO_NEW.replace("status", "status --group 0"))
-            }
-        })
-    }
-
     /// Takes the steps that are due.
     pub(super) fn follow_rules(&mut self, io: &mut impl Io) {
-        let Some(rules) = self.rules() else { return };
+        let Some(rules) = of_cluster(&self.node, &self.view) else { return };
         if !self.raising.agreement.is_settled(rules) {
             self.agree(rules, io);
         }
@@ -145,8 +128,7 @@ impl<S: Service> Driver<S> {
         };
         let Some(command) = command else { return true };
         let (before, requests) = (last(self), rules::requests(to, command));
-        let input = replica::Input::Submit { requests: &requests };
-        self.step(Input::Group { group, input }, io);
+        self.submit(group, &requests, io);
         last(self) != before
     }
 }

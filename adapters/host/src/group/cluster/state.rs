@@ -44,11 +44,6 @@ impl<S: Service> State<S> {
         if let Self::Service(it) = self { Some(it) } else { None }
     }
 
-    /// Whether the answer to a query is known to fit no frame.
-    pub(super) fn is_too_long(&self, query: &QueryOf<S>) -> bool {
-        matches!((self, query), (Self::Service(state), OneOf::Service(it)) if state.is_too_long(it))
-    }
-
     /// Answers a query. `None` if it is one of another kind of group.
     pub fn answer(&self, query: &QueryOf<S>) -> Option<AnswerOf<S>> {
         match (self, query) {
@@ -188,6 +183,12 @@ impl<D: Codec, S: Codec> Codec for OneOf<D, S> {
 /// Encodes what is inside, as the clients of one group expect it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Inner<T>(pub(super) T);
+
+impl<T> From<T> for Inner<T> {
+    fn from(it: T) -> Self {
+        Self(it)
+    }
+}
 
 impl<D: Serialize, S: Serialize> Serialize for Inner<OneOf<D, S>> {
     fn serialize<T: Serializer>(&self, to: T) -> Result<T::Ok, T::Error> {

@@ -2,17 +2,13 @@
 
 use super::{Driver, Event};
 use crate::group::cluster::Io;
-use crate::group::cluster::clients::reply;
-use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::known::Life;
-use crate::group::cluster::preconditions::Objection;
 use crate::group::cluster::queues::Arrived;
-use crate::group::cluster::state::State;
 use crate::group::cluster::wire::{Item, NODES};
 use crate::group::raft::driver::BESIDE;
-use crate::service::{Service, rules, size};
+use crate::service::Service;
 use crate::storage::store::Done;
-use crate::wire::protocol::{Ask, MemberMessage, ReplyBody};
+use crate::wire::protocol::MemberMessage;
 use quorate::id::{GroupId, Incarnation, NodeId, Slot};
 use quorate::node::Input;
 use quorate::raft::Message;
@@ -59,43 +55,7 @@ impl<S: Service> Driver<S> {
                     }
                 }
             }
-            Event::Request(connection, group, mut request) => {
-                let objection = match &request.ask {
-                    Ask::Submit(it) if rules::is_reserved::<State<S>>(it) => {
-                        Some(Objection::Ever(rules::NOT_FOR_CLIENTS.to_owned()))
-                    }
-                    Ask::Submit(replica::Request::Command {
-                        command: crate::group::cluster::state::OneOf::Service(command),
-                        ..
-                    }) if self.node.group(group).is_some_and(|it| {
-                        it.is_too_large()
-                            && size::is_refused_for_size(it, command, S::shrinks(command))
-                    }) =>
-                    {
-                        // A quiesced group has no timer by which it would measure its state again.
-                        self.step(Input::Group { group, input: replica::Input::Tick }, io);
-                        let state = self.node.group(group).map(replica::Replica::state);
-                        let is_unreadable =
-                            matches!(state, Some(State::Service(it)) if it.is_unreadable());
-                        Some(Objection::Ever(size::no_snapshot(is_unreadable).to_owned()))
-                    }
-                    _ => (group == DIRECTORY).then(|| self.objection(&mut request)).flatten(),
-                };
-                match objection {
-                    Some(objection) => {
-                        let body = match objection {
-                            Objection::Now(why) => ReplyBody::Busy(why),
-                            Objection::Ever(why) => ReplyBody::Rejected(why),
-                        };
-                        reply::<S>(group, (connection, request.number), body, io);
-                    }
-                    None => {
-                        if let Some(left) = self.answer_alone(group, connection, request, io) {
-                            self.queue_request(group, connection, left, io);
-                        }
-                    }
-                }
-            }
+            Event::Request(connection, group, it) => self.request(group, connection, it, io),
             Event::Disk(done, last) => {
                 (self.liveness.writes_since, self.exchange.has_written) = (None, true);
                 if !done.is_empty() {

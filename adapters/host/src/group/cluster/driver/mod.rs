@@ -5,7 +5,7 @@
 //!
 //! 1. What has become durable goes to the groups at once. Messages and requests wait in a queue of their group.
 //! 2. The groups take turns with their messages, and then with their requests. So one that has much to do does not stop the
-//!    others. Commands that wait together in one group become one batch.
+//!    others. Commands that wait together in one group become one batch, and so do reads.
 //! 3. Timers that are due are handled.
 //! 4. All messages for one node leave in one frame.
 //!
@@ -16,7 +16,7 @@ mod output;
 
 use super::Io;
 use super::alone::Alone;
-use super::clients::{Clients, reply};
+use super::clients::reply;
 use super::clocks::Clocks;
 use super::databases::Databases;
 use super::exchange::Exchange;
@@ -29,9 +29,10 @@ use super::queues::{Backlog, Queues};
 use super::rules::Raising;
 use super::settings::Settings;
 use super::spreading::Spreading;
-use super::state::{RequestOf, State};
+use super::state::{CommandOf, QueryOf, RequestOf, State};
 use super::view::View;
 use super::wire::{Batch, Frames};
+use crate::group::raft_member::Clients;
 use crate::observer::health::DiskProbe;
 use crate::service::Service;
 use crate::sorted::{SortedMap, SortedSet};
@@ -69,7 +70,7 @@ pub enum Event<S: Service> {
 /// What the host keeps of a group.
 pub(super) struct Group<S: Service> {
     pub(super) queues: Queues<S>,
-    pub(super) clients: Clients<S>,
+    pub(super) clients: Clients<CommandOf<S>, QueryOf<S>>,
     /// How many snapshots are being written.
     pub(super) storing: u32,
     /// Whether the log needs the group to be written anew.
@@ -119,6 +120,8 @@ pub struct Driver<S: Service> {
     pub(super) settings: Settings<S>,
     pub(super) groups: SortedMap<GroupId, Group<S>>,
     pub(super) backlog: Backlog,
+    /// The groups that may have collected reads.
+    pub(super) reading: SortedSet<GroupId>,
     pub(super) outbox: Stepped,
     pub(super) jobs: Jobs,
     pub(super) databases: Databases<S>,
@@ -187,6 +190,7 @@ impl<S: Service> Driver<S> {
             settings,
             groups,
             backlog: Backlog::default(),
+            reading: SortedSet::new(),
             outbox: Stepped::default(),
             jobs: Jobs::default(),
             databases: Databases::default(),
@@ -224,7 +228,7 @@ impl<S: Service> Driver<S> {
     /// When to take the next [`turn`](Self::turn) if nothing happens.
     pub fn deadline(&self) -> Option<Instant> {
         let has_wishes = !self.view.wishes.is_empty() && self.planner.deadline().is_none();
-        if !self.backlog.is_empty() || has_wishes {
+        if !self.backlog.is_empty() || !self.reading.is_empty() || has_wishes {
             return Some(Instant::ORIGIN);
         }
         let change_at = (!self.changing.is_empty()).then_some(self.change_at);
@@ -257,6 +261,7 @@ impl<S: Service> Driver<S> {
             self.take(event, io);
         }
         let ticks = self.work(io);
+        self.begin_reads(io);
         for _ in 0..ticks {
             if self.node.deadline().is_none_or(|at| at > now.mono) {
                 break;

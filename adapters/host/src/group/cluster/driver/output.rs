@@ -3,34 +3,38 @@
 use super::Driver;
 use super::input::sign_of_life;
 use crate::group::cluster::Io;
-use crate::group::cluster::clients::reply;
+use crate::group::cluster::clients::reply_with;
 use crate::group::cluster::directory::DIRECTORY;
+use crate::group::cluster::node_view::GroupView;
 use crate::group::cluster::spreading::STEADY;
 use crate::group::cluster::state::CommandOf;
 use crate::group::cluster::wire::{Item, encode_item, encode_message};
+use crate::group::raft::driver::Errand;
 use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::storage::files::record_of;
 use crate::storage::shared_log::Task;
 use crate::storage::store;
-use crate::wire::protocol::{Outgoing, ReplyBody, parts_of};
-use quorate::id::GroupId;
+use crate::wire::protocol::{Outgoing, parts_of};
+use quorate::id::{GroupId, Members};
 use quorate::membership::detector::{self, Verdict};
 use quorate::node::{Input, Output};
 use quorate::raft::Write;
-use quorate::{Machine as _, replica};
+use quorate::{Machine as _, Refused, replica};
 
 impl<S: Service> Driver<S> {
-    /// Steps the node, and performs the outputs. If it refuses a request, replies to its client.
-    pub(in crate::group::cluster) fn step(
+    /// Takes a step for which no client waits. A refusal changes nothing.
+    #[inline]
+    pub(in crate::group) fn step(&mut self, input: Input<'_, CommandOf<S>>, io: &mut impl Io) {
+        let _ = self.try_step(input, io);
+    }
+
+    /// Steps the node, and performs the outputs.
+    pub(in crate::group::cluster) fn try_step(
         &mut self,
         input: Input<'_, CommandOf<S>>,
         io: &mut impl Io,
-    ) {
-        let group = match &input {
-            Input::Group { group, .. } => Some(*group),
-            _ => None,
-        };
+    ) -> Result<(), Refused> {
         let stepping = match &input {
             Input::Group { group, .. } | Input::Message { group, .. } => Some(*group),
             Input::Tick => self.node.next_group(),
@@ -54,18 +58,7 @@ impl<S: Service> Driver<S> {
             }
         }
         self.outbox.outputs = outputs;
-        if let (Err(refused), Some(group)) = (stepped, group)
-            && let Some(it) = self.groups.get_mut(&group)
-        {
-            let (submitted, read) = it.clients.refused();
-            for from in submitted {
-                reply::<S>(group, from, self.refusal(group, refused), io);
-            }
-            if let Some(read) = read {
-                let body = self.refusal(group, refused);
-                self.end_read(group, read, || body, io);
-            }
-        }
+        stepped
     }
 
     pub(in crate::group::cluster) fn perform(
@@ -74,51 +67,28 @@ impl<S: Service> Driver<S> {
         output: replica::Output,
         io: &mut impl Io,
     ) {
-        if matches!(&output, replica::Output::Send { header, .. } if self.holds_back(group, header))
-        {
-            return;
+        let now = self.now.mono;
+        if let replica::Output::Send { to, header } = output {
+            return self.send(group, to, header);
         }
-        let Some(replica) = self.node.group(group) else { return };
-        let Some(it) = self.groups.get_mut(&group) else { return };
+        let Some(mut member) = self.member(group, io) else { return };
+        let lookups = member.perform(now, &output);
+        let GroupView { group: it, replica, .. } = member.0;
         match output {
             replica::Output::Persist { receipt, write } => {
-                self.liveness.writes_since.get_or_insert(self.now.mono);
                 let rebase = matches!(write, Write::Rebase { .. });
                 let record = record_of(replica, write);
                 io.disk(Task::Group(group, store::Task::Write { receipt, record, rebase }));
-            }
-            replica::Output::Send { to, header } => {
-                let epoch = it.epoch.unwrap_or(0);
-                for header in parts_of(header) {
-                    let entries = replica.entries_of(&header);
-                    let message = Outgoing { header, entries, chunk: replica.chunk_of(&header) };
-                    if encode_message((group, epoch), &message, &mut self.item).is_err() {
-                        return;
-                    }
-                    for slot in to.iter() {
-                        let node = self.node.node_in(group, slot);
-                        if let Some(frames) = node.and_then(|node| self.frames.get_mut(&node)) {
-                            frames.push(&self.item);
-                        }
-                    }
-                }
+                self.liveness.writes_since.get_or_insert(now);
             }
             replica::Output::Store { snapshot } => {
                 it.storing = it.storing.saturating_add(1);
                 let bytes = replica.bytes_of(&snapshot).to_vec();
                 io.disk(Task::Group(group, store::Task::Snapshot { snapshot, bytes }));
             }
-            replica::Output::Submitted { first, .. } => it.clients.submitted(first.index),
-            replica::Output::Applied { index } => {
+            replica::Output::Applied { .. } => {
+                it.applied_at = Some(now);
                 self.directory_changed |= group == DIRECTORY;
-                it.applied_at = Some(self.now.mono);
-                if self.databases.has(group) {
-                    self.answer_applied(group, index, io);
-                } else {
-                    for (from, body) in it.clients.applied(replica, index) {
-                        reply::<S>(group, from, body, io);
-                    }
-                }
                 self.alone.stir(group);
                 if group != DIRECTORY {
                     self.owe_hints();
@@ -126,26 +96,80 @@ impl<S: Service> Driver<S> {
             }
             replica::Output::Leading => {
                 (it.holds_back, it.lost_at) = (None, None);
-                self.alone.stir(group);
                 if !std::mem::take(&mut it.was_asked) {
                     self.owe(group, STEADY);
                 }
+                self.alone.stir(group);
                 self.raising.leads(group);
                 self.may_change(group);
             }
-            replica::Output::Following { leader } => self.follow(group, leader, io),
+            replica::Output::Following { leader } => {
+                it.holds_back = it.holds_back.filter(|_| leader.is_none());
+                it.lost_at = leader.is_none().then(|| it.lost_at.unwrap_or(now));
+                if let Some(why) = replica.raft().stopped() {
+                    let line = format!(
+                        "group {group} has stopped on this node: {why:?}; the others go on"
+                    );
+                    io.log(&Line::new(Level::Error, line).by(self.settings.me));
+                }
+                self.alone.stir(group);
+            }
             replica::Output::NotTransferred { .. } => self.owe(group, STEADY),
-            replica::Output::Reading { read } => it.clients.reading(read),
-            replica::Output::Readable { read } => {
-                for reading in it.clients.read_up_to(read) {
-                    self.answer_read(group, reading, io);
+            replica::Output::Readable { .. } => {
+                self.databases.stir(group);
+                lookups.into_iter().flatten().for_each(|it| self.looked_up(it, io));
+            }
+            _ => {}
+        }
+    }
+
+    #[inline]
+    fn send(&mut self, group: GroupId, to: Members, header: replica::Header) {
+        if self.holds_back(group, &header) {
+            return;
+        }
+        let Some((replica, it)) = self.node.group(group).zip(self.groups.get(&group)) else {
+            return;
+        };
+        for header in parts_of(header) {
+            let entries = replica.entries_of(&header);
+            let message = Outgoing { header, entries, chunk: replica.chunk_of(&header) };
+            if encode_message((group, it.epoch.unwrap_or(0)), &message, &mut self.item).is_err() {
+                return;
+            }
+            for slot in to.iter() {
+                let node = self.node.node_in(group, slot);
+                if let Some(frames) = node.and_then(|node| self.frames.get_mut(&node)) {
+                    frames.push(&self.item);
                 }
             }
-            replica::Output::Unreadable { read } => {
-                for reading in it.clients.read_up_to(read) {
-                    let body = || ReplyBody::NotLeader { leader: None };
-                    self.end_read(group, reading, body, io);
+        }
+    }
+
+    /// Does what a group's database wants, or its part without a quorum. `wrap` encodes their messages.
+    pub(in crate::group::cluster) fn run_errands(
+        &mut self,
+        group: GroupId,
+        errands: Vec<Errand<S>>,
+        wrap: impl Fn(&[u8]) -> Vec<u8>,
+        io: &mut impl Io,
+    ) {
+        for errand in errands {
+            match errand {
+                Errand::Send { to, bytes } => {
+                    let to = self.node.node_in(group, to).and_then(|it| self.frames.get_mut(&it));
+                    to.into_iter().for_each(|it| it.push(&wrap(&bytes)));
                 }
+                Errand::Reply { connection, number, body } => {
+                    reply_with(group, (connection, number), body, io)
+                }
+                Errand::Frame(connection, frame) => io.reply(connection, frame),
+                Errand::Submit(requests) => self.submit_to_service(group, requests, io),
+                Errand::Line(Line { level, text, .. }) => {
+                    io.log(&Line::new(level, format!("group {group}: {text}")).by(self.me()))
+                }
+                // One line tells of all groups without a quorum.
+                Errand::Log(_) => {}
             }
         }
     }

@@ -53,7 +53,7 @@ pub(crate) trait Entries<C> {
     fn copies(&self, first: Index, last: Index) -> Vec<(EntryId, Stamp, replica::Body<C>)>;
 }
 
-impl<S: StateMachine> Entries<S::Command> for Replica<S> {
+impl<S: Service> Entries<S::Command> for Replica<S> {
     fn copies(
         &self,
         first: Index,
@@ -77,14 +77,13 @@ pub(crate) struct Log<'a, C> {
 }
 
 impl<'a, C> Log<'a, C> {
-    pub(crate) fn of<S: StateMachine>(
-        replica: &'a Replica<S>,
-        backlog: &Backlog,
-        entries: &'a dyn Entries<C>,
-    ) -> Self {
+    pub(crate) fn of<S: StateMachine>(replica: &'a Replica<S>, backlog: &Backlog) -> Self
+    where
+        Replica<S>: Entries<C>,
+    {
         Self {
             raft: replica.raft(),
-            entries,
+            entries: replica,
             committed: replica.applied().entry.index,
             applied: backlog.applied(),
             durable: backlog.durable(),

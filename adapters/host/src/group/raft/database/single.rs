@@ -25,7 +25,7 @@ pub(crate) struct WithDatabase<D: Database> {
 }
 
 fn log_of<D: Database>(machine: &Detached<Served<D>>) -> Log<'_, Command<OnDisk<D>>> {
-    Log::of(machine.replica(), machine.backlog(), machine.replica())
+    Log::of(machine.replica(), machine.backlog())
 }
 
 impl<D: Database> WithDatabase<D> {

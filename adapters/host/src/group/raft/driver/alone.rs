@@ -8,10 +8,9 @@ use super::{Core, Driver, Io};
 use crate::service::Service;
 use crate::storage::store::{self, Task};
 use crate::wire::degraded::{accepts, age_in, answered};
-use crate::wire::protocol::{Ask, ReplyBody, Request};
-use quorate::Refused;
+use crate::wire::protocol::Request;
 use quorate::id::{EntryId, Index};
-use quorate::replica::{self, Input};
+use quorate::replica::Input;
 use quorate::time::{Instant, Now, Span};
 
 /// The last applied entry is saved when none has followed for `REST`, but not more often than `SELDOM`, and at least as often as
@@ -83,9 +82,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         if saved.index > raft.commit() && raft.log().contains(saved) {
             self.observer.recall_commit(saved);
             self.core.recall_commit(saved);
-            if self.step(now, Input::Tick).is_ok() {
-                self.perform(io);
-            }
+            // Only a replica that has stopped refuses this.
+            let _ = self.feed(now, Input::Tick, io);
         }
         self.alone.last = Some(self.alone.age.known(self.core.replica()));
     }
@@ -121,6 +119,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     }
 
     /// Lets the machine take a request, or else answers it if it accepts that and the node has no quorum. Returns every other request.
+    #[inline]
     pub(super) fn answer_alone(
         &mut self,
         now: Now,
@@ -128,49 +127,14 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         request: Request<S::Command, S::Query>,
         io: &mut impl Io,
     ) -> Option<Request<S::Command, S::Query>> {
-        if accepts(request.number) && self.is_being_founded(now) {
-            return Some(request);
+        match accepts(request.number) {
+            true if self.is_being_founded(now) => Some(request),
+            true if self.is_alone(now) => {
+                let age = self.age(now);
+                self.member(io).answer_alone((now, age), connection, request)
+            }
+            _ => self.core.take(now, connection, request),
         }
-        // The part that takes changes without a quorum does not know what the log has applied.
-        if let Ask::Submit(replica::Request::Command { client, sequence, .. }) = request.ask
-            && accepts(request.number)
-            && self.is_alone(now)
-            && let replica::Outcome::Done(response) = self.core.replica().outcome(client, sequence)
-        {
-            let body = ReplyBody::Done(response.clone());
-            self.reply(connection, answered(request.number, self.age(now)), body, io);
-            return None;
-        }
-        let request = self.core.take(now, connection, request)?;
-        if !accepts(request.number) || !self.is_alone(now) {
-            return Some(request);
-        }
-        let body = match &request.ask {
-            Ask::Query(query) if S::IS_DETACHED => {
-                let from = (connection, answered(request.number, self.age(now)));
-                self.core.defer(
-                    from,
-                    Some(query.clone()),
-                    self.core.replica().applied().entry.index,
-                );
-                return None;
-            }
-            Ask::Query(query) => {
-                crate::service::queries::reply_to(self.core.replica().state(), query)
-            }
-            Ask::Submit(replica::Request::Command { .. })
-                if self.core.degraded_after().is_some() =>
-            {
-                let why = "it has had no quorum since its start, and its state may lack changes that it has taken before; ask another node";
-                ReplyBody::Busy(why.to_owned())
-            }
-            Ask::Submit(replica::Request::Command { .. }) => {
-                ReplyBody::Busy(Refused::NeedsQuorum.to_string())
-            }
-            _ => return Some(request),
-        };
-        self.reply(connection, answered(request.number, self.age(now)), body, io);
-        None
     }
 
     /// The number of a reply of the machine, with the age that the driver knows if the reply has one.

@@ -3,7 +3,8 @@
 //! The leader confirms at once that it has the request. An older program ignores the request, so a follower that gets no confirmation
 //! names the leader to its client instead. The leader may get the request both ways: a node that asks twice gets the same slot.
 
-use super::{Core, Driver, Io, refused};
+use super::{Body, Core, Driver, Io};
+use crate::group::raft_member::Caller;
 use crate::service::Service;
 use crate::sorted::SortedMap;
 use crate::wire::protocol::{Ask, ReplyBody};
@@ -27,7 +28,6 @@ const MEMBER: u64 = 0xffff_fffe_ffff_ff00;
 
 /// What a node asks for: its incarnation, its address, and the incarnation that it replaces.
 type Join = (MemberId, Address, Option<Incarnation>);
-type Body<S> = ReplyBody<<S as quorate::StateMachine>::Response, <S as Service>::Answer>;
 
 /// A message between members. It may be lost.
 #[derive(Serialize, Deserialize)]
@@ -40,8 +40,7 @@ enum Word<B> {
 /// A client that waits for the leader.
 #[derive(Debug)]
 struct Waiting {
-    connection: u64,
-    number: u64,
+    from: Caller,
     leader: Slot,
     is_confirmed: bool,
     until: Instant,
@@ -75,18 +74,17 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     pub(super) fn forward(
         &mut self,
         now: Instant,
-        (connection, number): (u64, u64),
+        from: Caller,
         join: Join,
         io: &mut impl Io,
     ) -> bool {
         let (raft, it) = (self.core.replica().raft(), &mut self.forwarded);
-        let may = !raft.leads() && forwarder(connection).is_none() && it.waiting.len() < FORWARDED;
+        let may = !raft.leads() && forwarder(from.0).is_none() && it.waiting.len() < FORWARDED;
         let Some(leader) = raft.leader().filter(|_| may) else { return false };
         it.count = it.count.wrapping_add(1);
         let ticket = (raft.config().boot << 32) | u64::from(it.count);
         let until = now.after(raft.config().election_timeout.min(CONFIRMATION));
-        it.waiting
-            .insert(ticket, Waiting { connection, number, leader, is_confirmed: false, until });
+        it.waiting.insert(ticket, Waiting { from, leader, is_confirmed: false, until });
         self.send_about_join(leader, &Word::Request { ticket, join }, io);
         true
     }
@@ -98,16 +96,12 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             Ok(Word::Request { ticket, join: (life, address, replaces) }) => {
                 self.send_about_join(from, &Word::Confirmation { ticket }, io);
                 let ask = Ask::Join { life, address, replaces };
-                if let Some(why) = refused(self.core.replica(), &ask, self.has_boards) {
-                    return self.reply_through(
-                        from,
-                        ticket,
-                        ReplyBody::Rejected(why.to_owned()),
-                        io,
-                    );
+                let caller = (MEMBER | u64::from(from.number()), ticket);
+                if let Some(why) = self.refused_for_boards(&ask) {
+                    return self.reply(caller, ReplyBody::Rejected(why.to_owned()), io);
                 }
                 self.begin_collected(now, io);
-                self.answer(now, (MEMBER | u64::from(from.number()), ticket), ask, io);
+                self.answer(now, caller, ask, io);
             }
             Ok(Word::Confirmation { ticket }) => {
                 if let Some(it) = self.forwarded.waiting.get_mut(&ticket).filter(|it| is_asked(it))
@@ -119,7 +113,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 if self.forwarded.waiting.get(&ticket).is_some_and(is_asked)
                     && let Some(it) = self.forwarded.waiting.remove(&ticket)
                 {
-                    self.reply(it.connection, it.number, body, io);
+                    self.reply(it.from, body, io);
                 }
             }
             Err(_) => {}
@@ -134,14 +128,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             if now < it.until && leader == Some(it.leader) {
                 self.forwarded.waiting.insert(ticket, it);
             } else if it.is_confirmed {
-                self.reply(it.connection, it.number, ReplyBody::Unknown, io);
+                self.reply(it.from, ReplyBody::Unknown, io);
             } else {
-                self.reply(
-                    it.connection,
-                    it.number,
-                    self.refusal(Refused::NotLeader { leader }),
-                    io,
-                );
+                self.member(io).refuse(it.from, Refused::NotLeader { leader });
             }
         }
     }

@@ -4,9 +4,10 @@
 //! it has had no effect, and the request waits again like a new one.
 
 use super::Driver;
-use super::commands::{Asked, WaitsFor};
+use super::commands::Asked;
 use super::machine::Core;
 use super::runtime::Io;
+use crate::group::raft_member::WaitsFor;
 use crate::service::Service;
 use crate::service::size::weight_of;
 use crate::wire::protocol::{ReplyBody, session_of};
@@ -22,7 +23,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     #[cold]
     pub(super) fn interrupt(&mut self) {
         let replica = self.core.replica();
-        self.waiting.retain(|waiter| {
+        self.clients.waiting.retain(|waiter| {
             let id = EntryId::new(self.submitted_in, waiter.index);
             let entry = replica
                 .entries(id.index, id.index)
@@ -33,12 +34,10 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             else {
                 return true;
             };
-            self.interrupted.push((id, (request.clone(), (waiter.connection, waiter.number))));
+            self.interrupted.push((id, (request.clone(), waiter.from)));
             false
         });
-        self.queries.extend(
-            self.reading.drain(..).map(|(_, connection, number, what)| (connection, number, what)),
-        );
+        self.clients.restart_reads();
     }
 
     /// Call this after each step that has applied entries: a later one may evict their sessions.
@@ -51,10 +50,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             let is_decided = applied.term.epoch() > id.term.epoch();
             if id.index <= log.start().index {
                 // A fetched state does not show which entries it has.
-                self.reply(from.0, from.1, ReplyBody::Unknown, io);
+                self.reply(from, ReplyBody::Unknown, io);
             } else if log.contains(id) && id.index <= applied.index {
                 let (client, sequence) = session_of(&request);
-                self.reply(from.0, from.1, self.outcome(client, sequence), io);
+                let body = self.member(io).outcome(client, sequence);
+                self.reply(from, body, io);
             } else if is_decided {
                 replaced.push((request, from));
             } else {
@@ -70,8 +70,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     /// Tells the clients that the outcome is unknown, because no opening has come in time.
     #[cold]
     pub(super) fn give_up_interrupted(&mut self, io: &mut impl Io) {
-        for (_, (_, (connection, number))) in take(&mut self.interrupted) {
-            self.reply(connection, number, ReplyBody::Unknown, io);
+        for (_, (_, from)) in take(&mut self.interrupted) {
+            self.reply(from, ReplyBody::Unknown, io);
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Keeps the roster and the address book up to date as nodes connect, join and leave.
 
-use super::Driver;
-use super::commands::{Waiter, WaitsFor};
 use super::machine::Core;
 use super::runtime::Io;
+use super::{Body, Driver};
+use crate::group::raft_member::{Caller, WaitsFor};
 use crate::service::Service;
 use crate::wire::address_book;
 use crate::wire::protocol::ReplyBody;
@@ -12,7 +12,7 @@ use quorate::id::{Incarnation, NodeId, Slot};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use quorate::raft::Write;
-use quorate::replica::{Body, Entry, Input};
+use quorate::replica::{self, Entry, Input};
 use quorate::time::{Instant, Now};
 
 impl<S: Service, M: Core<S>> Driver<S, M> {
@@ -72,12 +72,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
 
     /// Registers a founder that is to leave but has never connected: only a node in the roster can be removed.
     /// The client asks again.
-    pub(super) fn register_absent(
-        &mut self,
-        now: Now,
-        node: NodeId,
-        io: &mut impl Io,
-    ) -> ReplyBody<S::Response, S::Answer> {
+    pub(super) fn register_absent(&mut self, now: Now, node: NodeId, io: &mut impl Io) -> Body<S> {
         let mut members = self.book.page().members.iter();
         let found = members.find(|(_, entry)| entry.node == node);
         let found =
@@ -90,39 +85,31 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let id = MemberId { node, incarnation: Incarnation::new(1) };
         let address = address.unwrap_or_default();
         let input = Input::Admit { life: id, address, founder: Some(slot), replaces: None };
-        match self.step(now, input) {
-            Ok(()) => {
-                self.perform(io);
-                ReplyBody::Busy("the group first registers the node; ask again".to_owned())
-            }
-            Err(refused) => self.refusal(refused),
+        match self.feed(now, input, io) {
+            Ok(()) => ReplyBody::Busy("the group first registers the node; ask again".to_owned()),
+            Err(refused) => self.member(io).refusal(refused),
         }
     }
 
-    /// Asks the replica to change the roster. The client receives its reply once the change is applied.
+    /// Asks the replica to change the roster. The client receives its reply once the change is applied. The commands that were
+    /// collected must be submitted before.
     pub(super) fn change(
         &mut self,
         now: Now,
         input: Input<'_, S::Command>,
-        (connection, number, waits_for): (u64, u64, WaitsFor),
+        waiter: (Caller, WaitsFor),
         io: &mut impl Io,
     ) {
-        match self.step(now, input) {
-            Ok(()) => {
-                let index = self.core.replica().raft().log().last().index;
-                let since = now.mono;
-                self.waiting.push_back(Waiter { index, since, connection, number, waits_for });
-                self.perform(io);
-            }
-            Err(refused) => {
-                let body = self.refusal(refused);
-                self.reply(connection, number, body, io);
-            }
+        self.clients.submitting.push(waiter);
+        if let Err(refused) = self.step(now, input) {
+            return self.member(io).refuse_submitted(refused);
         }
+        self.clients.submitted(now.mono, self.core.replica().raft().log().last().index);
+        self.perform(io);
     }
 
     /// The reply to a node that has asked to join, once its entry is applied.
-    pub(super) fn joined(&self, id: MemberId) -> ReplyBody<S::Response, S::Answer> {
+    pub(super) fn joined(&self, id: MemberId) -> Body<S> {
         let Some((slot, member)) = self.core.replica().roster().find(id) else {
             return ReplyBody::Busy("the node has no slot yet; ask again".to_owned());
         };
@@ -148,7 +135,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
 
     /// Whether a node that was asked to leave has left. `None` if it was not asked to, or is not in the
     /// roster.
-    pub(super) fn departure(&self, id: MemberId) -> Option<ReplyBody<S::Response, S::Answer>> {
+    pub(super) fn departure(&self, id: MemberId) -> Option<Body<S>> {
         let (slot, member) = self.core.replica().roster().find(id)?;
         let (_, belong) = address_book::belonging(self.core.replica());
         let body = if belong.contains(slot) { ReplyBody::Leaving } else { ReplyBody::Left };
@@ -162,8 +149,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         };
         let removes_entries = first <= self.written;
         self.written = last;
-        let is_change =
-            |entry: &Entry<S::Command>| matches!(entry.body, Body::Roster(_) | Body::Change);
+        let is_change = |entry: &Entry<S::Command>| {
+            matches!(entry.body, replica::Body::Roster(_) | replica::Body::Change)
+        };
         removes_entries || self.core.replica().entries(first, last).any(is_change)
     }
 

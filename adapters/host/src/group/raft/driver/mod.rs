@@ -9,9 +9,7 @@
 //! 3. It passes the encoded outputs to the runtime's [`Io`], which performs them whenever it likes. Only the
 //!    tasks for the disk must keep their order.
 //!
-//! The reply to a command is sent once the command is applied, and the reply to a read once the replica says
-//! that the read is linearizable. If the node stops leading before that, the client learns that the outcome
-//! of a command is unknown, or which node to ask instead.
+//! What clients get is decided by the `RaftMember`, which the groups of a cluster have too.
 
 pub(crate) mod age;
 mod alone;
@@ -23,14 +21,13 @@ mod health;
 mod interrupted;
 mod machine;
 mod members;
+mod node_view;
 mod read_lease;
-mod reads;
 mod replies;
 mod requests;
 mod rules_number;
 mod runtime;
 mod status;
-mod transfer;
 
 pub use machine::{Core, Errand};
 pub use runtime::{Event, Io};
@@ -40,6 +37,7 @@ use crate::config::settings::Settings;
 use crate::disk::folder::StateLimits;
 use crate::group::agreement::Agreement;
 use crate::group::earlier;
+use crate::group::raft_member::Clients;
 use crate::observer::recording::Recorder;
 use crate::observer::{Durations, Observed, Observer};
 use crate::service::{Service, rules};
@@ -50,10 +48,10 @@ use crate::storage::store::{Done, Task};
 use crate::wire::address_book::Book;
 use crate::wire::diagnostics;
 use crate::wire::frame::{self, Kind};
-use crate::wire::protocol::{MemberMessage, Outgoing, parts_of};
+use crate::wire::protocol::{MemberMessage, Outgoing, ReplyBody, parts_of};
 use crate::wire::short::{self, Readers};
 use alone::Alone;
-use commands::{Asked, Waiter};
+use commands::Asked;
 use first_entries::Compared;
 use forward::Forwarded;
 use health::Health;
@@ -61,14 +59,14 @@ use quorate::Refused;
 use quorate::id::{GroupId, Index, Members, NodeId, Slot, Term};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
-use quorate::raft::{Message, Read, Write};
+use quorate::raft::{Message, Write};
 use quorate::replica::{self, Entry, Header, Input, Output, Replica};
 use quorate::time::{Instant, Now};
 use read_lease::ReadLease;
-use reads::Reading;
-use requests::refused;
 use std::collections::VecDeque;
 use std::sync::Arc;
+
+type Body<S> = ReplyBody<<S as quorate::StateMachine>::Response, <S as Service>::Answer>;
 
 /// What a driver says whose host has not taken that setting for itself.
 const NO_COMMAND_LIMIT: &str =
@@ -90,21 +88,15 @@ pub struct Driver<S: Service, M = Replica<S>> {
     /// The last log index that was handed to the disk.
     written: Index,
     outbox: Vec<Output>,
-    /// Client requests that will be submitted together, and the connection and number of each.
+    /// Client requests that will be submitted together.
     batch: Vec<replica::Request<S::Command>>,
-    batch_from: Vec<(u64, u64)>,
     /// The requests that wait until the machine has room.
     held: VecDeque<Asked<S>>,
     held_bytes: u64,
-    /// Clients that wait for an entry to be applied, in log order.
-    waiting: VecDeque<Waiter>,
-    /// The term of their entries.
+    clients: Clients<S::Command, S::Query>,
+    /// The term of the entries that they wait for.
     submitted_in: Term,
     interrupted: interrupted::Interrupted<S>,
-    /// Reads that will begin together, with the connection and number of each.
-    queries: Vec<(u64, u64, Reading<S::Query>)>,
-    /// Reads that wait until they are linearizable, in the order in which they become so.
-    reading: VecDeque<(Read, u64, u64, Reading<S::Query>)>,
     /// The state that a client fetches as a backup.
     backup: Kept,
     /// The members that read the short form of messages.
@@ -150,14 +142,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             book,
             outbox: Vec::new(),
             batch: Vec::new(),
-            batch_from: Vec::new(),
             held: VecDeque::new(),
             held_bytes: 0,
-            waiting: VecDeque::new(),
+            clients: Clients::default(),
             submitted_in: Term::ZERO,
             interrupted: Vec::new(),
-            queries: Vec::new(),
-            reading: VecDeque::new(),
             backup: Kept::default(),
             readers: Readers::NONE,
             leaving: None,
@@ -349,13 +338,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             match errand {
                 Errand::Send { to, bytes } => self.send_beside(to, &bytes, io),
                 Errand::Reply { connection, number, body } => {
-                    self.reply(connection, self.with_age(now, number), body, io);
+                    self.reply((connection, self.with_age(now, number)), body, io);
                 }
                 Errand::Submit(requests) => {
                     // The machine asks again if this node does not lead any more, or the log is full.
-                    if self.step(now, Input::Submit { requests: &requests }).is_ok() {
-                        self.perform(io);
-                    }
+                    let _ = self.feed(now, Input::Submit { requests: &requests }, io);
                 }
                 Errand::Log(line) => io.warn(&line),
                 Errand::Line(line) => io.log(&line.by(self.book.me().node)),
@@ -379,6 +366,17 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let stepped = self.core.step(now, input, &mut self.observer.beside(&mut self.outbox));
         self.observer.after(now, stepped, &self.outbox, (self.core.replica(), &self.book));
         stepped
+    }
+
+    /// Steps the replica, and performs the outputs.
+    #[inline]
+    fn feed(
+        &mut self,
+        now: Now,
+        input: Input<'_, S::Command>,
+        io: &mut impl Io,
+    ) -> Result<(), Refused> {
+        self.step(now, input).map(|()| self.perform(io))
     }
 
     fn take_one(&mut self, now: Now, event: Event<S>, io: &mut impl Io) {
@@ -429,8 +427,12 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
 
     /// Encodes and performs every output of a step.
     fn perform(&mut self, io: &mut impl Io) {
-        let mut outbox = std::mem::take(&mut self.outbox);
+        let (now, mut outbox) = (self.turn, std::mem::take(&mut self.outbox));
         for output in outbox.drain(..) {
+            if matches!(output, Output::Following { .. }) && self.core.is_between_epochs() {
+                self.interrupt();
+            }
+            self.member(io).perform(now, &output);
             match output {
                 Output::Persist { receipt, write } => {
                     let rebase = matches!(write, Write::Rebase { .. });
@@ -450,9 +452,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                     let bytes = self.core.replica().bytes_of(&snapshot).to_vec();
                     io.disk(Task::Snapshot { snapshot, bytes });
                 }
-                Output::Submitted { first, .. } => self.wait_from(first),
-                Output::Applied { index } => {
-                    self.reply_up_to(index, io);
+                Output::Submitted { first, .. } => self.submitted_in = first.term,
+                Output::Applied { .. } => {
                     if !self.interrupted.is_empty() {
                         self.resume(io);
                     }
@@ -461,19 +462,12 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 Output::Leading => io.leader(self.node(self.core.replica().raft().config().me)),
                 Output::Following { leader } => {
                     self.await_successor();
-                    if self.core.is_between_epochs() {
-                        self.interrupt();
-                    }
-                    self.follow(leader, io);
+                    self.introducing = Index::ZERO;
+                    io.leader(leader.and_then(|slot| self.node(slot)));
                 }
                 // A node that is to stop does so even without a successor.
                 Output::NotTransferred { .. } => self.observer.keeps_leading(),
-                Output::Reading { read } => {
-                    let named = |(connection, number, what)| (read, connection, number, what);
-                    self.reading.extend(self.queries.drain(..).map(named));
-                }
-                Output::Readable { read } => self.answer_reads(read, io),
-                Output::Unreadable { read } => self.refuse_reads(read, io),
+                Output::Reading { .. } | Output::Readable { .. } | Output::Unreadable { .. } => {}
             }
         }
         self.outbox = outbox;

@@ -13,13 +13,12 @@
 //! 5. A leader that has removed itself uses no lease. The only voter that is left would elect itself without a message, despite (4).
 
 use super::{Core, Driver, Io};
+use crate::group::raft_member::Caller;
 use crate::service::Service;
-use crate::service::queries::reply_to;
 use crate::sorted::SortedMap;
 use crate::storage::records::Record;
 use crate::wire::protocol::ReplyBody;
 use crate::wire::read_lease::{AMONG_LIARS, IS_OFF};
-use quorate::Refused;
 use quorate::id::Slot;
 use quorate::raft::Message;
 use quorate::time::{Instant, Span};
@@ -141,21 +140,19 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.core.replica().raft().config().election_timeout
     }
 
-    /// Answers or refuses a query that accepts the lease. Returns `false` if it must wait for a quorum instead.
+    /// Answers or refuses a query that accepts the lease. Returns it if it must wait for a quorum instead.
     pub(super) fn read_by_lease(
         &mut self,
         now: Instant,
-        (connection, number): (u64, u64),
-        query: &S::Query,
+        from: Caller,
+        query: S::Query,
         io: &mut impl Io,
-    ) -> bool {
+    ) -> Option<S::Query> {
         let replica = self.core.replica();
         let body = match self.read_lease.promise {
             None if self.has_epochs() => ReplyBody::Rejected(AMONG_LIARS.to_owned()),
             // The client stays with the leader, so its next read takes one round trip.
-            _ if !replica.raft().leads() => {
-                self.refusal(Refused::NotLeader { leader: replica.raft().leader() })
-            }
+            _ if !replica.raft().leads() => self.member(io).redirection(),
             None => ReplyBody::Rejected(IS_OFF.to_owned()),
             Some(Promise { drift_ppm, .. }) => {
                 // A follower may have applied, and shown, what this node's own disk still lacks.
@@ -164,22 +161,16 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 let is_voter = replica.raft().configuration().voters().contains(self.book.slot());
                 if !is_current || !is_voter || now < self.read_lease.doubts_until {
                     self.read_lease.missed += 1;
-                    return false;
+                    return Some(query);
                 }
                 self.read_lease.served += 1;
-                if S::IS_DETACHED {
-                    self.core.defer(
-                        (connection, number),
-                        Some(query.clone()),
-                        replica.applied().entry.index,
-                    );
-                    return true;
-                }
-                reply_to(replica.state(), query)
+                let applied = replica.applied().entry.index;
+                self.member(io).answer(from, query, applied);
+                return None;
             }
         };
-        self.reply(connection, number, body, io);
-        true
+        self.reply(from, body, io);
+        None
     }
 
     /// Forgets the promise of a member that has connected, and asks for it.

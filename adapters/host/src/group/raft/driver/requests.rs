@@ -1,59 +1,46 @@
 //! Sorts the requests of clients: refuses one, collects it for a step, or answers it at once.
 
-use super::Driver;
-use super::commands::WaitsFor;
 use super::machine::Core;
-use super::reads::Reading;
 use super::runtime::Io;
-use crate::service::{Service, rules, size};
+use super::{Body, Driver};
+use crate::group::raft_member::{Caller, Reading, WaitsFor};
+use crate::service::Service;
 use crate::storage::backup::is_from_clock;
-use crate::wire::diagnostics::{self, part_asked};
+use crate::wire::diagnostics;
 use crate::wire::protocol::{Ask, ReplyBody, Request};
 use crate::wire::read_lease::is_marked;
 use crate::wire::transfer::Transfer;
 use quorate::id::Incarnation;
 use quorate::membership::roster::MemberId;
-use quorate::replica::{self, Input, Replica};
+use quorate::replica::{self, Input};
 use quorate::time::Now;
 
 /// Why a node cannot join a group with limits of its own: nothing tells it which.
 const NO_JOINING: &str = "a group with `sessions` or `leases` in its configuration keeps the members that it was founded with";
 /// Why a command is refused that boards do not know.
 const NOT_FOR_BOARDS: &str = "a group with `sessions` or `leases` in its configuration keeps only leases, because of its boards";
-/// What a node without a quorum says whose machine has nothing to add.
-const OLD_STATE: &str = "has no quorum: answers reads from an old state, and takes no changes";
-
-/// Why a node refuses a request, whichever member leads.
-pub(super) fn refused<S: Service>(
-    replica: &Replica<S>,
-    ask: &Ask<S::Command, S::Query>,
-    has_boards: bool,
-) -> Option<&'static str> {
-    let state = replica.state();
-    match ask {
-        Ask::Submit(replica::Request::Command { command, .. })
-            if rules::is_too_new(state, command) =>
-        {
-            Some(rules::TOO_NEW)
-        }
-        Ask::Submit(request) if rules::is_reserved::<S>(request) => Some(rules::NOT_FOR_CLIENTS),
-        Ask::Submit(replica::Request::Command { command, .. })
-            if replica.is_too_large()
-                && size::is_refused_for_size(replica, command, S::shrinks(command)) =>
-        {
-            Some(size::no_snapshot(state.is_unreadable()))
-        }
-        _ if !has_boards => None,
-        Ask::Submit(replica::Request::Command { command, .. }) if !S::is_for_boards(command) => {
-            Some(NOT_FOR_BOARDS)
-        }
-        // Boards are founders, so a group that began anew has none.
-        Ask::Join { .. } if !is_from_clock(replica.raft().log().last().index) => Some(NO_JOINING),
-        _ => None,
-    }
-}
+/// After how many election timeouts without a message a member gets no leadership.
+const SILENCE: u64 = 2;
 
 impl<S: Service, M: Core<S>> Driver<S, M> {
+    /// Why a group that may have boards refuses a request.
+    #[inline]
+    pub(super) fn refused_for_boards(
+        &self,
+        ask: &Ask<S::Command, S::Query>,
+    ) -> Option<&'static str> {
+        let last = || self.core.replica().raft().log().last().index;
+        match ask {
+            _ if !self.has_boards => None,
+            Ask::Submit(replica::Request::Command { command, .. }) => {
+                (!S::is_for_boards(command)).then_some(NOT_FOR_BOARDS)
+            }
+            // Boards are founders, so a group that began anew has none.
+            Ask::Join { .. } if !is_from_clock(last()) => Some(NO_JOINING),
+            _ => None,
+        }
+    }
+
     /// Collects a command or a query. Answers any other request.
     #[inline(always)]
     pub(super) fn request(
@@ -63,29 +50,37 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         request: Request<S::Command, S::Query>,
         io: &mut impl Io,
     ) {
-        if let Some(why) = refused(self.core.replica(), &request.ask, self.has_boards) {
-            return self.reply(connection, request.number, ReplyBody::Rejected(why.to_owned()), io);
+        if self.member(io).refuses(connection, &request) {
+            return;
+        }
+        if let Some(why) = self.refused_for_boards(&request.ask) {
+            return self.reply(
+                (connection, request.number),
+                ReplyBody::Rejected(why.to_owned()),
+                io,
+            );
         }
         let Some(Request { number, ask }) = self.answer_alone(now, connection, request, io) else {
             return;
         };
+        let from = (connection, number);
         match ask {
             Ask::Submit(request) => {
+                self.clients.submits(from, &request);
                 self.batch.push(request);
-                self.batch_from.push((connection, number));
                 if self.batch.len() >= self.core.replica().raft().config().limits.batch {
                     self.submit(now, io);
                 }
             }
-            Ask::Query(query) => {
-                let from = (connection, number);
-                if !(is_marked(number) && self.read_by_lease(now.mono, from, &query, io)) {
-                    self.queries.push((connection, number, Reading::Query(query)));
+            Ask::Query(query) if is_marked(number) => {
+                if let Some(query) = self.read_by_lease(now.mono, from, query, io) {
+                    self.member(io).read(from, Reading::Query(query));
                 }
             }
+            Ask::Query(query) => self.member(io).read(from, Reading::Query(query)),
             other => {
                 self.begin_collected(now, io);
-                self.answer(now, (connection, number), other, io);
+                self.answer(now, from, other, io);
             }
         }
     }
@@ -96,108 +91,81 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         if !(self.batch.is_empty() && self.held.is_empty()) {
             self.submit(now, io);
         }
-        if !self.queries.is_empty() {
-            self.read(now, io);
+        if self.clients.wants_read()
+            && !self.core.is_between_epochs()
+            && let Err(refused) = self.feed(now, Input::Read, io)
+        {
+            self.member(io).refuse_collected(|it| it.refusal(refused));
         }
+    }
+
+    /// Begins a transfer of leadership, or says how it stands.
+    fn transfer(&mut self, now: Now, asked: Transfer, io: &mut impl Io) -> Body<S> {
+        let raft = self.core.replica().raft();
+        let silence = raft.config().election_timeout.times(SILENCE);
+        // The members of a quiesced group send nothing.
+        let is_silent = !raft.is_quiesced() && self.observer.silent_for(now, asked.to) >= silence;
+        self.member(io).transfer(asked, is_silent).unwrap_or_else(|| {
+            let begun = self.feed(now, Input::Transfer(asked.to), io);
+            begun.map_or_else(|it| self.member(io).refusal(it), |()| ReplyBody::Leaving)
+        })
     }
 
     pub(super) fn answer(
         &mut self,
         now: Now,
-        (connection, number): (u64, u64),
+        from: Caller,
         ask: Ask<S::Command, S::Query>,
         io: &mut impl Io,
     ) {
-        match ask {
-            Ask::Submit(_) | Ask::Query(_) => {} // `request` collects these.
-            Ask::Status
-                if (S::IS_DETACHED && number == diagnostics::EXPORT)
-                    || (number == diagnostics::UNSIGNED_STATE && self.has_epochs()) =>
-            {
-                self.queries.push((connection, number, Reading::Backup));
+        let (number, leads) = (from.1, self.core.replica().raft().leads());
+        let body = match ask {
+            Ask::Submit(_) | Ask::Query(_) => return, // `request` collects these.
+            Ask::Status if number == diagnostics::UNSIGNED_STATE && self.has_epochs() => {
+                return self.member(io).read(from, Reading::Backup);
             }
-            Ask::Status if S::IS_DETACHED && part_asked(number).is_some() => {
-                let why = crate::service::database::ONLY_EXPORTS;
-                self.reply(connection, number, ReplyBody::Rejected(why.to_owned()), io);
-            }
-            Ask::Status if part_asked(number).is_some_and(|part| part > 0) => {
-                let part = part_asked(number).unwrap_or_default();
-                let part = self.backup.part(connection, part);
-                self.reply_part(connection, number, part, io);
-            }
-            Ask::Status if part_asked(number).is_some() && self.has_epochs() => {
+            Ask::Status if number == diagnostics::BACKUP && self.has_epochs() => {
                 let why = "belongs to a group that tolerates lying members, whose backups have signatures; use --council and --key";
-                self.reply(connection, number, ReplyBody::Rejected(why.to_owned()), io);
+                ReplyBody::Rejected(why.to_owned())
             }
-            Ask::Status if part_asked(number).is_some() => {
-                self.queries.push((connection, number, Reading::Backup));
-            }
-            Ask::Status => {
-                if let Some(transfer) = Transfer::asked(number) {
-                    let body = self.transfer(now, transfer, io);
-                    return self.reply(connection, number, body, io);
-                }
-                let trouble = match number {
-                    diagnostics::NUMBER => {
-                        let clocks = self.observer.trouble(now, self.core.replica(), &self.book);
-                        clocks.or_else(|| self.stall(now.mono))
-                    }
-                    diagnostics::READY => Some(self.readiness(now).into_answer()),
-                    diagnostics::FIGURES => Some(self.figures(now, io)),
-                    diagnostics::UNUSED => self.observer.unused(),
-                    diagnostics::DEGRADED if self.is_alone(now) => {
-                        self.core.answer(number).or_else(|| Some(OLD_STATE.to_owned()))
-                    }
-                    other => self.core.answer(other),
-                };
-                let body =
-                    trouble.map_or_else(|| ReplyBody::Status(self.status()), ReplyBody::Busy);
-                self.reply(connection, number, body, io);
-            }
-            Ask::Members => {
-                let body = ReplyBody::Members(self.members());
-                self.reply(connection, number, body, io);
-            }
+            Ask::Status if self.member(io).gives_backup(from) => return,
+            Ask::Status => match Transfer::asked(number) {
+                Some(asked) => self.transfer(now, asked, io),
+                None => self.diagnose(now, number, io),
+            },
+            Ask::Members => ReplyBody::Members(self.members()),
             Ask::Join { .. } | Ask::Leave { .. } if self.has_epochs() => {
-                let why = crate::signing::words::NO_ROSTER.to_owned();
-                self.reply(connection, number, ReplyBody::Rejected(why), io);
+                ReplyBody::Rejected(crate::signing::words::NO_ROSTER.to_owned())
             }
             Ask::Join { replaces: Some(old), life, .. } if self.is_heard(now, life.node, old) => {
-                let body = ReplyBody::Busy(format!(
+                ReplyBody::Busy(format!(
                     "node {} still runs with the data that would be replaced; stop it first, or check `id` in \
                      the configuration file",
                     life.node
-                ));
-                self.reply(connection, number, body, io);
+                ))
             }
-            Ask::Join { life: id, address, replaces } => {
-                if self.forward(now.mono, (connection, number), (id, address, replaces), io) {
-                    return;
+            Ask::Join { life, address, replaces } => {
+                if !self.forward(now.mono, from, (life, address, replaces), io) {
+                    let input = Input::Admit { life, address, founder: None, replaces };
+                    self.change(now, input, (from, WaitsFor::Join(life)), io);
                 }
-                let input = Input::Admit { life: id, address, founder: None, replaces };
-                self.change(now, input, (connection, number, WaitsFor::Join(id)), io);
+                return;
             }
             // A node that has just joined has an empty roster, so only the leader can tell.
-            Ask::Leave { node }
-                if self.core.replica().raft().leads() && self.is_unregistered(node) =>
-            {
-                let body = self.register_absent(now, node, io);
-                self.reply(connection, number, body, io);
+            Ask::Leave { node } if leads && self.is_unregistered(node) => {
+                self.register_absent(now, node, io)
             }
             Ask::Leave { node } => {
-                let latest =
-                    self.core.replica().roster().latest(node).map(|(_, member)| member.life);
+                let latest = self.core.replica().roster().latest(node).map(|it| it.1.life);
                 // If the node is unknown here, the leader refuses this identity with a reason.
                 let id = latest.unwrap_or(MemberId { node, incarnation: Incarnation::ZERO });
-                match self.departure(id).filter(|_| self.core.replica().raft().leads()) {
-                    Some(body) => self.reply(connection, number, body, io),
-                    None => {
-                        let waiter = (connection, number, WaitsFor::Leave(id));
-                        self.change(now, Input::Dismiss(id), waiter, io);
-                    }
-                }
+                let Some(body) = self.departure(id).filter(|_| leads) else {
+                    return self.change(now, Input::Dismiss(id), (from, WaitsFor::Leave(id)), io);
+                };
+                body
             }
-        }
+        };
+        self.reply(from, body, io);
     }
 
     /// Whether the group tolerates lying members. One node's word about the state is not enough then.

@@ -45,8 +45,6 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         }
         let requests = raise.and_then(|(to, _)| Some(rules::requests(to, S::raise_rules(to)?)));
         // If the replica refuses, the next round tries again.
-        if requests.is_some_and(|it| self.step(now, Input::Submit { requests: &it }).is_ok()) {
-            self.perform(io);
-        }
+        let _ = requests.map(|it| self.feed(now, Input::Submit { requests: &it }, io));
     }
 }
