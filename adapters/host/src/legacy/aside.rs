@@ -1,7 +1,7 @@
 //! Degraded mode for a node that runs without a server: a thread of its own writes the changes.
 
 use crate::clock::random;
-use crate::group::degraded::{Alone, Degradable};
+use crate::group::degraded::{Degradable, Merger};
 use crate::group::hybrid::{GroupCore, GroupHolder};
 use crate::group::raft::driver::{Core, Errand};
 use crate::logging::Line;
@@ -85,7 +85,7 @@ pub struct DegradedCore<S: Service + Mergeable, M = Replica<S>> {
 impl<S: Service + Mergeable, M: Core<S>> DegradedCore<S, M> {
     /// The machine of a node that starts, with what was on its disk.
     pub fn new(inner: M, config: Config, (mut aside, document): Opened<S::Place, S::Data>) -> Self {
-        let alone = Alone::new(
+        let alone = Merger::new(
             inner.replica().into(),
             config,
             (mem::take(&mut aside.found), document),

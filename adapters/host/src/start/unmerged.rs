@@ -5,7 +5,7 @@ use crate::config::{Config, hybrid_cluster};
 use crate::disk::folder::{self, Folder, Identity};
 use crate::group::cluster::view::Stored;
 use crate::group::cluster::wire::NODES;
-use crate::group::degraded::{Merges as _, MergesOf};
+use crate::group::degraded::{DocumentMerges, Merges as _};
 use crate::service::Service;
 use crate::sorted::SortedMap;
 use crate::storage::backup::Error;
@@ -84,7 +84,9 @@ fn unmerged<S: Service + Mergeable>(
 ) -> Result<Vec<Unmerged<S>>, Error> {
     let mut copies = SortedMap::<_, Vec<S>>::new();
     for (group, records) in lists {
-        if let Some(copy) = MergesOf.copy_in(&records, state.clone()).map_err(OpenError::Aside)? {
+        if let Some(copy) =
+            DocumentMerges.copy_in(&records, state.clone()).map_err(OpenError::Aside)?
+        {
             copies.entry(group.number()).or_default().push(copy);
         }
     }

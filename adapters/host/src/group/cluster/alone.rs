@@ -39,7 +39,7 @@ const FORMER: usize = 256;
 type Scheduled<S> = (Box<dyn Merging<S>>, Option<Instant>);
 
 /// What a node keeps for its groups without a quorum.
-pub(crate) struct Alone<S: Service> {
+pub(crate) struct DegradedGroups<S: Service> {
     config: Config,
     /// `None` unless the state merges.
     pub(super) merges: Option<Box<dyn Merges<S>>>,
@@ -57,7 +57,7 @@ pub(crate) struct Alone<S: Service> {
     degraded: SortedSet<GroupId>,
 }
 
-impl<S: Service> Default for Alone<S> {
+impl<S: Service> Default for DegradedGroups<S> {
     fn default() -> Self {
         let (groups, due, writing, leftovers, degraded) = Default::default();
         let config = Config::new();
@@ -76,7 +76,7 @@ impl<S: Service> Default for Alone<S> {
     }
 }
 
-impl<S: Service> Alone<S> {
+impl<S: Service> DegradedGroups<S> {
     pub(super) fn deadline(&self) -> Option<Instant> {
         [self.due.first().map(|it| it.0), self.hints_at, self.leftovers.deadline()]
             .into_iter()

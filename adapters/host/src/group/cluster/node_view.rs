@@ -1,7 +1,7 @@
 //! What a node of a cluster lends to the [`RaftMember`] of one group, or of the directory.
 
 use super::Io;
-use super::alone::{Alone, seen};
+use super::alone::{DegradedGroups, seen};
 use super::clients::{Body, reply, reply_with};
 use super::databases::Open;
 use super::directory::DIRECTORY;
@@ -30,7 +30,7 @@ pub(super) struct GroupView<'a, S: Service, I> {
     database: Option<&'a mut Open<S>>,
     node: &'a Node<State<S>>,
     view: &'a View,
-    alone: &'a mut Alone<S>,
+    alone: &'a mut DegradedGroups<S>,
     backup: &'a mut Kept,
     now: Instant,
     io: &'a mut I,

@@ -42,7 +42,7 @@ enum Phase {
 }
 
 /// The part of a member that goes on without a quorum.
-pub(crate) struct Alone<S: Service + Mergeable> {
+pub(crate) struct Merger<S: Service + Mergeable> {
     rng: Rng,
     degraded: Degraded<S>,
     disk: Divergence,
@@ -68,7 +68,7 @@ pub(crate) struct Alone<S: Service + Mergeable> {
 
 type Stored<S> = Document<<S as Mergeable>::Place, <S as Mergeable>::Data>;
 
-impl<S: Service + Mergeable> Alone<S> {
+impl<S: Service + Mergeable> Merger<S> {
     /// For a node that starts, with what was on its disk. `seed` must be random.
     pub(crate) fn new(
         replica: Seen<'_, S>,
@@ -315,7 +315,7 @@ pub(super) fn bytes_of(value: &impl Codec) -> Vec<u8> {
     bytes
 }
 
-impl<S: Service + Mergeable> Merging<S> for Alone<S> {
+impl<S: Service + Mergeable> Merging<S> for Merger<S> {
     fn disk(&mut self) -> &mut Divergence {
         &mut self.disk
     }

@@ -1,7 +1,7 @@
 //! What a node of a cluster does with a state that merges, without the bounds of such a state.
 
 use super::alone::bytes_of;
-use super::{Alone, Merging, Seen};
+use super::{Merger, Merging, Seen};
 use crate::service::Service;
 use crate::storage::divergence::{self, OpenError};
 use quorate::codec::decode_all;
@@ -39,9 +39,9 @@ pub(crate) trait Merges<S: Service>: Send {
 }
 
 /// [`Merges`] for every state that does.
-pub(crate) struct Of;
+pub(crate) struct DocumentMerges;
 
-impl<S: Service + Mergeable> Merges<S> for Of {
+impl<S: Service + Mergeable> Merges<S> for DocumentMerges {
     fn alone(
         &self,
         replica: Seen<'_, S>,
@@ -49,7 +49,7 @@ impl<S: Service + Mergeable> Merges<S> for Of {
         records: &[Vec<u8>],
         seed: u64,
     ) -> Result<Box<dyn Merging<S>>, OpenError> {
-        Ok(Box::new(Alone::new(replica, config, divergence::in_records(records)?, seed)))
+        Ok(Box::new(Merger::new(replica, config, divergence::in_records(records)?, seed)))
     }
 
     fn copy_in(&self, records: &[Vec<u8>], mut empty: S) -> Result<Option<S>, OpenError> {

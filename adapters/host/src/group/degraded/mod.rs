@@ -7,8 +7,8 @@
 mod alone;
 mod merges;
 
-pub(crate) use alone::Alone;
-pub(crate) use merges::{Merges, Missing, Of as MergesOf};
+pub(crate) use alone::Merger;
+pub(crate) use merges::{DocumentMerges, Merges, Missing};
 
 use super::raft::driver::{Core, Errand};
 use crate::service::Service;
@@ -24,7 +24,7 @@ use quorate::{Outbox, Refused};
 
 type RequestOf<S> = Request<<S as quorate::StateMachine>::Command, <S as Service>::Query>;
 
-/// What [`Alone`] needs of a replica. In a cluster, the state of the replica wraps the one that merges.
+/// What [`Merger`] needs of a replica. In a cluster, the state of the replica wraps the one that merges.
 pub(crate) struct Seen<'a, S> {
     pub(crate) raft: &'a Raft,
     pub(crate) applied: EntryId,
@@ -52,7 +52,7 @@ impl<'a, S: Service> From<&'a Replica<S>> for Seen<'a, S> {
     }
 }
 
-/// [`Alone`] without its bounds, so that one kind of member serves states that merge and others. The methods are those of [`Core`].
+/// [`Merger`] without its bounds, so that one kind of member serves states that merge and others. The methods are those of [`Core`].
 pub(crate) trait Merging<S: Service>: Send {
     fn disk(&mut self) -> &mut Divergence;
     fn deadline(&self) -> Option<Instant>;

@@ -90,7 +90,7 @@ impl<S: Service<Command: Codec>> ServedMember<S> {
         driver.observer_mut().note_unused(&config.unused);
         let outputs = Outputs::new(GroupRecord::unused(driver.book().me(), driver.book().slot()));
         let node =
-            raft::member::Member::new(group, driver, outputs).identified_as(config, &names.0);
+            raft::member::Participant::new(group, driver, outputs).identified_as(config, &names.0);
         let mut member = HybridMember::new(group, council, node).inheriting(accepted);
         // The directory of a cluster lists no clients. They only read it.
         if clock.is_none() || group != GroupId::ZERO {

@@ -64,7 +64,7 @@ impl<S: Service> Inbox<S> {
 }
 
 /// A member with its host.
-pub(crate) struct Member<S: Service, M, H> {
+pub(crate) struct Participant<S: Service, M, H> {
     pub(crate) driver: Driver<S, M>,
     pub(crate) host: H,
     group: GroupId,
@@ -84,7 +84,7 @@ pub(crate) struct Member<S: Service, M, H> {
     pub(crate) defers_tick: bool,
 }
 
-impl<S: Service, M: Core<S>, H: Host> Member<S, M, H> {
+impl<S: Service, M: Core<S>, H: Host> Participant<S, M, H> {
     /// The member of a node that starts.
     pub(crate) fn new(group: GroupId, mut driver: Driver<S, M>, mut host: H) -> Self {
         if host.record().is_used() {

@@ -7,7 +7,7 @@ pub use crate::group::raft::record::Gone;
 use super::context::ServerContext;
 use crate::group::Stopped;
 use crate::group::raft::driver::{self, Core, Driver, Io};
-use crate::group::raft::member::{Host, Inbox, Member};
+use crate::group::raft::member::{Host, Inbox, Participant};
 use crate::group::raft::record::{Ends, GroupRecord};
 use crate::logging::Line;
 use crate::service::Service;
@@ -70,7 +70,7 @@ pub struct Wires {
 }
 
 /// The event loop's state: the driver with its replica, and the channels.
-pub struct Work<S: Service, M = Replica<S>>(pub(super) Member<S, M, Out>);
+pub struct Work<S: Service, M = Replica<S>>(pub(super) Participant<S, M, Out>);
 
 pub(super) struct Out {
     wires: Wires,
@@ -231,7 +231,7 @@ impl<S: Service, M: Core<S>> Work<S, M> {
         let held = wires.house.book.record().is_blank().then(Vec::new);
         let out =
             Out { wires, links, inquiries, lacks_links, clients, disk_is_gone, held, relink_at };
-        Self(Member::new(out.wires.house.group, driver, out))
+        Self(Participant::new(out.wires.house.group, driver, out))
     }
 
     /// The replica.
@@ -271,7 +271,7 @@ impl<S: Service, M: Core<S>> Work<S, M> {
     ) -> Result<bool, Stopped> {
         let mut inbox = self.0.host.sort(happened);
         let goes_on = self.0.turn(now, &mut inbox)?;
-        let Member { host, driver, .. } = &mut self.0;
+        let Participant { host, driver, .. } = &mut self.0;
         host.release();
         if goes_on && host.lacks_links && now.mono >= host.relink_at {
             host.relink_at = now.mono.after(RELINK);

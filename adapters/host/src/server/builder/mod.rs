@@ -23,7 +23,7 @@ use crate::config::settings::Settings;
 use crate::config::{self, Config};
 use crate::disk::{self, log::Options};
 use crate::group::council::{self, Beginning};
-use crate::group::degraded::{Alone, Degradable, Merges, MergesOf, Merging};
+use crate::group::degraded::{Degradable, DocumentMerges, Merger, Merges, Merging};
 use crate::group::hybrid::served::{Recovered, ServedMember};
 use crate::group::hybrid::{self, Lifecycle, Search};
 use crate::group::raft::driver::Driver;
@@ -223,9 +223,9 @@ impl<S: Service, P: Platform> Builder<S, P> {
             let (store, tasks, document) =
                 divergence::open(platform, data).map_err(OpenError::Aside)?;
             disks.add_divergence(store);
-            Ok(Box::new(Alone::new(replica.into(), config, (tasks, document), platform.random())))
+            Ok(Box::new(Merger::new(replica.into(), config, (tasks, document), platform.random())))
         };
-        self.choices.merge = Some((single, || Box::new(MergesOf)));
+        self.choices.merge = Some((single, || Box::new(DocumentMerges)));
         self
     }
 

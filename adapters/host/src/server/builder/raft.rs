@@ -10,7 +10,7 @@ use crate::group::degraded::Degradable;
 use crate::group::raft::driver::Driver;
 use crate::group::raft::freezing::Freezing;
 use crate::group::raft::jobs::Working;
-use crate::group::raft::member::Member;
+use crate::group::raft::member::Participant;
 use crate::group::raft::outputs::Outputs;
 use crate::server::Io;
 use crate::server::connections::Port;
@@ -92,7 +92,7 @@ pub(super) fn open_with<S: Service, P: Platform, M: Working<S>>(
     driver.probe();
     let node = RaftNode::new(
         group,
-        Member::new(group, driver, Outputs::new(record)),
+        Participant::new(group, driver, Outputs::new(record)),
         contact.known.clone(),
     );
     let ports = vec![Port::unsigned(Some(group), identity, platform.connections())];

@@ -6,7 +6,7 @@ use crate::group::Stopped;
 use crate::group::degraded::Degradable;
 use crate::group::raft::driver::{self, Core};
 use crate::group::raft::jobs::Working;
-use crate::group::raft::member::{Inbox, Member};
+use crate::group::raft::member::{Inbox, Participant};
 use crate::group::raft::outputs::{self, Outputs};
 use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
@@ -21,7 +21,7 @@ use quorate::time::Instant;
 use std::net::SocketAddr;
 
 /// A member in a server, whose driver steps `M`.
-pub(in crate::server) type Served<S, M> = Member<S, Degradable<S, M>, Outputs>;
+pub(in crate::server) type Served<S, M> = Participant<S, Degradable<S, M>, Outputs>;
 
 /// Takes an event for the Raft member of a node. A hybrid node does that too.
 pub(super) fn take<S: Service, M: Core<S>>(

@@ -15,7 +15,7 @@ mod input;
 mod output;
 
 use super::Io;
-use super::alone::Alone;
+use super::alone::DegradedGroups;
 use super::clients::reply;
 use super::clocks::Clocks;
 use super::databases::Databases;
@@ -158,7 +158,7 @@ pub struct Driver<S: Service> {
     pub(super) exchange: Exchange,
     pub(super) liveness: Liveness,
     pub(crate) planner: Planner,
-    pub(super) alone: Alone<S>,
+    pub(super) alone: DegradedGroups<S>,
     /// Whether the failure detector has found a node down in this turn.
     has_lost_node: bool,
     pub(super) now: Now,
@@ -209,7 +209,7 @@ impl<S: Service> Driver<S> {
             backup: Kept::default(),
             clocks: Clocks::default(),
             spreading: Spreading::default(),
-            alone: Alone::default(),
+            alone: DegradedGroups::default(),
             has_lost_node: false,
             now: Now::mono(0),
         }

@@ -22,7 +22,7 @@ pub(crate) struct Placement {
     /// The version in which the members last changed. Zero if they are those from before the map was made.
     pub(crate) epoch: u64,
     pub(crate) founders: Members,
-    pub(crate) members: Vec<Member>,
+    pub(crate) members: Vec<Assignment>,
     /// The slots that may not be given, and the log entry from which on no configuration has an earlier owner of any other slot.
     pub(super) taken: Members,
     pub(super) free_since: Index,
@@ -34,7 +34,7 @@ pub(crate) struct Placement {
 
 /// One replica of a group.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub(crate) struct Member {
+pub(crate) struct Assignment {
     pub(crate) slot: Slot,
     pub(crate) node: NodeId,
     /// The epoch in which the node got the slot.
@@ -61,7 +61,7 @@ pub(crate) struct Arrival {
     pub(crate) all_know: bool,
 }
 
-impl Member {
+impl Assignment {
     /// Whether its node still has the data folder with this replica.
     pub(crate) fn exists(&self, nodes: &Membership) -> bool {
         nodes
@@ -74,8 +74,13 @@ impl Member {
 impl Placement {
     /// A group whose founders have these slots.
     pub(super) fn new(founders: impl Iterator<Item = (Slot, NodeId)>, epoch: u64) -> Self {
-        let member =
-            |(slot, node)| Member { slot, node, epoch, since: Index::ZERO, course: Course::Stays };
+        let member = |(slot, node)| Assignment {
+            slot,
+            node,
+            epoch,
+            since: Index::ZERO,
+            course: Course::Stays,
+        };
         let members = Vec::from_iter(founders.map(member));
         let founders = members.iter().map(|it| it.slot).collect();
         let (free_since, home) = (Index::ZERO, NodeId::ZERO);
@@ -101,12 +106,12 @@ impl Placement {
     pub(crate) fn existing<'a>(
         &'a self,
         nodes: &'a Membership,
-    ) -> impl Iterator<Item = &'a Member> + Clone {
+    ) -> impl Iterator<Item = &'a Assignment> + Clone {
         self.members.iter().filter(|it| it.exists(nodes))
     }
 
     /// The replica that a node has.
-    pub(crate) fn on(&self, node: NodeId, nodes: &Membership) -> Option<Member> {
+    pub(crate) fn on(&self, node: NodeId, nodes: &Membership) -> Option<Assignment> {
         self.members.iter().find(|it| it.node == node && it.exists(nodes)).copied()
     }
 
@@ -148,7 +153,7 @@ impl Placement {
                 Some(_) => return None,
                 None => {
                     let (slot, since) = (self.free_slot()?, self.free_since);
-                    members.push(Member { slot, node, epoch, since, course: Course::Joins });
+                    members.push(Assignment { slot, node, epoch, since, course: Course::Joins });
                 }
             }
         }

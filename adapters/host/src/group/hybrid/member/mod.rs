@@ -66,7 +66,7 @@ pub(crate) struct HybridMember<S: Service<Command: Codec>, M, H> {
     group: GroupId,
     others: Members,
     pub(crate) council: council::Member<Rules<S>>,
-    pub(crate) node: raft::Member<S, M, H>,
+    pub(crate) node: raft::Participant<S, M, H>,
     accepted: AllAccepted,
     /// Those that were added in this step. The others had no response at this epoch and certified entry.
     unchecked: Vec<(ClientId, Index)>,
@@ -108,7 +108,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
     pub(crate) fn new(
         group: GroupId,
         mut council: council::Member<Rules<S>>,
-        node: raft::Member<S, M, H>,
+        node: raft::Participant<S, M, H>,
     ) -> Self {
         (council.is_sent, council.gathers) = (accepted::is_sent, true);
         let config = council.council().pbft().config();

@@ -23,7 +23,7 @@ const FOUNDING: Span = Span::secs(10);
 
 /// What a driver knows about its node's quorum.
 #[derive(Debug)]
-pub(super) struct Alone {
+pub(super) struct QuorumWatch {
     /// For how long the node must know of no leader.
     pub(super) after: Span,
     /// Whether it saves the last applied entry.
@@ -41,7 +41,7 @@ pub(super) struct Alone {
     applied: (Index, Instant),
 }
 
-impl Alone {
+impl QuorumWatch {
     /// `saved` is the last applied entry on the disk.
     pub(super) fn new(saved: EntryId) -> Self {
         Self {

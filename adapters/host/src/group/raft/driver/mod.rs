@@ -50,7 +50,7 @@ use crate::wire::diagnostics;
 use crate::wire::frame::{self, Kind};
 use crate::wire::protocol::{MemberMessage, Outgoing, ReplyBody, parts_of};
 use crate::wire::short::{self, Readers};
-use alone::Alone;
+use alone::QuorumWatch;
 use commands::Asked;
 use first_entries::Compared;
 use forward::Forwarded;
@@ -111,7 +111,7 @@ pub struct Driver<S: Service, M = Replica<S>> {
     agreement: Option<Agreement>,
     /// The time of the present turn.
     turn: Instant,
-    alone: Alone,
+    alone: QuorumWatch,
     health: Health,
     read_lease: ReadLease,
     forwarded: Forwarded,
@@ -133,7 +133,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             introducing: Index::ZERO,
             written: core.replica().raft().log().last().index,
             core,
-            alone: Alone::new(book.applied),
+            alone: QuorumWatch::new(book.applied),
             health: Health::new(config.node.data.clone()),
             read_lease: ReadLease::OFF,
             forwarded: Forwarded::default(),
