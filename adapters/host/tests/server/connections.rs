@@ -7,9 +7,7 @@ use quorate::raft::Message;
 use quorate_host::clock::Pulse;
 use quorate_host::config::settings::Settings;
 use quorate_host::group::cluster::wire::NODES;
-use quorate_host::observer::health::Readiness;
 use quorate_host::server::Input;
-use quorate_host::wire::diagnostics::READY;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::introduction::{Answer, FirstFrame};
 use quorate_host::wire::protocol::{Hello, MemberMessage, Welcome};
@@ -240,21 +238,4 @@ fn messages_that_arrive_just_before_a_new_introduction_of_their_sender_are_dropp
     again.put(&introduction(Of::Raft(3), 2, 1));
     world.settle();
     assert_eq!((world[1].server.raft().unwrap().term().number(), two.is_closed()), (50, true));
-}
-
-#[test]
-fn a_node_is_not_ready_while_its_probe_fails() {
-    for kind in [Of::Raft(1), Of::Hybrid] {
-        let mut world = World::running(kind);
-        let client = world.client(7_001);
-        for fails in [Some("/probe"), None] {
-            world[1].computer.state().fails = fails;
-            world.inquire(&client, READY);
-            world.pass(100);
-            let answer = world.inquire(&client, READY);
-            assert_eq!(answer.contains("it is broken"), fails.is_some(), "{answer}");
-            assert_eq!(Readiness::read(&answer) == Readiness::Ready, fails.is_none(), "{answer}");
-            world.pass(1_000);
-        }
-    }
 }

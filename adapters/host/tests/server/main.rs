@@ -19,6 +19,7 @@ mod harness;
 mod hybrid;
 mod hybrid_cluster;
 mod joins;
+mod kinds;
 mod lanes;
 mod large_states;
 mod leaders;

@@ -2,14 +2,12 @@
 
 use crate::harness::computer::keys;
 use crate::harness::files::{self, hybrid_file, raft_config, raft_file};
-use crate::harness::peers::open_and;
 use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
 use quorate::id::NodeId;
 use quorate::lease::Name;
 use quorate_host::client::admin;
 use quorate_host::config::settings::Settings;
 use quorate_host::config::{GroupSetup, ServerConfig, hybrid};
-use quorate_host::group::cluster::directory::{Command, DIRECTORY};
 use quorate_host::server::Builder;
 use quorate_host::service::lease::{self, Answer, Query};
 use quorate_host::wire::frame::Kind;
@@ -296,21 +294,6 @@ fn the_lease_follows_a_change_of_members() {
     world.pass(8_000);
     let leader = world.leader();
     assert!(uses_lease(&mut world, leader));
-}
-
-#[test]
-fn other_kinds_of_node_refuse_the_read() {
-    let mut world = World::running(Of::Hybrid);
-    assert!(refusal(read(&mut world, 1)).contains("a liar keeps no promise"));
-    let mut world = World::running(Of::Cluster(3));
-    let leader = world.leader();
-    let end = client(&mut world, leader);
-    end.put(&open_and(DIRECTORY, 1, Command::Create { first: GROUP, last: GROUP }).concat());
-    world.pass(1_000);
-    let end = client(&mut world, leader);
-    send(&end, marked(1));
-    world.pass(100);
-    assert!(refusal(reply(&end)).contains("a node with many groups has no reads by lease"));
 }
 
 #[test]

@@ -4,7 +4,7 @@ mod clock_steps;
 mod life;
 mod load;
 mod review;
-mod rig;
+pub(crate) mod rig;
 mod rules;
 mod seats;
 
