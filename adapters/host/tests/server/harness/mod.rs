@@ -3,6 +3,7 @@
 mod cluster;
 pub(crate) mod computer;
 pub(crate) mod files;
+pub(crate) mod five;
 pub(crate) mod peers;
 pub(crate) mod pipe;
 

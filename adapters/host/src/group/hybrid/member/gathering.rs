@@ -63,7 +63,11 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         effects: &mut Vec<Effect<S::Command>>,
     ) {
         let (council, slow) = (self.council.council(), self.clock.at(now));
-        if council.to_propose().next().is_none() {
+        // A backup drops a proposal beyond its window, which may begin earlier than the primary's.
+        let unstable = council.pbft().proposed().above(council.pbft().stable().checkpoint.index);
+        if unstable >= u64::from(council.pbft().config().slots / 2)
+            || council.to_propose().next().is_none()
+        {
             return self.gathers_until = None;
         }
         let longest = council.pbft().config().timeout.divided(PARTS);
