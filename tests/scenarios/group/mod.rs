@@ -1,11 +1,13 @@
 //! Groups with Raft and PBFT. No test has more than one faulty member.
 
 mod base;
+mod batches;
 mod clients;
 mod clocks;
 mod council_sessions;
 mod doubt;
 mod doubt_races;
+mod early_reports;
 mod epochs;
 mod fetching;
 mod leader_races;

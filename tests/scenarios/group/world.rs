@@ -2,8 +2,8 @@
 
 use quorate::codec::{NoRoom, Sink};
 use quorate::group::{
-    Charter, Checkpoint, Command, Decree, Fetch, Group, HashFunction, HeldBack, Input, Mode,
-    Output, Segment, client_of,
+    Answer, Charter, Checkpoint, Command, Decree, Fetch, Group, HashFunction, HeldBack, Input,
+    Mode, Output, Segment, client_of,
 };
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, Digest, EntryId, Index, Members, Slot, Term};
@@ -95,6 +95,8 @@ pub(super) struct World<S: StateMachine> {
     pub(super) sequence: u64,
     /// Whether members that hold the time back say so every 100 ms, as those of a host do.
     pub(super) has_notices: bool,
+    /// Whether members that restart may ask for the time.
+    pub(super) asks_for_time: bool,
     /// The writes that each member replays, if a test keeps those of replaced entries too. Such a test must not compact the log.
     pub(super) journals: Option<[Journal<S::Command>; 4]>,
 }
@@ -151,6 +153,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
             confirmed_reads: 0,
             sequence: 0,
             has_notices: false,
+            asks_for_time: true,
             journals: None,
         };
         world.tell_charter();
@@ -209,7 +212,8 @@ impl<S: StateMachine<Command: Command>> World<S> {
         let (now, charter) = (self.now_of(at), self.charter.clone());
         // No member has seen what has happened to its clock since it was up.
         let by = if is_in_doubt { Span::ZERO } else { old.held_back(now) };
-        let group = Group::new(replica).unwrap().with_time_held_back(now, by).asking_for_time();
+        let group = Group::new(replica).unwrap().with_time_held_back(now, by);
+        let group = if self.asks_for_time { group.asking_for_time() } else { group };
         self.groups[at] = if is_in_doubt { group.with_time_in_doubt(now) } else { group };
         self.step(at, Input::Charter(&charter));
     }
@@ -278,12 +282,21 @@ impl<S: StateMachine<Command: Command>> World<S> {
     }
 
     pub(super) fn order(&mut self, client: ClientId, decree: &Decree<S::Command>) -> Index {
-        self.position += 1;
+        self.order_request((client, self.position + 1), decree).0
+    }
+
+    /// The same for a request with this number. Also returns the charter's answer.
+    pub(super) fn order_request(
+        &mut self,
+        request: (ClientId, u64),
+        decree: &Decree<S::Command>,
+    ) -> (Index, Answer) {
+        self.position += Charter::<_, Sip>::entries_taken_by(decree);
         let index = Index::new(self.position);
         let at = Position { entry: EntryId::new(Term::new(1), index), stamp: self.stamp() };
-        self.charter.apply_request((client, self.position), at, decree);
+        let answer = self.charter.apply_request(request, at, decree);
         self.tell_charter();
-        index
+        (index, answer)
     }
 
     pub(super) fn order_what_waits(&mut self) {

@@ -4,7 +4,7 @@
 #[path = "../../examples/own_runtime.rs"]
 mod own_runtime;
 #[path = "../../../sim/examples/shop/shop.rs"]
-mod shop;
+pub(crate) mod shop;
 
 use crate::ports::free_addresses;
 use quorate::id::GroupId;

@@ -7,6 +7,7 @@ mod alone;
 mod catching_up;
 mod client;
 mod council;
+mod crowds;
 mod database;
 mod databases;
 mod groups;

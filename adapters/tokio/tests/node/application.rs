@@ -5,6 +5,7 @@ use crate::shop::{Command, Label, Shop, start};
 use crate::{council, hybrid, without_quorum};
 use quorate_host::config::settings::Settings;
 use quorate_host::signing::Keys;
+use quorate_host::wire::diagnostics::FIGURES;
 use quorate_tokio::application::{self, Hosted, MERGEABLE_BYTES};
 use quorate_tokio::{
     Builder, Change, Failure, Group, GroupSetup, Guarantee, Mode, Node, ServerConfig,
@@ -259,6 +260,95 @@ async fn a_hash_map_in_a_command_loses_nothing_and_an_unreadable_command_is_refu
             "{refusal:?}"
         );
     }
+    for node in nodes {
+        node.shutdown().await.unwrap();
+    }
+}
+
+/// Makes rounds of 20 deliveries at once, and checks each response. There are no batches until the group has raised its rules. Returns the stock.
+async fn until_epochs_are_shared(
+    node: &str,
+    deliver: impl Fn(u32) -> tokio::task::JoinHandle<Result<u32, Failure>>,
+) -> u32 {
+    let epochs = async || {
+        let all = quorate_tokio::answer(node, quorate_tokio::GroupId::new(1), LONG, FIGURES)
+            .await
+            .unwrap();
+        all.lines().find_map(|it| it.strip_prefix("epochs_opened ")?.parse::<u32>().ok()).unwrap()
+    };
+    let (began, mut stock) = (Instant::now(), 0);
+    loop {
+        let (before, mut responses) = (epochs().await, Vec::new());
+        for (task, count) in Vec::from_iter((1..=20).map(|it| (deliver(it), it))) {
+            responses.push((task.await.unwrap().unwrap(), count));
+        }
+        responses.sort_unstable();
+        for (response, count) in responses {
+            stock += count;
+            assert_eq!(response, stock);
+        }
+        if epochs().await - before <= 8 {
+            return stock;
+        }
+        assert!(began.elapsed() < 3 * LONG, "the commands share no epochs");
+    }
+}
+
+/// It runs on one thread, so that the handle sends nothing before the future is dropped.
+#[tokio::test]
+async fn tasks_of_one_signed_handle_get_their_own_responses_and_share_epochs() {
+    let (folder, mut nodes) = (tempfile::tempdir().unwrap(), Vec::new());
+    let configs = hybrid::configs(folder.path());
+    let address = configs[0].node.node.listen.clone();
+    for config in configs {
+        nodes.push(start(ServerConfig::Hybrid(Box::new(config), Settings::default())).await);
+    }
+    let keys = Keys::load_or_create(&folder.path().join("client")).unwrap();
+    let group = nodes[0].group().within(LONG).signed_by(keys).unwrap();
+    let stock = until_epochs_are_shared(&address, |count| {
+        let group = group.clone();
+        tokio::spawn(async move { group.propose(Command::Deliver(count)).await })
+    })
+    .await;
+
+    // A future that is dropped while its command waits has no effect.
+    tokio::select! {
+        biased;
+        _ = group.propose(Command::Deliver(100)) => unreachable!(),
+        () = std::future::ready(()) => {}
+    }
+    assert_eq!(group.propose(Command::Deliver(1)).await, Ok(stock + 1));
+    for node in nodes {
+        node.shutdown().await.unwrap();
+    }
+}
+
+/// It stands here because the responses of this shop tell its critical commands apart.
+#[tokio::test(flavor = "multi_thread")]
+async fn threads_of_one_signed_handle_get_their_own_responses_and_share_epochs() {
+    let (folder, keys) =
+        (tempfile::tempdir().unwrap(), |who: u64| Keys::from_seed(&[who as u8; 32]));
+    let (ports, mut nodes) = (crate::ports::free_addresses(8), Vec::new());
+    let setup = (1..).zip(ports.chunks(2)).fold(
+        GroupSetup::new().client(7, keys(7).public()),
+        |all, (id, it)| {
+            all.signing_member(id, it[0].to_string(), it[1].to_string(), keys(id).public())
+        },
+    );
+    for id in 1..=4 {
+        let node = setup.node(id, folder.path().join(id.to_string()));
+        nodes.push(start(node.keys(keys(id)).build().unwrap()).await);
+    }
+    let group = quorate_std::Group::<Shop>::connect(&setup, None)
+        .unwrap()
+        .within(LONG)
+        .signed_by(keys(7))
+        .unwrap();
+    until_epochs_are_shared(&ports[0].to_string(), |count| {
+        let group = group.clone();
+        tokio::task::spawn_blocking(move || group.propose(Command::Deliver(count)))
+    })
+    .await;
     for node in nodes {
         node.shutdown().await.unwrap();
     }

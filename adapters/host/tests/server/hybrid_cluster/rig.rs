@@ -3,6 +3,7 @@
 use crate::harness::computer::keys;
 use crate::harness::files::{Both, both};
 use crate::harness::{Computer, Elsewhere, End, World};
+use quorate::codec::Codec;
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::{self, Name, custody};
 use quorate::time::{Instant, Now, Span};
@@ -14,6 +15,7 @@ use quorate_host::config::hybrid_cluster::Config;
 use quorate_host::config::settings::Settings;
 use quorate_host::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use quorate_host::server::{Builder, Liar};
+use quorate_host::service::Service;
 use quorate_host::service::either::Extended;
 use quorate_host::sorted::SortedMap;
 use quorate_host::wire::diagnostics;
@@ -91,7 +93,11 @@ fn port(of: &Endpoint) -> u16 {
 
 impl Wires {
     /// Moves the client's bytes. Returns whether a frame has arrived.
-    pub(crate) fn pump(&mut self, world: &mut World, client: &mut Client<Both>) -> bool {
+    pub(crate) fn pump(
+        &mut self,
+        world: &mut World,
+        client: &mut Client<impl Service<Command: Codec>>,
+    ) -> bool {
         let mut has_heard = false;
         for (from, (end, waiting)) in &mut self.0 {
             while let Some(frame) = end.frame() {

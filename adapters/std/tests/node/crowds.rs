@@ -1,0 +1,122 @@
+//! Many threads use one handle. Its nodes are scripts.
+
+use crate::handle::shop::{Command::Sell, Shop};
+use quorate::replica;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request, Welcome};
+use quorate_std::application::{Command, Response};
+use quorate_std::{Failure, Group, GroupId, GroupSetup, NodeId};
+use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::net::{TcpListener, TcpStream};
+use std::thread;
+use std::time::Duration;
+
+const GROUP: GroupId = GroupId::new(1);
+const LONG: Duration = Duration::from_secs(60);
+const SHORT: Duration = Duration::from_millis(100);
+
+/// The node's end of a connection.
+struct Leader(TcpStream);
+
+impl Leader {
+    fn accept(listener: &TcpListener) -> Self {
+        let mut stream = listener.accept().unwrap().0;
+        stream.set_read_timeout(Some(LONG)).unwrap();
+        let _: Hello = frame::read(&mut stream, &mut Vec::new(), Kind::Hello, GROUP).unwrap();
+        let welcome = Welcome::Here { node: NodeId::new(1) };
+        let written = stream.write_all(&frame::encode(Kind::Hello, GROUP, &welcome).unwrap());
+        // On a slow machine the client may have given this connection up.
+        match written.and_then(|()| stream.peek(&mut [0])) {
+            Ok(1) => Self(stream),
+            _ => Self::accept(listener),
+        }
+    }
+
+    fn reply(&mut self, number: u64, body: ReplyBody<Response<Shop>, ()>) {
+        // The client of a repeated request may have gone.
+        drop(
+            self.0.write_all(&frame::encode(Kind::Reply, GROUP, &Reply { number, body }).unwrap()),
+        );
+    }
+
+    /// Opens sessions until a sale arrives. Returns its item and the number of its request, unless the connection has ended.
+    fn sale(&mut self) -> Option<(usize, u64)> {
+        loop {
+            let Request::<Command<Shop>, ()> { number, ask } =
+                frame::read(&mut self.0, &mut Vec::new(), Kind::Request, GROUP).ok()?;
+            match ask {
+                Ask::Submit(replica::Request::Command {
+                    command: Command::Own(Sell(item)),
+                    ..
+                }) => return Some((item.parse().unwrap(), number)),
+                Ask::Submit(_) => self.reply(number, ReplyBody::Opened),
+                _ => self.reply(number, ReplyBody::Unknown),
+            }
+        }
+    }
+
+    /// Waits until so many sales are under way.
+    fn gather(&mut self, count: usize) -> BTreeMap<usize, u64> {
+        let mut all = BTreeMap::new();
+        while all.len() < count {
+            all.extend([self.sale().expect("more sales are under way")]);
+        }
+        all
+    }
+
+    fn answer(&mut self, (item, number): (usize, u64)) {
+        self.reply(number, ReplyBody::Done(Response::Own(is_in_stock(item))));
+    }
+}
+
+const fn is_in_stock(item: usize) -> bool {
+    item.count_ones().is_multiple_of(2)
+}
+
+fn listening() -> (TcpListener, String) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    (listener, address)
+}
+
+/// Starts a thread for each of so many items, which checks its response.
+fn selling(count: usize) -> (TcpListener, Group<Shop>, Vec<thread::JoinHandle<()>>) {
+    let (listener, address) = listening();
+    let shop = Group::connect(&GroupSetup::new().member(1, address), None).unwrap().within(LONG);
+    let sell = |item: usize| {
+        let shop: Group<Shop> = shop.clone();
+        thread::spawn(move || {
+            assert_eq!(shop.propose(Sell(item.to_string())), Ok(is_in_stock(item)))
+        })
+    };
+    let threads = (0..count).map(sell).collect();
+    (listener, shop, threads)
+}
+
+#[test]
+fn one_connection_has_256_commands_under_way_and_a_further_one_is_not_sent() {
+    let (listener, shop, threads) = selling(256);
+    let mut leader = Leader::accept(&listener);
+    let sales = leader.gather(256);
+    let further = shop.within(SHORT).propose(Sell("256".to_owned()));
+    assert!(matches!(further, Err(Failure::NoAnswer { .. })), "{further:?}");
+    drop(shop);
+    sales.into_iter().rev().for_each(|it| leader.answer(it));
+    while let Some(repeated) = leader.sale() {
+        assert!(repeated.0 < 256);
+        leader.answer(repeated);
+    }
+    threads.into_iter().for_each(|it| it.join().unwrap());
+}
+
+#[test]
+fn all_commands_on_a_connection_that_breaks_go_on_over_one_new_connection() {
+    let (listener, _, threads) = selling(40);
+    Leader::accept(&listener).gather(40);
+    let mut leader = Leader::accept(&listener);
+    while let Some(sale) = leader.sale() {
+        leader.answer(sale);
+    }
+    threads.into_iter().for_each(|it| it.join().unwrap());
+}

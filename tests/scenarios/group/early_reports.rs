@@ -1,0 +1,67 @@
+//! Early reports that name several requests (C16).
+
+use super::states::{ANN, BOB, Size};
+use super::world::{LIAR, World};
+use quorate::StateMachine;
+use quorate::bounded::List;
+use quorate::group::{Charter, Decree, Input, client_of};
+use quorate::id::{ClientId, Members, Slot};
+use quorate::limits::SERVER;
+use quorate::rules::RulesNumber;
+
+const CAT: ClientId = ClientId::new(3);
+
+fn arrive(world: &mut World<Size>, client: ClientId) {
+    (0..4).for_each(|at| world.step(at, Input::Request { client, sequence: 1 }));
+}
+
+/// All members have left the epoch, and their reports wait. These name the requests of Ann and Bob.
+fn reporting() -> World<Size> {
+    let mut world = World::new(SERVER, Size::default);
+    world.is_ordering = false;
+    [ANN, BOB].into_iter().for_each(|it| arrive(&mut world, it));
+    // The first reports name only one request.
+    world.waiting.clear();
+    world.run(200);
+    assert!(world.waiting.iter().all(|it| matches!(it.2, Decree::ReportForRequests { .. })));
+    world
+}
+
+/// Orders the requests and then the reports. Returns the clients in the opening. A snapshot restores each state in between.
+fn open_after(world: &mut World<Size>, clients: &[ClientId]) -> Vec<ClientId> {
+    let (epoch, reports) = (world.charter.opening().epoch, std::mem::take(&mut world.waiting));
+    let requests = clients.iter().map(|it| (*it, 1, Decree::Critical(0)));
+    for (client, sequence, decree) in requests.chain(reports.into_iter().rev()) {
+        world.order_request((client, sequence), &decree);
+        let mut bytes = List::<u8, 4_096>::new();
+        let mut copy = Charter::with_rules(Members::first(4), &SERVER, RulesNumber::FIRST);
+        world.charter.snapshot(&mut bytes).unwrap();
+        copy.restore(&bytes).unwrap();
+        assert_eq!(copy, world.charter);
+    }
+    let opening = world.charter.opening();
+    opening.commands.iter().filter(|_| opening.epoch > epoch).map(|it| it.client).collect()
+}
+
+#[test]
+fn the_requests_that_all_reports_name_share_an_opening_in_any_order() {
+    for clients in [[ANN, BOB], [BOB, ANN]] {
+        assert_eq!(open_after(&mut reporting(), &clients), clients);
+    }
+}
+
+#[test]
+fn a_later_request_that_only_the_liar_names_is_not_stamped_with_the_earlier_ones() {
+    for place in 0..3 {
+        let mut world = reporting();
+        world.run(3_000);
+        arrive(&mut world, CAT);
+        let own = world.waiting.iter_mut().find(|it| it.0 == client_of(Slot::new(LIAR as u8)));
+        let Some((_, _, Decree::ReportForRequests { notes, further, .. })) = own else { panic!() };
+        notes.known = u32::MAX;
+        further.push((CAT, 1)).unwrap();
+        let mut clients = vec![ANN, BOB];
+        clients.insert(place, CAT);
+        assert_eq!(open_after(&mut world, &clients), clients[..place]);
+    }
+}
