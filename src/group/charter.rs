@@ -66,6 +66,8 @@ pub struct Charter<C, H> {
     cause: Option<(ClientId, u64)>,
     /// With rules 7: the requests whose commands directly follow those of that one in the queue, each with the queue's length after it.
     followers: List<((ClientId, u64), u32), NAMED>,
+    /// With rules 7: no command of a client has a higher number.
+    last_number: u64,
     /// The members that wish the epoch to end.
     wishes: Members,
     /// What the members have reported for this epoch. Only a member's first report counts.
@@ -107,6 +109,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             due: 0,
             cause: None,
             followers: List::new(),
+            last_number: 0,
             wishes: Members::NONE,
             reports: Map::new(),
             rules,
@@ -195,6 +198,16 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         self.appointment.map(|it| it.leader)
     }
 
+    /// What stands for the request with this number in [`Input::Request`](super::Input::Request) and in reports: with rules 7 its
+    /// [name](Decree::named) if it has one, and otherwise the number.
+    #[must_use]
+    pub fn name_of(&self, sequence: u64, decree: &Decree<C>) -> u64 {
+        match decree {
+            Decree::Named { name, .. } if self.rules >= RulesNumber::SEVENTH => *name,
+            _ => sequence,
+        }
+    }
+
     /// The members that have reported for this epoch.
     #[must_use]
     pub fn reported(&self) -> Members {
@@ -255,13 +268,15 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         let member = member_of(client).filter(|it| self.members.contains(*it));
         let lister = member_listing_as(client).filter(|it| self.members.contains(*it));
         let is_locked_out = self.clients.get(client).is_some_and(|it| it.key.is_none());
-        let was_open = self.is_open();
+        let (was_open, rules_before) = (self.is_open(), self.rules);
         let answer = match (decree, member) {
-            (Decree::Critical(command), None) if is_client(client) && !is_locked_out => {
-                self.queue_critical(client, at, command)
-            }
-            (Decree::Batch(commands), None) if is_client(client) && !is_locked_out => {
-                self.queue_batch(client, at, commands)
+            (Decree::Critical(_) | Decree::Batch(_) | Decree::Named { .. }, None)
+                if is_client(client) && !is_locked_out =>
+            {
+                match decree.critical_commands() {
+                    [command] if !decree.is_batch() => self.queue_critical(client, at, command),
+                    commands => self.queue_batch(client, at, commands),
+                }
             }
             (Decree::Wish { epoch }, Some(member)) => self.take_wish(member, *epoch),
             (Decree::Report(report), Some(member)) => self.take_report(member, report),
@@ -308,6 +323,11 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             }
             _ => Answer::NotAllowed,
         };
+        let may_have_numbers =
+            matches!(answer, Answer::Accepted | Answer::AcceptedBatch) || self.rules > rules_before;
+        if may_have_numbers && self.rules >= RulesNumber::SEVENTH {
+            self.last_number = at.entry.index.number();
+        }
         if was_open {
             self.due = self.queue.len();
         }
@@ -323,6 +343,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         at: Position,
         decree: &Decree<C>,
     ) -> Answer {
+        let request = (request.0, self.name_of(request.1, decree));
         let (was_open, before) = (self.is_open(), self.queue.len());
         let answer = self.apply_for(request.0, at, decree);
         let is_accepted = matches!(answer, Answer::Accepted | Answer::AcceptedBatch);
@@ -335,7 +356,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
     }
 
     fn entries_taken_by(decree: &Decree<C>) -> u64 {
-        if matches!(decree, Decree::Batch(_)) { BATCHED as u64 } else { 1 }
+        if decree.is_batch() { BATCHED as u64 } else { 1 }
     }
 
     fn council(&self) -> Option<Members> {
@@ -374,6 +395,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             Decree::Seat { .. } => RulesNumber::FOURTH,
             Decree::AnnotatedReport { .. }
             | Decree::Batch(_)
+            | Decree::Named { is_batch: true, .. }
             | Decree::ReportForRequests { .. } => RulesNumber::SEVENTH,
             _ => RulesNumber::FIRST,
         }
@@ -406,7 +428,8 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             (self.pause, self.appointment).encode(sink)?;
             self.reported().iter().try_for_each(|it| self.notes.get(&it).copied().encode(sink))?;
         }
-        if !self.followers.is_empty() {
+        if self.last_number > 0 || !self.followers.is_empty() {
+            self.last_number.encode(sink)?;
             encode_list(&self.followers, sink)?;
         }
         self.rules.encode_at_end(sink)
@@ -445,14 +468,15 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
                 notes.insert(*slot, it).map_err(|_| Malformed)?;
             }
         }
-        let has_followers = bytes.len() > 1;
-        let followers = if has_followers { decode_list(bytes)? } else { List::new() };
+        let has_numbers = bytes.len() > 1;
+        let (last_number, followers) =
+            if has_numbers { (u64::decode(bytes)?, decode_list(bytes)?) } else { (0, List::new()) };
         let rules = RulesNumber::decode_at_end(bytes)?;
         if is_numbered != (rules > RulesNumber::FIRST)
             || has_clients != (rules >= RulesNumber::THIRD)
             || has_seats != (rules >= RulesNumber::FOURTH)
             || has_pause != (rules >= RulesNumber::SEVENTH)
-            || has_followers == followers.is_empty()
+            || has_numbers != (last_number > 0 || !followers.is_empty())
             || due > queue.len()
         {
             return Err(Malformed);
@@ -463,7 +487,8 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         (self.former, self.seats) = (former, seats);
         (self.notes, self.pause, self.appointment) = (notes, pause, appointment);
         (self.opening, self.checkpoints) = (opening, checkpoints);
-        (self.queue, self.due, self.followers) = (queue, due, followers);
+        (self.queue, self.due, self.followers, self.last_number) =
+            (queue, due, followers, last_number);
         (self.wishes, self.reports) = (wishes, reports);
         Ok(())
     }

@@ -158,8 +158,15 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         } else if let Some(time) = self.resumed_time(now).filter(|_| has_resumed) {
             self.end_doubt(now, time, epoch);
         } else if has_resumed && !self.may_ask && !pause.is_stopped {
-            // No answer could come. This time is not too late, and the next opening brings the member up to date.
-            self.end_doubt(now, self.opening().stamp, epoch);
+            // No answer could come, so the member trusts its wall clock. An earlier time in its reports would let a liar end a lease early.
+            let wall = wall_stamp(now).unwrap_or(Stamp::ZERO);
+            let is_civil = self.decided.returned_in() > pause.resumed_in;
+            let time = if is_civil {
+                wall
+            } else {
+                pause.resumed_from.after(wall.since(pause.resumed_at))
+            };
+            self.end_doubt(now, time.max(self.opening().stamp), epoch);
         } else if pause.is_stopped || has_resumed || is_late {
             self.begin_doubt(now);
         }

@@ -43,7 +43,7 @@ pub enum Input<'a, C, H> {
     Request {
         /// The client.
         client: ClientId,
-        /// The number that the client gave the request.
+        /// The number that the client gave the request, or its [name](Charter::name_of).
         sequence: u64,
     },
     /// A reader waits until everything that is committed is certified. The member wishes the present epoch to end.

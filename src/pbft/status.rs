@@ -11,7 +11,7 @@
 //! returns, it learns within a minute, or with the first request, that it is behind.
 //!
 //! **A member that advances is sent nothing again.** Under load, what it lacks is on its way, and copies would add to the load. Only a
-//! member that has stood still is helped, and then until it is less than a burst behind.
+//! member that has stood still is helped, and then until it has caught up.
 //!
 //! **A repeated status is a question**: its sender lacks this member's status, or what this member
 //! would retransmit. So it is answered even by a member that is silent. An answer gets no answer,
@@ -197,12 +197,11 @@ impl Pbft {
         if let Some(known) = self.heard.iter_mut().find(|it| it.from == from) {
             let before = core::mem::replace(&mut known.status, status);
             let reached = |it: &Status| it.committed.min(it.prepared);
-            // The vote that it lacks was on its way already when its status before arrived.
-            let has_stood_still =
-                reached(&status) <= reached(&before) && reached(&status) < known.voted;
+            // The vote that it lacks was on its way when its status before arrived, or this member has stood still for a whole interval.
+            let is_late = reached(&status) < known.voted || self.repeats > 1;
+            known.needs_votes =
+                is_late && (known.needs_votes || reached(&status) <= reached(&before));
             known.voted = self.announced.voted;
-            let is_far_behind = self.committed.above(status.committed) >= BURST as u64;
-            known.needs_votes = has_stood_still || (known.needs_votes && is_far_behind);
             known.needs_checkpoints = status.stable <= before.stable;
             return before == status;
         }

@@ -10,9 +10,10 @@ use crate::limits::MOST;
 
 /// How many responses are kept. Boards keep none, because their replicas have all collections inline.
 const COUNT: usize = if MOST.sessions < 1_024 { 0 } else { MOST.sessions };
-/// How many of them may be of one session, unless they are of the last `RECENT` epochs. A batch is answered when all its commands are applied.
+/// How many of them may be of one session, unless they are of the last `RECENT` epochs. A batch is answered when all its commands are applied,
+/// which may take an epoch for each.
 const OF_ONE_SESSION: usize = 64;
-const RECENT: u32 = 3;
+const RECENT: u32 = 65;
 
 /// The responses, by their session and the number of their command. Each has the epoch in which it came here.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]

@@ -153,6 +153,9 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         }
         let is_checkpoint = is_checkpoint || completes_list;
         self.opening = Opening::new::<H>(epoch, base, time, commands, is_checkpoint);
+        if self.pause.resumed_in == epoch {
+            self.pause.resumed_from = self.opening.stamp;
+        }
         (self.wishes, self.reports, self.cause) = (Members::NONE, Map::new(), None);
         self.followers.clear();
         self.queue_raise(at);

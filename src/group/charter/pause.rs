@@ -15,11 +15,17 @@ pub(in crate::group) struct Pause {
     pub(in crate::group) resumed_in: u32,
     /// When the wall clocks showed this, the time was the timestamp of that epoch's opening.
     pub(in crate::group) resumed_at: Stamp,
+    /// That timestamp.
+    pub(in crate::group) resumed_from: Stamp,
 }
 
 impl Pause {
-    pub(in crate::group) const NONE: Self =
-        Self { is_stopped: false, resumed_in: 0, resumed_at: Stamp::ZERO };
+    pub(in crate::group) const NONE: Self = Self {
+        is_stopped: false,
+        resumed_in: 0,
+        resumed_at: Stamp::ZERO,
+        resumed_from: Stamp::ZERO,
+    };
 
     /// Returns the time for the opening of `epoch`. The reports have decided `reported`. Those that are in doubt could have made it
     /// anything from `earliest` to `latest`. An opening with the time zero follows its base at once.
@@ -30,7 +36,7 @@ impl Pause {
         [earliest, latest]: [Stamp; 2],
     ) -> Stamp {
         if self.is_stopped {
-            *self = Self { is_stopped: false, resumed_in: epoch, resumed_at: reported };
+            *self = Self { is_stopped: false, resumed_in: epoch, resumed_at: reported, ..*self };
             return Stamp::ZERO;
         }
         self.is_stopped = latest.since(earliest) > HARMLESS;
@@ -41,11 +47,13 @@ impl Pause {
 
 impl Codec for Pause {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        (self.is_stopped, self.resumed_in, self.resumed_at).encode(sink)
+        (self.is_stopped, self.resumed_in, self.resumed_at).encode(sink)?;
+        if self.resumed_in > 0 { self.resumed_from.encode(sink) } else { Ok(()) }
     }
 
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         let (is_stopped, resumed_in, resumed_at) = Codec::decode(bytes)?;
-        Ok(Self { is_stopped, resumed_in, resumed_at })
+        let resumed_from = if resumed_in > 0 { Stamp::decode(bytes)? } else { Stamp::ZERO };
+        Ok(Self { is_stopped, resumed_in, resumed_at, resumed_from })
     }
 }

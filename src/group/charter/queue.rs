@@ -1,6 +1,6 @@
 //! What enters the queue of critical commands: the commands of clients, listings of clients, and a raise of the rules number.
 
-use super::{Answer, Charter, Command};
+use super::{Answer, BATCHED, Charter, Command};
 use crate::codec::Count;
 use crate::group::clients::{Listing, Offer};
 use crate::group::opening::{Critical, is_listable};
@@ -25,9 +25,15 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         if self.queue.push(critical).is_ok() { Answer::Accepted } else { Answer::Full }
     }
 
-    /// The council has left a number free for each command (C26).
+    /// Takes a batch only if the council has left numbers free for it (C26).
     pub(super) fn queue_batch(&mut self, client: ClientId, at: Position, commands: &[C]) -> Answer {
-        if self.rules < RulesNumber::SEVENTH || commands.is_empty() || client == ClientId::ZERO {
+        let has_numbers =
+            at.entry.index.number().saturating_sub(self.last_number) >= BATCHED as u64;
+        if self.rules < RulesNumber::SEVENTH
+            || !has_numbers
+            || commands.is_empty()
+            || client == ClientId::ZERO
+        {
             return Answer::NotAllowed;
         }
         if commands.iter().any(|it| Count::of(it) > self.most_bytes as usize) {

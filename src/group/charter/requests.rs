@@ -92,15 +92,50 @@ pub enum Decree<C> {
         /// The other requests that the member knew when it read its time (C16).
         further: List<(ClientId, u64), NAMED>,
     },
+    /// What [`named`](Self::named) makes of a client's decree. No client sends this one.
+    #[non_exhaustive]
+    Named {
+        /// The name of the request.
+        name: u64,
+        /// Its commands.
+        commands: List<C, BATCHED>,
+        /// Whether it is a [`Batch`](Self::Batch).
+        is_batch: bool,
+    },
 }
 
 impl<C> Decree<C> {
+    /// Gives critical commands a name that no other request of their client has, such as a part of a digest. `None` if they have one.
+    ///
+    /// Two programs with one key can send two requests under one number, and an early report for the first must not count for the second (C16).
+    /// Hosts that allow this name each request that they decode, all in the same way. See [`Charter::name_of`](super::Charter::name_of).
+    #[must_use]
+    pub fn named(self, name: u64) -> Option<Self> {
+        match self {
+            Self::Critical(command) => {
+                let mut commands = List::new();
+                commands.push(command).ok().map(|()| Self::Named {
+                    name,
+                    commands,
+                    is_batch: false,
+                })
+            }
+            Self::Batch(commands) => Some(Self::Named { name, commands, is_batch: true }),
+            Self::Named { .. } => None,
+            other => Some(other),
+        }
+    }
+
+    pub(super) const fn is_batch(&self) -> bool {
+        matches!(self, Self::Batch(_) | Self::Named { is_batch: true, .. })
+    }
+
     /// The commands of a client's request: one, those of a batch, or none.
     #[must_use]
     pub fn critical_commands(&self) -> &[C] {
         match self {
             Self::Critical(command) => core::slice::from_ref(command),
-            Self::Batch(commands) => commands,
+            Self::Batch(commands) | Self::Named { commands, .. } => commands,
             _ => &[],
         }
     }

@@ -74,3 +74,26 @@ fn a_batch_needs_a_command_a_client_that_is_not_locked_out_and_rules_7() {
     assert_eq!(order(&mut world, ANN, 0..1).1, Answer::NotAllowed);
     assert!(world.charter.queue().is_empty());
 }
+
+/// Two programs share Ann's key, and an opening has three commands.
+#[test]
+fn the_next_batch_of_a_key_leaves_a_slow_batch_its_responses() {
+    let mut world = World::new(Limits { batch: 8, ..SERVER }, Size::default);
+    let first = order(&mut world, ANN, FULL).0;
+    order(&mut world, ANN, 100..102);
+    assert_answered(&mut world, ANN, first, FULL);
+}
+
+/// A state machine that contains a charter and was written before `entries_taken_by` gives each request one entry.
+#[test]
+fn a_batch_for_which_the_council_has_left_no_numbers_is_refused_or_applied() {
+    let mut world = World::new(SERVER, Size::default);
+    world.position = 1_000;
+    world.critical(ANN, 7);
+    world.run(500);
+    world.position -= FULL.end - 1;
+    let (at, answer) = order(&mut world, ANN, 100..108);
+    if answer == Answer::AcceptedBatch {
+        assert_answered(&mut world, ANN, at, 100..108);
+    }
+}

@@ -227,3 +227,34 @@ fn a_liar_does_not_keep_the_time_stopped_if_members_learn_of_the_stop_at_differe
         assert!(!has_door(&world), "{ahead} ms ahead, {lag} ms late, {epochs} epochs");
     }
 }
+
+/// No host passes questions on, and no clock is set.
+#[test]
+fn a_member_that_has_missed_a_pause_and_cannot_ask_lets_no_lease_end_early() {
+    let mut world = World { asks_for_time: false, ..World::new(SMALL, custody) };
+    world.passes = Box::new(|_, _, it| !matches!(it, Packet::Word(_)));
+    (0..4).for_each(|at| world.restart(at, custody()));
+    world.run(1_000);
+
+    // The liar stops the time: it claims a doubt, and two correct reports are 500 ms apart.
+    (world.is_up[0], world.is_heard) = (false, [true, true, false, false]);
+    world.critical(BOB, acquire("other", "bob", 600));
+    world.run(500);
+    report_falsely(&mut world, Stamp::ZERO, true);
+    world.is_heard = [true; 4];
+    world.run(20_000);
+    world.is_up[0] = true;
+    world.restart(0, custody());
+    world.run(2_000);
+
+    let sent_at = world.millis;
+    world.is_heard = [true, true, false, false];
+    let anns = world.critical(ANN, acquire("door", "ann", 10));
+    report_falsely(&mut world, Stamp::ZERO, false);
+    world.run(100);
+    world.is_heard = [true; 4];
+    world.run(1_000);
+    assert!(is_granted(world.response(1, ANN, anns)));
+    let has_bob = is_bob_granted(&mut world);
+    assert!(!has_bob, "Bob has Ann's lease of 10 s after {} ms", world.millis - sent_at);
+}

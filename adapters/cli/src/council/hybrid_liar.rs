@@ -23,16 +23,19 @@ type Command = <State as StateMachine>::Command;
 /// How often the member lies: once in so many packets of each kind.
 const SOMETIMES: u32 = 5;
 
-/// What the member sends in place of each packet, once it has sent `after` others.
+/// What the member sends in place of each packet, once it has sent `after` others. Now and then all members get both of its votes,
+/// and so have the proof.
 pub(crate) fn start(config: &Config, after: u32) -> Result<PacketRewriter<Command>, Failure> {
     let (signer, mut sent) = (signer(config, keys(config)?)?, 0_u32);
-    let group = GroupId::new(config.node.group.id);
+    let (group, mut false_votes) = (GroupId::new(config.node.group.id), 0_u32);
     Ok(Box::new(move |to, packet| {
         sent = sent.saturating_add(1);
         if sent < after || !sent.is_multiple_of(SOMETIMES) {
             vec![(to, packet)]
         } else {
-            lies((group, &signer), to, packet, false)
+            let is_vote = matches!(&packet, Packet::Council(it) if other_than(it, &signer).is_some());
+            false_votes = false_votes.saturating_add(is_vote.into());
+            lies((group, &signer), to, packet, is_vote && false_votes.is_multiple_of(SOMETIMES))
         }
     }))
 }

@@ -106,6 +106,12 @@ pub trait Service:
         None
     }
 
+    /// What a council executes for the command in the signed request with this name. `None` makes the request invalid.
+    #[doc(hidden)]
+    fn as_ordered(command: Self::Command, _name: quorate::id::Digest) -> Option<Self::Command> {
+        Some(command)
+    }
+
     /// Whether microcontrollers in the group know this command. An entry that they do not know would stop them.
     fn is_for_boards(_: &Self::Command) -> bool {
         true

@@ -82,8 +82,10 @@ impl Nodes {
 
     fn check(mut self, kind: &str) {
         let (signs, mut changed) = (!matches!(self, Self::Cluster(_)), Vec::new());
+        // Meanwhile the group of a cluster raises its rules.
+        (0..6).for_each(|_| self.round(signs.into(), 0));
         for (load, critical, normal) in LOADS.into_iter().filter(|it| signs || it.1 == 0) {
-            // Meanwhile a group raises its rules, and a client learns of that.
+            // Meanwhile a client learns that it may send batches.
             (0..2).for_each(|_| self.round(critical, normal));
             let before = self.counts();
             (0..ROUNDS).for_each(|_| self.round(critical, normal));

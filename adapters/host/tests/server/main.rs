@@ -39,6 +39,7 @@ mod regions;
 mod renewal;
 mod replacements;
 mod restores;
+mod shared_keys;
 mod signed;
 mod sizes;
 mod slots;

@@ -33,8 +33,8 @@ struct ToAddress {
 struct Shared {
     stream: Stream,
     node: NodeId,
-    /// Held while a frame is written, or the socket does not block.
-    writing: Mutex<()>,
+    /// Wakes a client that waits to write.
+    written: Condvar,
     state: Mutex<State>,
 }
 
@@ -50,6 +50,8 @@ struct State {
     taken: BTreeSet<GroupId>,
     /// The bytes that are no whole frame yet. `None` while a client reads.
     bytes: Option<Vec<u8>>,
+    /// Set while a frame is written, or the socket does not block.
+    is_writing: bool,
     is_broken: bool,
 }
 
@@ -116,9 +118,10 @@ impl Shared {
             asked_at: None,
             taken: BTreeSet::new(),
             bytes: Some(Vec::new()),
+            is_writing: false,
             is_broken: false,
         };
-        Arc::new(Self { stream, node, writing: Mutex::new(()), state: Mutex::new(state) })
+        Arc::new(Self { stream, node, written: Condvar::new(), state: Mutex::new(state) })
     }
 
     fn lane(self: Arc<Self>, group: GroupId, sharing: Sharing) -> Option<(Lane, NodeId)> {
@@ -147,20 +150,25 @@ impl Lane {
     pub(super) fn is_closed(&self) -> bool {
         let (tcp, mut state) = (self.shared.stream.tcp(), lock(&self.shared.state));
         state.is_broken |= state.asked_at.is_some_and(|it| it.elapsed() >= PATIENCE);
-        let is_idle = state.bytes.is_some() && !state.is_broken;
-        let Some(_writing) = self.shared.writing.try_lock().ok().filter(|_| is_idle) else {
+        if state.bytes.is_none() || state.is_writing || state.is_broken {
             return state.is_broken;
-        };
+        }
+        state.is_writing = true;
         let look = |to: &mut [u8]| {
             let read = tcp.set_nonblocking(true).and_then(|()| (&self.shared.stream).read(to));
             tcp.set_nonblocking(false).and(read)
         };
-        self.receive(state, look).is_broken
+        let mut state = self.receive(state, look);
+        self.end_writing(&mut state);
+        state.is_broken
+    }
+
+    fn end_writing(&self, state: &mut State) {
+        state.is_writing = false;
+        self.shared.written.notify_one();
     }
 
     pub(super) fn write(&mut self, mut frames: &[u8], until: Instant) -> Result<(), frame::Error> {
-        let _writing = lock(&self.shared.writing);
-        let left = time_left(until).ok_or(io::Error::from(ErrorKind::TimedOut))?;
         let (mut state, mut tagged) = (lock(&self.shared.state), Vec::new());
         while !frames.is_empty() {
             let (pending, frame) = state.awaited.request(self.group, &mut frames, self.number)?;
@@ -170,6 +178,19 @@ impl Lane {
         self.sent
             .drain(..self.sent.len().saturating_sub(REPLIES))
             .for_each(|it| state.awaited.forget(it));
+        let late = || frame::Error::from(io::Error::from(ErrorKind::TimedOut));
+        let waited = self.shared.written.wait_timeout_while(
+            state,
+            time_left(until).ok_or_else(late)?,
+            |it| it.is_writing,
+        );
+        state = waited.unwrap_or_else(PoisonError::into_inner).0;
+        let Some(left) = time_left(until).filter(|_| !state.is_writing && !state.is_broken) else {
+            // This client may have been woken in the place of another.
+            self.shared.written.notify_one();
+            return Err(if state.is_broken { frame::Error::Closed } else { late() });
+        };
+        state.is_writing = true;
         state.asked_at.get_or_insert_with(Instant::now);
         drop(state);
         let written = self
@@ -178,8 +199,11 @@ impl Lane {
             .tcp()
             .set_write_timeout(Some(left))
             .and_then(|()| (&self.shared.stream).write_all(&tagged));
+        let mut state = lock(&self.shared.state);
         // A part of the frame may be on its way.
-        Ok(written.inspect_err(|_| lock(&self.shared.state).is_broken = true)?)
+        state.is_broken |= written.is_err();
+        self.end_writing(&mut state);
+        Ok(written?)
     }
 
     /// Waits for a reply. `None` if none has arrived in time.

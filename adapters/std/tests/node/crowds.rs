@@ -4,13 +4,16 @@ use crate::handle::shop::{Command::Sell, Shop};
 use quorate::replica;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request, Welcome};
+use quorate_std::Keys;
 use quorate_std::application::{Command, Response};
 use quorate_std::{Failure, Group, GroupId, GroupSetup, NodeId};
 use std::collections::BTreeMap;
+use std::io::Read as _;
 use std::io::Write as _;
 use std::net::{TcpListener, TcpStream};
 use std::thread;
 use std::time::Duration;
+use std::time::Instant;
 
 const GROUP: GroupId = GroupId::new(1);
 const LONG: Duration = Duration::from_secs(60);
@@ -119,4 +122,51 @@ fn all_commands_on_a_connection_that_breaks_go_on_over_one_new_connection() {
         leader.answer(sale);
     }
     threads.into_iter().for_each(|it| it.join().unwrap());
+}
+
+/// The node reads about 1 MB a second, and the long commands have 24 MB.
+#[test]
+fn a_call_ends_at_its_timeout_while_other_threads_write_long_commands() {
+    let (listener, shop, threads) = selling(32);
+    let mut leader = Leader::accept(&listener);
+    leader.gather(32).into_iter().for_each(|it| leader.answer(it));
+    threads.into_iter().for_each(|it| it.join().unwrap());
+    thread::spawn(move || {
+        while leader.0.read(&mut [0; 10_000]).is_ok_and(|it| it > 0) {
+            thread::sleep(Duration::from_millis(10));
+        }
+    });
+    let sell = |length, within| {
+        let began = Instant::now();
+        shop.within(within).propose(Sell("0".repeat(length))).unwrap_err();
+        began.elapsed()
+    };
+    thread::scope(|scope| {
+        for _ in 0..24 {
+            scope.spawn(|| sell(1_000_000, 30 * SHORT));
+        }
+        let longest = (0..20).map(|_| sell(1, SHORT)).max().unwrap();
+        assert!(longest < 6 * SHORT, "a call with a timeout of {SHORT:?} took {longest:?}");
+    });
+}
+
+/// With a connection for each of 256 IDs to each of four members, a process would exceed the usual limit of 1,024 open files.
+#[test]
+fn a_key_with_many_ids_opens_few_connections_to_a_council() {
+    const IDS: u64 = 64;
+    let (keys, members) = (|seed| Keys::from_seed(&[seed; 32]), [(); 4].map(|()| listening()));
+    let setup = (1..=IDS).fold(GroupSetup::new(), |it, id| it.client(id, keys(9).public()));
+    let setup = (0..)
+        .zip(&members)
+        .fold(setup, |all, (slot, it)| all.council_member(slot, it.1.clone(), keys(slot).public()));
+    let shop = Group::<Shop>::connect(&setup, None).unwrap().signed_by(keys(9)).unwrap();
+    thread::scope(|scope| {
+        for _ in 0..IDS {
+            scope.spawn(|| shop.within(5 * SHORT).propose(Sell(String::new())).unwrap_err());
+        }
+    });
+    members[0].0.set_nonblocking(true).unwrap();
+    let connections = Vec::from_iter(members[0].0.incoming().map_while(Result::ok)).len();
+    // A client whose handshake gets no answer may have connected twice.
+    assert!(connections <= 2 * 16, "{connections} connections to one member");
 }

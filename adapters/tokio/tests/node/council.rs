@@ -89,8 +89,11 @@ async fn three_under_way(shares: bool) {
     assert_eq!(leases(client.query(all.clone()).await.unwrap()), 3);
     // Each identity can be used again, also after a caller has not waited for the outcome.
     for _ in 0..3 {
-        let waited = timeout(Duration::ZERO, client.query(all.clone())).await;
-        assert!(waited.is_err(), "no answer comes at once");
+        tokio::select! {
+            biased;
+            _ = client.query(all.clone()) => panic!("no answer comes at once"),
+            () = std::future::ready(()) => {}
+        }
     }
     let answered = async {
         while client.query(all.clone()).await.is_err() {

@@ -66,6 +66,10 @@ impl<T: DeserializeOwned + 'static> SignedRequest<T> {
         command: S::Command,
     ) -> Result<Self, Failure> {
         check(&command)?;
+        if S::rules_raised_by(&command).is_some() {
+            // Members would drop it, and with it the other commands of its batch.
+            return refused(crate::service::rules::NOT_FOR_CLIENTS);
+        }
         let asked = Asked::<_, ()>::Command(Decree::Critical(command)).to_bytes();
         Self::new(Kind::Command, asked, |it| {
             match Answered::<Decided<T>, Epoch>::from_bytes(&it.answer) {
@@ -76,6 +80,11 @@ impl<T: DeserializeOwned + 'static> SignedRequest<T> {
                 Some(Answered::Done(Decided::Said(Answer::TooLarge))) => too_large(),
                 Some(Answered::Done(Decided::Said(answer))) => {
                     refused(&format!("the group refused the command: {answer:?}"))
+                }
+                None if Answered::<_, ()>::from_bytes(&it.answer)
+                    == Some(Answered::Done(Decided::Done(()))) =>
+                {
+                    Err(Failure::ResponseLost)
                 }
                 Some(Answered::Read(_)) | None => Err(Failure::nonsense()),
             }

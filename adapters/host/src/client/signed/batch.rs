@@ -65,6 +65,14 @@ fn command_in(asked: &[u8]) -> Option<&[u8]> {
     (head == Asked::Command(Decree::Critical(()))).then_some(command)
 }
 
+/// How many commands such bytes have, if they are a batch.
+pub(super) fn size_of_batch(asked: &[u8]) -> Option<usize> {
+    match postcard::from_bytes::<Asked<Decree<()>, ()>>(asked) {
+        Ok(Asked::Command(Decree::Batch(places))) => Some(places.len()),
+        _ => None,
+    }
+}
+
 /// The next request of a client: any single one, or several critical commands.
 #[derive(Debug)]
 pub struct Batch {

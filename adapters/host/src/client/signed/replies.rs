@@ -1,5 +1,6 @@
 //! Checks and counts the replies of members, and acts on their refusals.
 
+use super::batch::size_of_batch;
 use super::{Call, Caller, after_answer};
 use crate::group::council::wire::Refusal;
 use crate::group::council::{Answered, reads_the_log};
@@ -90,6 +91,10 @@ impl Caller {
         } else if reply.is_stale == (kind == Kind::StaleRead) {
             let is_hybrid = S::KIND == CHARTER;
             let rest = match is_hybrid.then(|| decode_answers(&reply.result)).flatten() {
+                // This member has lost responses that others may have.
+                Some((answers, _)) if Some(answers.len()) != size_of_batch(&pending.command) => {
+                    return None;
+                }
                 Some((_, rest)) => rest,
                 None => after_answer::<S>(reply)?,
             };
@@ -179,6 +184,10 @@ impl Caller {
         let mut numbers: Vec<_> = refusals.map(|it| it.last).collect();
         numbers.sort_unstable_by(|one, other| other.cmp(one));
         let supported = numbers.get(quorum::liars(self.group.members.len())).copied();
-        self.number = self.number.max(supported.unwrap_or(0));
+        if let Some(last) = supported.filter(|it| *it > self.number) {
+            // Another program with this key counts on from there too. Below rules 7 a hybrid group tells requests apart only by their numbers.
+            let gap = if self.insists { self.rng.below(1 << 30) } else { 0 };
+            self.number = last.checked_add(gap).unwrap_or(last);
+        }
     }
 }

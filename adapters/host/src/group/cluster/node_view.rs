@@ -60,7 +60,6 @@ impl<S: Service, I: Io> NodeView for GroupView<'_, S, I> {
     type Answer = Inner<AnswerOf<S>>;
 
     const READS: usize = 4_096;
-    const REFUSES_SUPERSEDED: bool = true;
 
     fn group(&self) -> GroupId {
         self.id

@@ -196,6 +196,7 @@ pub(super) fn read<S: Service>(
 ) -> Result<Understood<S>, Rejected> {
     let asked: Asked<S::Command, S::Query> =
         postcard::from_bytes(&signed.command).map_err(|_| Rejected::Unsound)?;
+    let name = verifier.name_of(&signed);
     let (work, query) = match asked {
         // Members with an older program could not read a payload with this request.
         Asked::Command(command)
@@ -203,12 +204,14 @@ pub(super) fn read<S: Service>(
         {
             return Err(Rejected::Unsound);
         }
-        Asked::Command(command) => (Work::Command(command), None),
+        Asked::Command(command) => {
+            (Work::Command(S::as_ordered(command, name).ok_or(Rejected::Unsound)?), None)
+        }
         Asked::Read(query) => (Work::Read, Some(query)),
         Asked::StaleRead(query) => (Work::Read, Some(query)),
     };
     let request = council::Request { client: signed.client, sequence: signed.sequence, work };
-    Ok(Understood { name: verifier.name_of(&signed), signed, request, query })
+    Ok(Understood { name, signed, request, query })
 }
 
 /// The digest of the payload that a vote is for.

@@ -5,7 +5,7 @@ use crate::signing::LogHash;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::council::Work;
 use quorate::group::{Answer, Charter, Decree, Listing};
-use quorate::id::{ClientId, Members};
+use quorate::id::{ClientId, Digest, Members};
 use quorate::limits::Limits;
 use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine};
@@ -183,7 +183,9 @@ impl<S: Service<Command: Codec>> StateMachine for Rules<S> {
             Decree::Critical(command) | Decree::List(Listing { command: Some(command), .. }) => {
                 S::rules_raised_by(command)
             }
-            Decree::Batch(commands) => commands.iter().find_map(S::rules_raised_by),
+            Decree::Batch(commands) | Decree::Named { commands, .. } => {
+                commands.iter().find_map(S::rules_raised_by)
+            }
             _ => Charter::<_, LogHash>::rules_raised_by(decree),
         }
     }
@@ -207,6 +209,10 @@ impl<S: Service<Command: Codec>> Service for Rules<S> {
     type Answer = Epoch;
 
     const KIND: &'static str = CHARTER;
+
+    fn as_ordered(decree: Self::Command, name: Digest) -> Option<Self::Command> {
+        decree.named(u64::from_le_bytes(*name.bytes().first_chunk()?))
+    }
 
     fn answer(&self, (): &()) -> Epoch {
         let slots = |members: Members| members.iter().map(|it| it.number()).collect();

@@ -51,8 +51,6 @@ pub(super) trait NodeView {
 
     /// The most reads that wait in the group. Further clients are asked to try again.
     const READS: usize;
-    /// Whether it refuses a command without a quorum that may be superseded. After a step that has evicted a session, every new one may be.
-    const REFUSES_SUPERSEDED: bool;
 
     fn group(&self) -> GroupId;
     fn replica(&self) -> &Replica<Self::State>;

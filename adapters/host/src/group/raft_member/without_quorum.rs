@@ -19,8 +19,9 @@ impl<N: NodeView> RaftMember<N> {
         let from = (connection, answered(request.number, age));
         // The part that takes changes without a quorum does not know what the log has applied.
         if let Ask::Submit(Command { client, sequence, .. }) = request.ask
-            && let (body @ ReplyBody::Done(_), _) | (body @ ReplyBody::Superseded, true) =
-                (self.outcome(client, sequence), N::REFUSES_SUPERSEDED)
+            // After a step that has evicted a session, every command without one looks superseded.
+            && matches!(self.outcome(client, 0), ReplyBody::Opened)
+            && let body @ (ReplyBody::Done(_) | ReplyBody::Superseded) = self.outcome(client, sequence)
         {
             self.0.reply(from, body);
             return None;

@@ -1,13 +1,16 @@
 //! The critical commands that wait at one client share a request.
 
+use super::rig::BOB;
 use super::rig::{ANN, Command, Rig, WITHIN, Wires};
 use crate::harness::computer::keys;
 use crate::harness::files::Both;
 use crate::harness::{Computer, GROUP};
 use quorate::codec::Codec;
 use quorate::data;
+use quorate::lease::Custody;
 use quorate::lease::Name;
 use quorate::limits::Limits;
+use quorate::rules::RulesNumber;
 use quorate::time::Span;
 use quorate_host::client::group::SignedRequest;
 use quorate_host::client::hybrid_cluster::{Client, Outcome};
@@ -141,4 +144,66 @@ fn a_command_whose_timeout_passes_leaves_the_rest_of_its_batch_their_responses()
     ann.send(rig, [short, WITHIN, WITHIN].map(|it| (increment(), it)).into());
     rig.world.pass(600);
     assert_eq!(ann.counts(rig, 3), [Err(Failure::Unknown { within: short.into() }), Ok(2), Ok(3)]);
+}
+
+/// The program knows only the responses of leases, as if the nodes had a newer version of its service.
+#[test]
+fn a_command_whose_response_the_client_cannot_decode_is_not_said_to_have_had_no_effect() {
+    for size in [1, 2] {
+        let rig = &mut running(|it| it);
+        let mut older = Program::<Custody>::new(rig);
+        older.send(rig, vec![(increment(), Span::secs(2)); size]);
+        let Extended::First(any) = super::acquire(ANN, WITHIN) else { panic!() };
+        let read = SignedRequest::critical::<Custody>(any).unwrap().read;
+        let outcome = older.outcomes(rig, size).remove(0).and_then(read);
+        let next = Extended::Second(data::Response::Count(size as i64 + 1));
+        assert_eq!(rig.critical(BOB, GROUP, increment()), Ok(next));
+        let is_true = matches!(outcome, Err(Failure::Unknown { .. } | Failure::ResponseLost));
+        assert!(is_true, "one of {size}: {outcome:?}");
+    }
+}
+
+#[test]
+fn a_command_that_members_drop_does_not_take_the_rest_of_its_batch_with_it() {
+    let rig = &mut running(|it| it);
+    let mut ann = <Program>::new(rig);
+    ann.occupy(rig);
+    let raise = Extended::Second(data::Command::RaiseRules { to: RulesNumber::NEWEST });
+    if SignedRequest::critical::<Both>(raise.clone()).is_ok() {
+        ann.ask(rig, raise, Span::secs(1));
+        ann.ask(rig, increment(), WITHIN);
+        assert!(ann.outcomes(rig, 2)[1].is_err());
+        assert_eq!(ann.counts(rig, 1), [Ok(1)]);
+    }
+}
+
+/// The other program sends six requests. Members keep the answers to a key's last 64.
+#[test]
+fn a_program_that_asks_again_is_answered_after_a_few_batches_of_another_with_its_key() {
+    for size in [1, 32] {
+        let rig = &mut running(|it| it);
+        let [mut one, mut other] = [(); 2].map(|()| <Program>::new(rig));
+        one.miss_replies(rig, 1);
+        for _ in 0..3 {
+            other.send(rig, vec![(increment(), WITHIN); size]);
+            assert!(other.counts(rig, size).iter().all(Result::is_ok));
+        }
+        assert_eq!(one.counts(rig, 1), [Ok(1)], "after batches of {size}");
+    }
+}
+
+/// Nodes 3 and 4 still have all responses.
+#[test]
+fn members_that_began_from_a_snapshot_do_not_cost_a_batch_its_responses() {
+    for size in [1, 3] {
+        let rig = &mut running(|it| Limits { runs: 32, ..it });
+        let mut ann = <Program>::new(rig);
+        ann.miss_replies(rig, size);
+        (0..12).for_each(|_| assert!(!rig.acquires(BOB, 1)));
+        for id in [1, 2] {
+            rig.restart(id);
+            rig.world.pass(2_000);
+        }
+        assert_eq!(ann.counts(rig, size), counts(1..=size as i64));
+    }
 }

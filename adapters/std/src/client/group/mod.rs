@@ -57,7 +57,7 @@ pub struct Group<A: Application> {
 
 #[derive(Clone)]
 enum Signed {
-    /// One signer for each ID of the client.
+    /// One signer for each of the client's first IDs. Each has connections and threads of its own.
     Council(Arc<Pool<Signer>>),
     Hybrid(Arc<Batcher>),
     Cluster(Arc<Courier>),
@@ -161,7 +161,7 @@ impl<A: Application> Group<A> {
                 None if contact.hybrid.is_some() => {
                     Signed::Hybrid(Batcher::start::<A>(router.clone())?.into())
                 }
-                None => Signed::Council(Pool::new(1, router.callers().min(COMMANDS))),
+                None => Signed::Council(Pool::new(1, router.callers().min(SESSIONS))),
             });
         }
         Ok(Self { router, ..next })

@@ -11,6 +11,7 @@ use crate::group::raft::member::Host;
 use crate::service::Service;
 use crate::wire::protocol::MemberMessage;
 use quorate::codec::Codec;
+use quorate::council::Work;
 use quorate::group::Input;
 use quorate::id::{Index, Members, Slot};
 use quorate::time::Now;
@@ -51,6 +52,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             }
         }
         if let Heard::Request(request) = &heard
+            && let Work::Command(decree) = &request.request.work
             && is_critical(&request.request.work)
             && self
                 .council
@@ -58,7 +60,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
                 .answer(request.request.client)
                 .is_none_or(|last| last.sequence < request.request.sequence)
         {
-            let (client, sequence) = (request.request.client, request.request.sequence);
+            let charter = self.council.council().state().charter();
+            let (client, sequence) =
+                (request.request.client, charter.name_of(request.request.sequence, decree));
             self.feed(now, Input::Request { client, sequence });
         }
         let mut all = Vec::new();

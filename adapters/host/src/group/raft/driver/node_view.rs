@@ -35,7 +35,6 @@ impl<S: Service, M: Core<S>, I: Io> NodeView for SingleView<'_, S, M, I> {
     type Answer = S::Answer;
 
     const READS: usize = 65_536;
-    const REFUSES_SUPERSEDED: bool = false;
 
     fn group(&self) -> GroupId {
         self.driver.group

@@ -30,7 +30,7 @@ const SHARING: Span = Span::millis(100);
 const REQUESTS: usize = 256;
 const LEAST_SHARE: usize = 16;
 
-/// If more than `FEW` groups have had work in a turn, the next one begins at least this long after it. More packets then share a frame and a
+/// If more than `FEW` groups have had work in a turn, or one waits to ask for votes, the next one begins at least this long after it. More packets then share a frame and a
 /// batch of signatures.
 const PACE: Span = Span::millis(1);
 const FEW: usize = 4;
@@ -278,7 +278,7 @@ impl Groups {
     pub(super) fn pace(&self) -> Span {
         match self.served {
             _ if self.is_loaded() => LOADED_PACE,
-            0..=FEW => Span::ZERO,
+            0..=FEW if self.gate.for_votes.is_empty() => Span::ZERO,
             _ => PACE,
         }
     }
