@@ -12,7 +12,7 @@ use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
 
-const fn wish_number(epoch: u32) -> u64 {
+pub(super) const fn wish_number(epoch: u32) -> u64 {
     (epoch as u64).saturating_mul(2).saturating_add(1)
 }
 

@@ -33,7 +33,8 @@ pub(crate) fn start(config: &Config, after: u32) -> Result<PacketRewriter<Comman
         if sent < after || !sent.is_multiple_of(SOMETIMES) {
             vec![(to, packet)]
         } else {
-            let is_vote = matches!(&packet, Packet::Council(it) if other_than(it, &signer).is_some());
+            let is_vote =
+                matches!(&packet, Packet::Council(it) if other_than(it, &signer).is_some());
             false_votes = false_votes.saturating_add(is_vote.into());
             lies((group, &signer), to, packet, is_vote && false_votes.is_multiple_of(SOMETIMES))
         }

@@ -1,4 +1,5 @@
 //! What a command costs five simulated nodes together. `costs.txt` holds the counts; the benchmark `servers` prints those of real processes.
+//! The files of a simulated log have only 64 KiB, and each new one costs fsyncs too.
 
 use crate::harness::files::Both;
 use crate::harness::five::{FIVE, Five};

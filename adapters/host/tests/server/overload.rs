@@ -29,3 +29,23 @@ fn no_vote_is_sent_again_to_a_member_that_advances() {
     group.world.pass(300);
     assert_eq!((group.replies(), waste(&mut group)), (5 * 200, before));
 }
+
+/// Node 5 stands still until the others have reported, or until they have the opening.
+#[test]
+fn a_late_report_takes_no_position_and_ends_no_view() {
+    let mut group = Five::with_clients(1);
+    for pause in 0..12 {
+        let before = group.world.of_five("council_committed");
+        group.world.suspended = Some(5);
+        group.send_critical(0..1);
+        group.world.pass(pause);
+        group.world.suspended = None;
+        group.world.pass(2_500);
+        let positions = group.world.of_five("council_committed") - before;
+        assert_eq!(
+            (group.replies(), positions, group.world.of_five("council_view")),
+            (5, 5, 0),
+            "after {pause} ms"
+        );
+    }
+}

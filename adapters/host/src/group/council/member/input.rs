@@ -334,7 +334,9 @@ impl<S: Service> Member<S> {
             return;
         }
         let fate = self.executed.fate(client, sequence, it.name);
-        if is_forwarded && fate != Fate::Open {
+        if (is_forwarded && fate != Fate::Open)
+            || (self.is_outdated)(self.council.state(), client, sequence)
+        {
             return;
         }
         match fate {

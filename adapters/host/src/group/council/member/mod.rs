@@ -99,6 +99,8 @@ pub struct Member<S: Service> {
     pub(crate) gathers: bool,
     /// Whether its host sends a reply with this result. The others get no signature.
     pub(crate) is_sent: fn(ClientId, &[u8]) -> bool,
+    /// Whether the request with this number can have no effect any more, so that no member orders it.
+    pub(crate) is_outdated: fn(&S, ClientId, u64) -> bool,
     /// The digest of the backup with which this council began, if it did.
     pub(crate) origin: Option<Digest>,
     /// What each member was sent lately because it had asked for it.
@@ -179,6 +181,7 @@ impl<S: Service> Member<S> {
             hears_more: false,
             gathers: false,
             is_sent: |_, _| true,
+            is_outdated: |_, _, _| false,
             origin: None,
             served: SortedMap::new(),
             stale: SortedMap::new(),
@@ -385,7 +388,15 @@ impl<S: Service> Member<S> {
         self.feed(now, Input::PersistFailed, effects);
     }
 
-    /// Drops the request of a client whose key has changed.
+    /// The number of a client's request, if one waits.
+    pub(crate) fn waiting_request(&self, client: ClientId) -> Option<u64> {
+        self.requests
+            .get(&client)
+            .filter(|it| self.council.is_waiting(it.0))
+            .map(|it| it.1.sequence)
+    }
+
+    /// Drops the request of a client, because it is outdated or the client's key has changed.
     pub(crate) fn drop_request(&mut self, now: Now, client: ClientId, effects: &mut Vec<Effect>) {
         self.requests.remove(&client);
         self.overflow.remove(client);

@@ -3,15 +3,16 @@
 //! its turn like a critical command.
 
 use super::{Effect, HybridMember};
-use crate::group::earlier;
 use crate::group::hybrid::GroupHolder;
 use crate::group::hybrid::rules::is_critical;
 use crate::group::raft::member::Host;
+use crate::group::{council, earlier};
 use crate::service::Service;
 use quorate::codec::Codec;
 use quorate::council::Work;
 use quorate::group::{Decree, Mode, client_of, lister_of};
 use quorate::id::{Members, Slot};
+use quorate::quorum;
 use quorate::time::{Instant, Now, Span};
 
 /// The primary waits for at most this part of the council's timeout, by the council's clock. That also keeps a slow node from falling far behind.
@@ -67,6 +68,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         let unstable = council.pbft().proposed().above(council.pbft().stable().checkpoint.index);
         if unstable >= u64::from(council.pbft().config().slots / 2)
             || council.to_propose().next().is_none()
+            || self.is_opening_under_way()
         {
             return self.gathers_until = None;
         }
@@ -89,6 +91,31 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         self.council.release(slow, &mut all);
         self.gathers_until = None;
         self.go_on(now, all, effects);
+    }
+
+    /// Whether this primary has proposed enough reports. A further one would take a position of its own, and change nothing.
+    fn is_opening_under_way(&self) -> bool {
+        let (council, members) = (self.council.council(), self.others.with(self.me));
+        let is_proposed = |client| {
+            self.council.waiting_request(client).is_some() && !council.is_to_propose(client)
+        };
+        let proposed: Members = members.iter().filter(|it| is_proposed(client_of(*it))).collect();
+        council.pbft().proposed() > council.executed()
+            && proposed.and(council.state().charter().reported()).len()
+                >= quorum::correct(members.len())
+    }
+
+    pub(super) fn drop_late_reports(&mut self, now: Now, new: &mut Vec<council::Effect>) {
+        for client in self.others.with(self.me).iter().map(client_of) {
+            let charter = self.council.council().state().charter();
+            if self
+                .council
+                .waiting_request(client)
+                .is_some_and(|it| charter.is_outdated(client, it))
+            {
+                self.council.drop_request(self.clock.at(now), client, new);
+            }
+        }
     }
 
     pub(crate) const fn holds_wish(&self) -> bool {

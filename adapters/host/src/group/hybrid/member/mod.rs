@@ -111,6 +111,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         node: raft::Participant<S, M, H>,
     ) -> Self {
         (council.is_sent, council.gathers) = (accepted::is_sent, true);
+        council.is_outdated =
+            |rules, client, sequence| rules.charter().is_outdated(client, sequence);
         let config = council.council().pbft().config();
         let (me, others) = (config.me, config.members.without(config.me));
         Self {
@@ -331,6 +333,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             let executed = self.council.council().executed();
             if self.followed != Some(executed) {
                 self.followed = Some(executed);
+                self.drop_late_reports(now, &mut new);
                 let charter = self.council.council().state().charter();
                 self.node.step_observed(now, |core, out| {
                     core.inner_mut().follow(now, charter, out);
