@@ -331,7 +331,8 @@ class Upgrade:
         require(found == {(self.old_rules, knows)}, f"(rules, knows_rules) is {found}, and should be {(self.old_rules, knows)}")
 
     def await_raised(self):
-        is_raised = lambda: {rules for rules, _ in self.rules(self.group.nodes) or ()} == {self.new_rules}
+        # A group of a hybrid cluster knows higher rules only once it needs them, and must then take them too.
+        is_raised = lambda: all(rules >= max(knows, self.new_rules) for rules, knows in self.rules(self.group.nodes) or [(0, 0)])
         self.group.until(f"all nodes have the rules {self.new_rules}", is_raised)
 
     def require_refusal(self, node):
