@@ -1,4 +1,4 @@
-//! Two programs use one key in a hybrid group, so their requests can have one number.
+//! An early report counts only for the requests that its member knew (C16).
 
 use crate::harness::peers::{client, signed_request};
 use crate::harness::{Elsewhere, End, GROUP, Of, World};
@@ -29,30 +29,39 @@ fn is_granted(end: &End) -> bool {
     }
 }
 
-/// The first request misses the primary, and the early reports for it are slow. No member lies.
-#[test]
-fn early_reports_do_not_count_for_a_later_request_with_the_same_number() {
-    for number in [2, 1] {
-        let mut world = World::of(Of::Hybrid, 1..=4, Elsewhere::Refuses);
-        world.delay_ms = 2;
-        world.pass(5_000);
-        let [anns, bobs] =
-            [11, 12].map(|id| [1, 2, 3, 4].map(|to| world.prove_to(Of::Hybrid, to, client(id))));
-        acquire(11, 1, "other", &anns[1..]);
-        world.settle();
-        world.jump(5_000);
+/// A request of the client `first` reaches the members from this slot on, and their early reports take 5 s. Then Ann asks for the lease.
+/// No member lies.
+fn assert_lease_lasts((first, from): (u8, usize), anns_number: u64) {
+    let mut world = World::of(Of::Hybrid, 1..=4, Elsewhere::Refuses);
+    world.delay_ms = 2;
+    world.pass(5_000);
+    let [firsts, anns, bobs] =
+        [first, 11, 12].map(|id| [1, 2, 3, 4].map(|to| world.prove_to(Of::Hybrid, to, client(id))));
+    acquire(first, 1, "other", &firsts[from..]);
+    world.settle();
+    world.jump(5_000);
 
-        let sent_at = world.now().mono;
-        acquire(11, number, "door", &anns);
-        world.pass(1_000);
-        assert!(anns.iter().all(is_granted));
-        world.pass(8_000);
-        acquire(12, 1, "door", &bobs);
-        world.pass(100);
-        assert!(world.now().mono < sent_at.after(holder::Config::default().usable(LASTS)));
-        assert!(
-            !bobs.iter().any(is_granted),
-            "with the number {number}, two clients hold the lease"
-        );
-    }
+    let sent_at = world.now().mono;
+    acquire(11, anns_number, "door", &anns);
+    world.pass(1_000);
+    assert!(anns.iter().all(is_granted));
+    world.pass(8_000);
+    acquire(12, 1, "door", &bobs);
+    world.pass(100);
+    assert!(world.now().mono < sent_at.after(holder::Config::default().usable(LASTS)));
+    assert!(
+        !bobs.iter().any(is_granted),
+        "with the number {anns_number}, two clients hold the lease"
+    );
+}
+
+/// Two programs use Ann's key. The request of the first misses the primary.
+#[test]
+fn not_for_a_later_request_with_the_same_number() {
+    [2, 1].into_iter().for_each(|number| assert_lease_lasts((11, 1), number));
+}
+
+#[test]
+fn not_for_a_later_request_that_is_ordered_before_them() {
+    assert_lease_lasts((13, 0), 1);
 }
