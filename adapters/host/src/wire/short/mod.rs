@@ -127,8 +127,9 @@ fn write_commands<'a, C: Serialize + 'a>(
 #[inline]
 fn put_run(numbers: &[u64], to: &mut [u8]) {
     to[0] = size_of_val(numbers) as u8;
-    for (to, number) in to[1..].as_chunks_mut().0.iter_mut().zip(numbers) {
-        *to = number.to_le_bytes();
+    // Without `zip`, which the compiler does not always inline.
+    for (nth, number) in numbers.iter().enumerate() {
+        to[1..].as_chunks_mut().0[nth] = number.to_le_bytes();
     }
 }
 
