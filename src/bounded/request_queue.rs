@@ -114,7 +114,7 @@ mod tests {
         let (mut queue, mut list) = (RequestQueue::new(), List::<(u64, u64), REQUESTS>::new());
         let (mut rng, mut refused) = (crate::rng::Rng::new(1), 0);
         for new in 0..6_000 {
-            let at = rng.below(list.len() as u64 + 1) as usize;
+            let at = usize::try_from(rng.below(list.len() as u64 + 1)).unwrap();
             let key = list.get(at).map_or(u64::MAX, |it| it.0);
             assert_eq!(queue.get(key), list.get(at).map(|it| &it.1));
             match (rng.below(6), new < 3_000) {
