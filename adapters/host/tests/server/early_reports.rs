@@ -29,17 +29,20 @@ fn is_granted(end: &End) -> bool {
     }
 }
 
-/// A request of the client `first` reaches the members from this slot on, and their early reports take 5 s. Then Ann asks for the lease.
+/// A request of the client `first` reaches the backups, and their early reports take 5 s. Then Ann asks for the lease.
 /// No member lies.
-fn assert_lease_lasts((first, from): (u8, usize), anns_number: u64) {
+fn assert_lease_lasts((first, reaches_primary): (u8, bool), anns_number: u64) {
     let mut world = World::of(Of::Hybrid, 1..=4, Elsewhere::Refuses);
     world.delay_ms = 2;
     world.pass(5_000);
     let [firsts, anns, bobs] =
         [first, 11, 12].map(|id| [1, 2, 3, 4].map(|to| world.prove_to(Of::Hybrid, to, client(id))));
-    acquire(first, 1, "other", &firsts[from..]);
+    acquire(first, 1, "other", &firsts[1..]);
     world.settle();
     world.jump(5_000);
+    if reaches_primary {
+        acquire(first, 1, "other", &firsts[..1]);
+    }
 
     let sent_at = world.now().mono;
     acquire(11, anns_number, "door", &anns);
@@ -58,10 +61,10 @@ fn assert_lease_lasts((first, from): (u8, usize), anns_number: u64) {
 /// Two programs use Ann's key. The request of the first misses the primary.
 #[test]
 fn not_for_a_later_request_with_the_same_number() {
-    [2, 1].into_iter().for_each(|number| assert_lease_lasts((11, 1), number));
+    [2, 1].into_iter().for_each(|number| assert_lease_lasts((11, false), number));
 }
 
 #[test]
 fn not_for_a_later_request_that_is_ordered_before_them() {
-    assert_lease_lasts((13, 0), 1);
+    assert_lease_lasts((13, true), 1);
 }
