@@ -86,14 +86,11 @@ fn the_next_batch_of_a_key_leaves_a_slow_batch_its_responses() {
 
 /// A state machine that contains a charter and was written before `entries_taken_by` gives each request one entry.
 #[test]
-fn a_batch_for_which_the_council_has_left_no_numbers_is_refused_or_applied() {
+fn a_batch_for_which_the_council_has_left_no_numbers_is_refused() {
     let mut world = World::new(SERVER, Size::default);
     world.position = 1_000;
     world.critical(ANN, 7);
     world.run(500);
     world.position -= FULL.end - 1;
-    let (at, answer) = order(&mut world, ANN, 100..108);
-    if answer == Answer::AcceptedBatch {
-        assert_answered(&mut world, ANN, at, 100..108);
-    }
+    assert_eq!(order(&mut world, ANN, 100..108).1, Answer::NotAllowed);
 }

@@ -164,17 +164,9 @@ fn a_command_whose_response_the_client_cannot_decode_is_not_said_to_have_had_no_
 }
 
 #[test]
-fn a_command_that_members_drop_does_not_take_the_rest_of_its_batch_with_it() {
-    let rig = &mut running(|it| it);
-    let mut ann = <Program>::new(rig);
-    ann.occupy(rig);
+fn a_command_for_which_members_would_drop_its_whole_batch_is_refused() {
     let raise = Extended::Second(data::Command::RaiseRules { to: RulesNumber::NEWEST });
-    if SignedRequest::critical::<Both>(raise.clone()).is_ok() {
-        ann.ask(rig, raise, Span::secs(1));
-        ann.ask(rig, increment(), WITHIN);
-        assert!(ann.outcomes(rig, 2)[1].is_err());
-        assert_eq!(ann.counts(rig, 1), [Ok(1)]);
-    }
+    assert!(matches!(SignedRequest::critical::<Both>(raise), Err(Failure::Refused(_))));
 }
 
 /// The other program sends six requests. Members keep the answers to a key's last 64.
