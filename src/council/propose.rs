@@ -55,6 +55,7 @@ impl<S: StateMachine> Council<S> {
     }
 
     /// Whether a request of this client waits, and this member has not proposed it in the present view.
+    #[doc(hidden)]
     #[must_use]
     pub fn is_to_propose(&self, client: ClientId) -> bool {
         self.pool.get(client).is_some_and(|it| it.proposed != Some(self.pbft.view()))
