@@ -10,8 +10,8 @@
 //! something changes. So a member that is unreachable costs one message a minute, and when it
 //! returns, it learns within a minute, or with the first request, that it is behind.
 //!
-//! **A member that advances is sent nothing again.** Under load, what it lacks is on its way, and copies would add to the load. Only a
-//! member that has stood still is helped, and then until it has caught up.
+//! **Votes are retransmitted only to a member whose status shows no progress,** and then until it has caught up. Under load, the votes
+//! that a member lacks are usually queued, and copies would add to the load.
 //!
 //! **A repeated status is a question**: its sender lacks this member's status, or what this member
 //! would retransmit. So it is answered even by a member that is silent. An answer gets no answer,
@@ -197,7 +197,8 @@ impl Pbft {
         if let Some(known) = self.heard.iter_mut().find(|it| it.from == from) {
             let before = core::mem::replace(&mut known.status, status);
             let reached = |it: &Status| it.committed.min(it.prepared);
-            // The vote that it lacks was on its way when its status before arrived, or this member has stood still for a whole interval.
+            // A missing vote counts as lost if this member had sent it before the peer's previous status arrived.
+            // It also does if this member has made no progress for a whole interval.
             let is_late = reached(&status) < known.voted || self.repeats > 1;
             known.needs_votes =
                 is_late && (known.needs_votes || reached(&status) <= reached(&before));

@@ -17,7 +17,7 @@ use quorate::time::{Instant, Now, Span};
 
 /// The primary waits for at most this part of the council's timeout, by the council's clock. That also keeps a slow node from falling far behind.
 const PARTS: u64 = 10;
-/// If so many commands are ordered and wait for the next opening, further ones get no position before that of the reports.
+/// If so many commands are ordered and wait for the next opening, the primary proposes further ones together with the reports.
 const WORTH_AN_EPOCH: usize = 64;
 
 /// What the end of the last epoch says about the next one.
