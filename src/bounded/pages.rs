@@ -1,5 +1,6 @@
 //! An ordered map whose clones share their memory, so that a million keys are copied in less than a millisecond.
 
+use super::tree::map_of;
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -93,7 +94,7 @@ impl<K: Ord + Clone, V: Clone, const N: usize> Pages<K, V, N> {
     /// Adds pages with these keys, which rise.
     fn append(&mut self, mut pairs: impl Iterator<Item = (K, V)>) {
         loop {
-            let page: BTreeMap<_, _> = pairs.by_ref().take(PAGE).collect();
+            let page = map_of(pairs.by_ref().take(PAGE));
             let Some(first) = page.keys().next().cloned() else { return };
             self.paged = self.paged.saturating_add(page.len());
             self.higher.push((first, Arc::new(page)));
@@ -115,7 +116,7 @@ impl<K: Ord + Clone, V: Clone, const N: usize> Pages<K, V, N> {
 
     pub(crate) fn refill(&mut self, pairs: impl Iterator<Item = (K, V)>) {
         *self = Self::new();
-        let all: BTreeMap<_, _> = pairs.take(N).collect();
+        let all = map_of(pairs.take(N));
         if all.len() > FLAT { self.append(all.into_iter()) } else { self.lowest = all }
     }
 

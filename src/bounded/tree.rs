@@ -78,7 +78,7 @@ impl<K: Ord, V, const N: usize> Tree<K, V, N> {
     pub fn refill(&mut self, pairs: impl Iterator<Item = (K, V)>) {
         #[cfg(feature = "alloc")]
         {
-            self.pairs = pairs.take(N).collect();
+            self.pairs = map_of(pairs.take(N));
         }
         #[cfg(not(feature = "alloc"))]
         {
@@ -128,4 +128,17 @@ impl<K: Ord, V, const N: usize> Default for Tree<K, V, N> {
     fn default() -> Self {
         Self::new()
     }
+}
+
+/// `collect` is faster, but its sorting takes 8 KB of code for each type of map. Boards and browsers save that.
+#[cfg(feature = "alloc")]
+pub(super) fn map_of<K: Ord, V>(
+    pairs: impl Iterator<Item = (K, V)>,
+) -> alloc::collections::BTreeMap<K, V> {
+    if cfg!(target_pointer_width = "64") {
+        return pairs.collect();
+    }
+    let mut map = alloc::collections::BTreeMap::new();
+    map.extend(pairs);
+    map
 }
