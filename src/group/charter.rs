@@ -357,9 +357,11 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         let (was_open, before) = (self.is_open(), self.queue.len());
         let answer = self.apply_for(request.0, at, decree);
         let is_accepted = matches!(answer, Answer::Accepted | Answer::AcceptedBatch);
-        if was_open && is_accepted && self.rules >= RulesNumber::SECOND {
+        // An early report that gives only a number may mean another request with that number (C16).
+        let is_known = matches!(decree, Decree::Named { .. }) || self.rules < RulesNumber::SEVENTH;
+        if was_open && is_accepted && is_known && self.rules >= RulesNumber::SECOND {
             self.cause = Some(request);
-        } else if is_accepted && self.rules >= RulesNumber::SEVENTH {
+        } else if is_accepted && is_known && self.rules >= RulesNumber::SEVENTH {
             self.note_follower(request, before);
         }
         answer

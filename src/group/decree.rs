@@ -94,21 +94,17 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         };
         let is_idle = request.is_none() && !is_in_doubt && self.idleness.is_idle();
         let (report, known) = (self.report(), self.decrees.known);
-        match request {
-            _ if self.decided.rules() >= RulesNumber::SEVENTH || is_in_doubt => {
-                let ((leader, unfit), closing) = (self.leaders.nomination(), self.epoch.closing());
-                let notes = Notes { request, is_idle, is_in_doubt, known, leader, unfit, closing };
-                if request.is_none() || self.decrees.named == 0 {
-                    return Decree::AnnotatedReport { report, notes };
-                }
-                let mut further = self.decrees.further.clone();
-                further.truncate(self.decrees.named);
-                Decree::ReportForRequests { report, notes, further }
-            }
-            Some(request) => Decree::EarlyReport { request, report },
-            None if is_idle => Decree::IdleReport(report),
-            None => Decree::Report(report),
+        if self.decided.rules() < RulesNumber::SEVENTH && !is_in_doubt {
+            return if is_idle { Decree::IdleReport(report) } else { Decree::Report(report) };
         }
+        let ((leader, unfit), closing) = (self.leaders.nomination(), self.epoch.closing());
+        let notes = Notes { request, is_idle, is_in_doubt, known, leader, unfit, closing };
+        if request.is_none() || self.decrees.named == 0 {
+            return Decree::AnnotatedReport { report, notes };
+        }
+        let mut further = self.decrees.further.clone();
+        further.truncate(self.decrees.named);
+        Decree::ReportForRequests { report, notes, further }
     }
 
     /// What this member's log holds. It begins at the last entry that certainly is in the logs of others (C6).

@@ -125,9 +125,11 @@ impl Epoch {
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Notes a request that will end the epoch. The charter refuses those of members and of the operator.
+    ///
+    /// Below rules 7 the charter knows a request only by its number, which two programs with one key can share. So no member reports early then.
     pub(super) fn expect(&mut self, client: ClientId, sequence: u64) {
         let is_in_time = !self.decided.is_closing() && self.mode() != Mode::Closed;
-        if is_in_time && self.decided.rules() >= RulesNumber::SECOND && is_client(client) {
+        if is_in_time && self.decided.rules() >= RulesNumber::SEVENTH && is_client(client) {
             self.epoch.expect((client, sequence));
         }
         if self.epoch.expected().is_some_and(|first| first != (client, sequence)) {

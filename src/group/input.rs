@@ -38,8 +38,9 @@ pub enum Input<'a, C, H> {
     },
     /// The state that [`Output::State`] asked for. The group checks its digest.
     State(&'a [u8]),
-    /// A client's critical request has arrived, its signature is valid, and the council has not executed it. With rules 2 the member
-    /// leaves the epoch without waiting until the council has ordered the request, which saves three message delays.
+    /// A client's critical request has arrived, its signature is valid, and the council has not executed it. With rules 7 the member
+    /// leaves the epoch without waiting until the council has ordered the request, which saves three message delays if the
+    /// request is [named](super::Decree::named).
     Request {
         /// The client.
         client: ClientId,

@@ -49,7 +49,7 @@ pub enum Decree<C> {
         command: Option<C>,
     },
     /// From a member that has left the epoch because a critical request arrived. It counts as a report if that request has closed the
-    /// epoch, and otherwise as a wish. It needs rules 2.
+    /// epoch, and otherwise as a wish. It needs rules 2. Only earlier programs send it.
     EarlyReport {
         /// The client of the request, and the number that the client gave it.
         request: (ClientId, u64),
@@ -108,7 +108,7 @@ impl<C> Decree<C> {
     /// Gives critical commands a name that no other request of their client has, such as a part of a digest. `None` if they have one.
     ///
     /// Two programs with one key can send two requests under one number, and an early report for the first must not count for the second (C16).
-    /// Hosts that allow this name each request that they decode, all in the same way. See [`Charter::name_of`](super::Charter::name_of).
+    /// So an early report counts only for a named request. Hosts name each request that they decode, all in the same way. See [`Charter::name_of`](super::Charter::name_of).
     #[must_use]
     pub fn named(self, name: u64) -> Option<Self> {
         match self {

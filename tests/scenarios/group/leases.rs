@@ -2,11 +2,12 @@
 
 use super::states::{ANN, BOB, acquire, custody, is_granted, name, token_of};
 use super::world::{LIAR, SMALL, World};
-use quorate::group::{Decree, Input, OPERATOR};
+use quorate::group::{Charter, Decree, Input, OPERATOR};
 use quorate::id::Members;
 use quorate::lease::custody::{self, Custody};
 use quorate::lease::{self, holder};
 use quorate::replica::Body;
+use quorate::rules::RulesNumber;
 use quorate::time::Span;
 
 /// Members leave the epoch when a request arrives. The council is slow, and then orders a later request first.
@@ -28,6 +29,28 @@ fn a_critical_command_is_not_stamped_before_it_was_sent() {
         world.run(7_500);
         assert_bob_is_refused(&mut world);
         assert!(world.now().mono < sent_at.after(holder::Config::default().usable(Span::secs(10))));
+    }
+}
+
+/// Two programs use Ann's key and one number. The request of the first never reaches the council.
+#[test]
+fn nor_if_the_charter_knows_requests_only_by_their_numbers() {
+    for (rules, names_requests) in [(6, true), (7, false)] {
+        let mut world = World::founded(SMALL, custody, 0, Span::millis(150));
+        world.charter = Charter::with_rules(Members::first(4), &SMALL, RulesNumber::new(rules).unwrap());
+        let charter = world.charter.clone();
+        (0..4).for_each(|at| world.step(at, Input::Charter(&charter)));
+        world.run(1_000);
+        (world.is_ordering, world.names_requests) = (false, names_requests);
+        let sequence = world.position + 1;
+        (0..4).for_each(|at| world.step(at, Input::Request { client: ANN, sequence }));
+        world.run(3_000);
+
+        let anns = world.critical(ANN, acquire("door", "ann", 10));
+        world.order_what_waits();
+        world.run(8_000);
+        assert!(is_granted(world.response(0, ANN, anns)));
+        assert_bob_is_refused(&mut world);
     }
 }
 

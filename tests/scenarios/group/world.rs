@@ -73,6 +73,8 @@ pub(super) struct World<S: StateMachine> {
     /// The council: its last position, whether it orders decrees, whose it hears, and the first of each that waits.
     pub(super) position: u64,
     pub(super) is_ordering: bool,
+    /// Whether the hosts name each request. Its number serves as its name.
+    pub(super) names_requests: bool,
     pub(super) is_heard: [bool; 4],
     pub(super) waiting: Vec<(ClientId, u64, Decree<S::Command>)>,
     pub(super) millis: u64,
@@ -136,6 +138,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
             charter: Charter::with_rules(members, &limits, RulesNumber::NEWEST),
             position: 0,
             is_ordering: true,
+            names_requests: true,
             is_heard: [true; 4],
             waiting: Vec::new(),
             millis: 0,
@@ -291,6 +294,8 @@ impl<S: StateMachine<Command: Command>> World<S> {
         request: (ClientId, u64),
         decree: &Decree<S::Command>,
     ) -> (Index, Answer) {
+        let named = decree.clone().named(request.1).filter(|_| self.names_requests);
+        let decree = named.as_ref().unwrap_or(decree);
         self.position += Charter::<_, Sip>::entries_taken_by(decree);
         let index = Index::new(self.position);
         let at = Position { entry: EntryId::new(Term::new(1), index), stamp: self.stamp() };

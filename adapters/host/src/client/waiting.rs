@@ -11,3 +11,10 @@ pub const COMMANDS: usize = 256;
 pub fn time_left(within: Duration, waited: Duration) -> Option<Duration> {
     within.checked_sub(waited).filter(|left| *left >= within / 10)
 }
+
+#[test]
+fn a_request_is_sent_only_with_a_tenth_of_its_time_left() {
+    let millis = Duration::from_millis;
+    let left = [0, 900, 901, 2_000].map(|waited| time_left(millis(1_000), millis(waited)));
+    assert_eq!(left, [Some(millis(1_000)), Some(millis(100)), None, None]);
+}

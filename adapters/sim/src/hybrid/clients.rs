@@ -171,13 +171,12 @@ impl HybridGroup {
             (caller.waits, caller.answered) = (true, Members::NONE);
         }
         self.oracle.is_sent(caller.command, self.world.now);
-        let work =
-            Work::Command(caller.earlier.map_or(Decree::Critical(caller.command), |earlier| {
-                self.oracle.is_sent(earlier, self.world.now);
-                let mut both = List::new();
-                both.extend(&[earlier, caller.command]).expect("a batch has room for two");
-                Decree::Batch(both)
-            }));
+        let work = named(caller.earlier.map_or(Decree::Critical(caller.command), |earlier| {
+            self.oracle.is_sent(earlier, self.world.now);
+            let mut both = List::new();
+            both.extend(&[earlier, caller.command]).expect("a batch has room for two");
+            Decree::Batch(both)
+        }));
         let request = Request { client: Clients::key(client), sequence: caller.sequence, work };
         self.send_to_members(request);
     }
@@ -190,7 +189,7 @@ impl HybridGroup {
             let command = CRITICAL + sequence - self.world.rng.below(2);
             if self.world.rng.below(2) == 0 {
                 self.oracle.is_sent(command, self.world.now);
-                let work = Work::Command(Decree::Critical(command));
+                let work = named(Decree::Critical(command));
                 self.send(
                     to,
                     to,
@@ -247,4 +246,10 @@ impl HybridGroup {
         }
         Ok(())
     }
+}
+
+/// No two requests have the same command, so that serves as the name.
+fn named(decree: Decree<u64>) -> Work<Decree<u64>> {
+    let name = decree.critical_commands()[0];
+    Work::Command(decree.named(name).expect("it has no name yet"))
 }

@@ -137,10 +137,9 @@ impl HybridGroup {
                 let answers =
                     self.all[at].process.as_ref().and_then(|it| it.council.answer(request.client));
                 let is_new = answers.is_none_or(|it| it.sequence < request.sequence);
-                if is_new
-                    && matches!(request.work, Work::Command(Decree::Critical(_) | Decree::Batch(_)))
+                if is_new && let Work::Command(Decree::Named { name: sequence, .. }) = request.work
                 {
-                    let Request { client, sequence, .. } = *request;
+                    let client = request.client;
                     self.step_group(at, Input::Request { client, sequence })?.ok();
                 }
                 self.step_council(at, council::Input::Request { digest, request })?;
@@ -329,8 +328,7 @@ impl HybridGroup {
                     if let Decree::Report(report)
                     | Decree::AnnotatedReport { report, .. }
                     | Decree::ReportForRequests { report, .. }
-                    | Decree::IdleReport(report)
-                    | Decree::EarlyReport { report, .. } = &mut decree
+                    | Decree::IdleReport(report) = &mut decree
                     {
                         self.marks.hit(Mark::Reported);
                         if is_liar && self.world.rng.below(4) > 0 {

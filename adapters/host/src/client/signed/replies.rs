@@ -185,7 +185,7 @@ impl Caller {
         numbers.sort_unstable_by(|one, other| other.cmp(one));
         let supported = numbers.get(quorum::liars(self.group.members.len())).copied();
         if let Some(last) = supported.filter(|it| *it > self.number) {
-            // Another program with this key counts on from there too. Below rules 7 a hybrid group tells requests apart only by their numbers.
+            // Another program with this key counts on from there too. Hybrid members of earlier releases tell requests apart only by their numbers.
             let gap = if self.insists { self.rng.below(1 << 30) } else { 0 };
             self.number = last.checked_add(gap).unwrap_or(last);
         }
