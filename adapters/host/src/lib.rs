@@ -126,7 +126,7 @@ pub mod __private {
     };
     pub use crate::client::multiplex::{Multiplexer, Pending, Sharing};
     pub use crate::client::signed::batch::Batch;
-    pub use crate::client::waiting::{COMMANDS, time_left};
+    pub use crate::client::waiting::{COMMANDS, CommandWindow, time_left};
     pub use crate::group::running::{Prospect, check, named};
     pub use crate::server::builder::joining_through;
     pub use crate::storage::unmerged::on_platform::merge_commands;

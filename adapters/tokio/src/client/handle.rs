@@ -6,7 +6,7 @@ use crate::client::shared::Connections;
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::holder;
 use quorate::time::Span;
-use quorate_host::__private::{COMMANDS, Sharing, time_left};
+use quorate_host::__private::{COMMANDS, CommandWindow, Sharing, time_left};
 use quorate_host::client::admin::{self, left_in, members_in};
 use quorate_host::client::degraded::Aged;
 use quorate_host::client::group::{self, crowded};
@@ -16,8 +16,8 @@ use quorate_host::config::Config;
 use quorate_host::service::Service;
 use quorate_host::tls::Identity;
 use quorate_host::wire::protocol::{Member, Status};
+use std::cmp::Ordering;
 use std::fmt;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -27,7 +27,7 @@ use tokio::time::{Instant, timeout};
 /// How many reads a handle and its clones can have in progress at the same time. Further ones wait.
 ///
 /// They can have 256 commands in progress, which share one connection to each node. Each command in progress uses a session, and the
-/// group keeps some thousands of sessions in all. If it evicts sessions that are in use, that limit falls towards this one.
+/// group keeps some thousands of sessions in all. While it evicts sessions that are in use, that limit falls towards this one.
 ///
 /// Changes that accept an answer without a quorum have as many places of their own, and so have such reads. So they never wait
 /// behind requests that wait for a quorum.
@@ -81,7 +81,7 @@ struct Pool<S: Service> {
     /// The places of commands that need a quorum, of such reads, of changes that need none, and of such reads.
     turns: [Arc<Semaphore>; 4],
     /// How many places the first have.
-    commands: AtomicUsize,
+    commands: Mutex<CommandWindow>,
     /// The sessions that are not in use, for each kind of [`Sharing`]. The one used last is used next, so that a handle with few requests
     /// needs only one.
     idle: [Mutex<Vec<Session<S>>>; 2],
@@ -331,7 +331,7 @@ impl<S: Service> Handle<S> {
         match (place, time_left(within, waited)) {
             (Ok(place), Some(left)) => Ok((place.ok(), Some(left))),
             _ if sharing == Sharing::All => {
-                Err(crowded(&self.pool.nodes, within, self.pool.commands.load(Relaxed)))
+                Err(crowded(&self.pool.nodes, within, self.pool.commands().size()))
             }
             _ => Err(crowded(&self.pool.nodes, within, SESSIONS)),
         }
@@ -375,7 +375,7 @@ impl<S: Service> Pool<S> {
             known,
             connections,
             turns,
-            commands: COMMANDS.into(),
+            commands: Mutex::default(),
             idle: Default::default(),
         };
         it.give_back(Sharing::All, it.new_session(Sharing::All)?, None);
@@ -393,18 +393,18 @@ impl<S: Service> Pool<S> {
 
     /// Frees a session and its place. Both end if the group has too few sessions for so many commands.
     fn give_back(&self, sharing: Sharing, session: Session<S>, turn: Option<OwnedSemaphorePermit>) {
-        let lower =
-            || self.commands.fetch_update(Relaxed, Relaxed, |it| (it > SESSIONS).then(|| it - 1));
-        match turn {
-            Some(turn)
-                if sharing == Sharing::All
-                    && session.asking.was_crowded_out()
-                    && lower().is_ok() =>
-            {
-                turn.forget()
+        if sharing == Sharing::All {
+            match self.commands().count(session.asking.was_crowded_out()) {
+                Ordering::Less => return turn.into_iter().for_each(OwnedSemaphorePermit::forget),
+                Ordering::Greater => self.turns[0].add_permits(1),
+                Ordering::Equal => {}
             }
-            _ => self.idle(sharing).push(session),
         }
+        self.idle(sharing).push(session);
+    }
+
+    fn commands(&self) -> MutexGuard<'_, CommandWindow> {
+        self.commands.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn new_session(&self, sharing: Sharing) -> Result<Session<S>, Failure> {

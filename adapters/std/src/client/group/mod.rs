@@ -182,9 +182,7 @@ impl<A: Application> Group<A> {
             CommandWay::Quorum(it) => {
                 response(self.ask_in((&self.commands, 0), Some(Sharing::All), |to| {
                     let ended = to.command(it);
-                    if to.asking.was_crowded_out() {
-                        self.commands.lower_limit(SESSIONS);
-                    }
+                    self.commands.count_command(to.asking.was_crowded_out());
                     ended
                 })?)
             }

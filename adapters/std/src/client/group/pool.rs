@@ -1,7 +1,7 @@
 //! Lends clients to threads, each of which sends one request with one.
 
 use crate::workers::lock;
-use quorate_host::__private::time_left;
+use quorate_host::__private::{CommandWindow, time_left};
 use std::collections::VecDeque;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -13,6 +13,7 @@ pub(super) struct Pool<T> {
 
 struct Places<T> {
     limit: usize,
+    window: CommandWindow,
     /// How many places there are. The free one that was used last is used next, so a handle with few requests makes only one client.
     count: usize,
     free: Vec<(usize, Option<T>)>,
@@ -30,15 +31,23 @@ struct Loan<'a, T> {
 
 impl<T> Pool<T> {
     pub(super) fn new(lanes: usize, limit: usize) -> Arc<Self> {
-        let places =
-            Places { limit, count: 0, free: Vec::new(), lanes: vec![VecDeque::new(); lanes] };
+        let places = Places {
+            limit,
+            window: CommandWindow::default(),
+            count: 0,
+            free: Vec::new(),
+            lanes: vec![VecDeque::new(); lanes],
+        };
         Arc::new(Self { places: Mutex::new(places) })
     }
 
-    /// Lowers the limit by one, but not below `least`.
-    pub(super) fn lower_limit(&self, least: usize) {
-        let mut places = lock(&self.places);
-        places.limit = places.limit.saturating_sub(1).max(least);
+    /// Lets the limit of a pool for commands follow their window.
+    pub(super) fn count_command(&self, was_crowded_out: bool) {
+        let Places { limit, window, lanes, .. } = &mut *lock(&self.places);
+        if window.count(was_crowded_out).is_gt() {
+            lanes[0].get(*limit).inspect(|next| next.notify_one());
+        }
+        *limit = window.size();
     }
 
     /// Waits for a place, and calls `work` with its number, its client if it has one, and what is left of the time. `Err` has the limit,
