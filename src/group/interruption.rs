@@ -1,6 +1,7 @@
 //! The time between two epochs, in which normal requests wait.
 
 use super::{Command, Group, HashFunction, Mode};
+use crate::id::Term;
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
@@ -39,6 +40,13 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     #[must_use]
     pub const fn is_between_epochs(&self) -> bool {
         self.interruption.deadline().is_some() && self.replica.raft().stopped().is_none()
+    }
+
+    /// A message of the epoch after the next shows that the others go on without this member. Its clients should ask them.
+    pub(super) fn overhear(&mut self, term: Term) {
+        if term.epoch() > self.opening().epoch.saturating_add(1) {
+            self.interruption = Interruption::Lasting;
+        }
     }
 
     pub(super) fn watch_interruption(&mut self, now: Now) {

@@ -132,6 +132,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                     out.event(Event::Ignored { from, why: Ignored::NoRoom });
                 } else if takes_part {
                     self.replica.take_step(now, input, out)?;
+                } else {
+                    self.overhear(header.message.term());
                 }
                 Ok(())
             }

@@ -73,7 +73,7 @@ impl Pbft {
 
     /// Checks whether a checkpoint has become stable, and whether this member's state differs from
     /// that of the others. If this member has not reached the stable checkpoint yet, it waits: the
-    /// messages that it lacks may still arrive.
+    /// messages that it lacks may still arrive. Those beyond its window it has dropped, so it does not wait for them.
     pub(super) fn count_checkpoints<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let signers_of = |all: &[(Slot, Checkpoint)], it: Checkpoint| -> Members {
             all.iter().filter(|other| other.1 == it).map(|other| other.0).collect()
@@ -89,7 +89,8 @@ impl Pbft {
             }
             at = at.saturating_add(1);
         }
-        if let Some(stable) = self.stable_ahead.filter(|it| it.checkpoint.index <= self.committed) {
+        let is_awaited = |index| self.committed < index && index <= self.window.high();
+        if let Some(stable) = self.stable_ahead.filter(|it| !is_awaited(it.checkpoint.index)) {
             self.adopt_stable(stable, out);
         }
     }

@@ -175,3 +175,21 @@ fn a_member_that_lacks_the_base_and_learns_of_the_opening_first_waits_for_no_tim
     world.run(1);
     assert_eq!(world.groups[lacking].mode(), Mode::Open);
 }
+
+#[test]
+fn requests_do_not_wait_at_a_member_that_the_others_have_left_behind() {
+    use quorate::{id::Term, raft::Message, replica};
+    let mut world = wan();
+    world.is_ordering = false;
+    world.critical(ANN, 1);
+    world.run(100);
+    let waits = [1, 2].map(|epoch: u64| {
+        let message = Message::Stale { term: Term::new(epoch << 32 | 1) };
+        let header = replica::Header { message, early: false, bare: false };
+        let input =
+            replica::Input::Message { from: Slot::new(1), header, entries: &[], chunk: &[] };
+        world.step(0, Input::Replica(input));
+        world.groups[0].is_between_epochs()
+    });
+    assert_eq!(waits, [true, false]);
+}

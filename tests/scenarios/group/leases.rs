@@ -37,7 +37,8 @@ fn a_critical_command_is_not_stamped_before_it_was_sent() {
 fn nor_if_the_charter_knows_requests_only_by_their_numbers() {
     for (rules, names_requests) in [(6, true), (7, false)] {
         let mut world = World::founded(SMALL, custody, 0, Span::millis(150));
-        world.charter = Charter::with_rules(Members::first(4), &SMALL, RulesNumber::new(rules).unwrap());
+        world.charter =
+            Charter::with_rules(Members::first(4), &SMALL, RulesNumber::new(rules).unwrap());
         let charter = world.charter.clone();
         (0..4).for_each(|at| world.step(at, Input::Charter(&charter)));
         world.run(1_000);

@@ -691,3 +691,13 @@ fn a_member_that_waits_for_a_view_receives_missing_view_changes() {
     assert_eq!(told(members([2, 3])), 1);
     assert_eq!(told(members([1, 2, 3])), 0);
 }
+
+#[test]
+fn a_member_fetches_a_state_at_once_only_if_it_is_beyond_its_window() {
+    let fetches = [0, 4].map(|beyond| {
+        let mut c = Alone::new(4, 3);
+        let _ = c.step(Input::Stable(stable(c.machine.high().number() + beyond, 1, [0, 1, 2])));
+        c.outputs.iter().any(|it| matches!(it, Output::Fetch(_)))
+    });
+    assert_eq!(fetches, [false, true]);
+}
