@@ -1,11 +1,13 @@
-//! The encoding of snapshots.
+//! The encoding of snapshots, messages and records.
 //!
 //! Numbers are little-endian and of fixed width, and a list begins with its length. Every value has exactly
-//! one encoding, so equal states have equal snapshots, with equal digests, on every target. The host encodes
-//! network frames and log records, and may use another codec for them.
+//! one encoding, so equal states have equal snapshots, with equal digests, on every target. The host of a single machine
+//! may use another codec for its frames and records.
 
 #[cfg(feature = "alloc")]
 mod collections;
+mod declare;
+mod lists;
 
 /// Receives encoded bytes in order. After a sink has failed, it is not used again.
 pub trait Sink {
@@ -44,27 +46,16 @@ impl core::error::Error for Malformed {}
 
 /// A type whose values have exactly one encoding each.
 ///
-/// Integers, `bool`, tuples, `Option` and `Result` implement it. With the feature `alloc`, so do `String`,
-/// `Vec`, arrays, `BTreeMap` and `BTreeSet`. `HashMap` does not, because equal maps can have different
-/// orders. To implement it for a struct, encode the fields one after the other:
+/// Integers, `bool`, tuples, arrays, [`List`](crate::bounded::List), `Option` and `Result` implement it. With the feature `alloc`, so do `String`,
+/// `Vec`, `BTreeMap` and `BTreeSet`. `HashMap` does not, because equal maps can have different
+/// orders. [`impl_codec!`](crate::impl_codec) implements it for your structs and enums:
 ///
 /// ```
-/// use quorate::codec::{Codec, Malformed, NoRoom, Sink};
-///
 /// struct Account { owner: u64, cents: i64 }
-///
-/// impl Codec for Account {
-///     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-///         self.owner.encode(sink)?;
-///         self.cents.encode(sink)
-///     }
-///     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-///         Ok(Self { owner: Codec::decode(bytes)?, cents: Codec::decode(bytes)? })
-///     }
-/// }
+/// quorate::impl_codec!(struct Account { owner, cents });
 /// ```
 #[diagnostic::on_unimplemented(
-    note = "implement `quorate::codec::Codec` for it, or wrap it in `quorate_host::service::codec::Serde` if it \
+    note = "declare its fields with `quorate::impl_codec!`, or wrap it in `quorate_host::service::codec::Serde` if it \
             implements serde's traits"
 )]
 pub trait Codec: Sized {

@@ -75,6 +75,7 @@ extern crate std;
 compile_error!("choose a storage backend for quorate: feature `alloc` (default) or `heapless`");
 
 pub mod bounded;
+mod certificates;
 pub mod client;
 pub mod codec;
 pub mod council;
@@ -104,3 +105,19 @@ mod unfit;
 pub use event::Event;
 pub use machine::{Machine, Outbox, Refused};
 pub use state_machine::{Position, StateMachine};
+
+/// The parts of a member that our servers share. They may change with any release.
+#[doc(hidden)]
+pub mod __private {
+    pub mod certificates {
+        pub use crate::certificates::*;
+    }
+
+    pub mod council {
+        pub use crate::council::member::*;
+    }
+
+    pub mod wiring {
+        pub use crate::group::wiring::*;
+    }
+}

@@ -239,6 +239,22 @@ pub const ACTORS: usize = 256;
 #[cfg(not(feature = "alloc"))]
 pub const ACTORS: usize = 16;
 
+/// The most bytes of the signed requests at one position of a council.
+pub(crate) const PAYLOAD: usize = if cfg!(feature = "alloc") { 256 << 10 } else { 4 << 10 };
+
+/// The most bytes of a council's state. A liar can make a member store so much of a wrong state.
+pub(crate) const COUNCIL_STATE: usize = if cfg!(feature = "alloc") { 256 << 20 } else { 12 << 10 };
+
+/// A count that matters only where collections are inline. On the heap, the rules of the collection's owner bound it.
+pub(crate) const fn inline(count: usize) -> usize {
+    if cfg!(feature = "alloc") { usize::MAX } else { count }
+}
+
+/// One capacity for servers, and another for boards.
+pub(crate) const fn by_backend(server: usize, board: usize) -> usize {
+    if cfg!(feature = "alloc") { server } else { board }
+}
+
 /// The most seed addresses at which a node's gossip looks for other nodes.
 pub const SEEDS: usize = 4;
 

@@ -137,6 +137,27 @@ impl<O, const N: usize> Outbox<O> for crate::bounded::List<O, N> {
     }
 }
 
+/// Keeps the outputs of a step until the step has ended, and passes its events on.
+pub(crate) struct Collect<'a, O, F, const N: usize>(
+    pub(crate) &'a mut crate::bounded::List<O, N>,
+    pub(crate) F,
+);
+
+impl<O, F: FnMut(Event), const N: usize> Outbox<O> for Collect<'_, O, F, N> {
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+    fn room(&self) -> usize {
+        self.0.room()
+    }
+    fn push(&mut self, output: O) {
+        Outbox::push(self.0, output);
+    }
+    fn event(&mut self, event: Event) {
+        self.1(event);
+    }
+}
+
 /// Why a request of the host was refused. The machine's state is unchanged.
 ///
 /// ```

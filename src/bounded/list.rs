@@ -1,5 +1,6 @@
 //! A vector of at most `N` elements.
 
+use crate::codec::{Codec, Malformed};
 use core::ops::{Deref, DerefMut};
 
 #[cfg(feature = "alloc")]
@@ -95,7 +96,54 @@ impl<T, const N: usize> List<T, N> {
     }
 }
 
+impl<T, const N: usize> List<T, N> {
+    /// Decodes `count` items, which are at most `N`.
+    pub(crate) fn decode_items(count: usize, bytes: &mut &[u8]) -> Result<Self, Malformed>
+    where
+        T: Codec,
+    {
+        #[cfg(feature = "alloc")]
+        let list = Self { items: alloc_backend::Items(T::decode_each(count, bytes)?) };
+        #[cfg(not(feature = "alloc"))]
+        let list = {
+            let mut list = Self::new();
+            (0..count).try_for_each(|_| list.push(T::decode(bytes)?).map_err(|_| Malformed))?;
+            list
+        };
+        Ok(list)
+    }
+
+    /// The items of a full list.
+    pub(crate) fn into_array(self) -> Option<[T; N]> {
+        #[cfg(feature = "alloc")]
+        let array = self.items.0.try_into().ok();
+        #[cfg(not(feature = "alloc"))]
+        let array = self.items.into_array().ok();
+        array
+    }
+
+    pub(crate) fn retain(&mut self, stays: impl FnMut(&T) -> bool) {
+        #[cfg(feature = "alloc")]
+        self.items.0.retain(stays);
+        #[cfg(not(feature = "alloc"))]
+        self.items.retain(stays);
+    }
+
+    /// The first `N` of these items.
+    pub(crate) fn first_of(items: impl IntoIterator<Item = T>) -> Self {
+        let mut list = Self::new();
+        let _ = items.into_iter().try_for_each(|it| list.push(it));
+        list
+    }
+}
+
 impl<T: Clone, const N: usize> List<T, N> {
+    /// A copy of these items, if they fit.
+    pub(crate) fn copy_of(items: &[T]) -> Option<Self> {
+        let mut list = Self::new();
+        list.extend(items).ok().map(|()| list)
+    }
+
     /// Appends all elements of a slice.
     ///
     /// # Errors
@@ -185,7 +233,7 @@ mod alloc_backend {
     use core::ops::{Deref, DerefMut};
 
     #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-    pub(super) struct Items<T, const N: usize>(Vec<T>);
+    pub(super) struct Items<T, const N: usize>(pub(super) Vec<T>);
 
     impl<T, const N: usize> Items<T, N> {
         pub(super) const fn new() -> Self {

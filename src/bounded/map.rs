@@ -94,15 +94,26 @@ impl<K: Ord, V, const N: usize> Map<K, V, N> {
         self.pairs.iter().map(|(key, value)| (key, value))
     }
 
-    #[cfg(not(feature = "alloc"))]
-    pub(super) fn retain(&mut self, stays: impl Fn(&K, &V) -> bool) {
-        while let Some(position) = self.pairs.iter().position(|it| !stays(&it.0, &it.1)) {
-            self.pairs.remove(position);
-        }
+    pub(crate) fn retain(&mut self, stays: impl Fn(&K, &V) -> bool) {
+        self.pairs.retain(|it| stays(&it.0, &it.1));
     }
 
-    #[cfg(not(feature = "alloc"))]
-    pub(super) fn values(&self) -> impl Iterator<Item = &V> + Clone {
+    /// The value of a key. A new key gets this one, if there is room.
+    pub(crate) fn or_insert(&mut self, key: K, value: V) -> Option<&mut V>
+    where
+        K: Copy,
+    {
+        if self.get(&key).is_none() {
+            self.insert(key, value).ok()?;
+        }
+        self.get_mut(&key)
+    }
+
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
+        self.pairs.iter_mut().map(|it| &mut it.1)
+    }
+
+    pub(crate) fn values(&self) -> impl DoubleEndedIterator<Item = &V> + Clone {
         self.pairs.iter().map(|it| &it.1)
     }
 

@@ -14,6 +14,7 @@ mod map;
 mod pages;
 mod request_queue;
 mod ring;
+mod shared;
 mod tree;
 
 pub use list::List;
@@ -22,6 +23,7 @@ pub use map::Map;
 pub(crate) use pages::Pages;
 pub(crate) use request_queue::RequestQueue;
 pub use ring::Ring;
+pub(crate) use shared::Shared;
 #[cfg(not(all(feature = "alloc", target_has_atomic = "ptr")))]
 pub(crate) use tree::Tree as Pages;
 pub use tree::Tree;

@@ -47,15 +47,6 @@ impl<T: Codec> Codec for Vec<T> {
     }
 }
 
-impl<T: Codec, const N: usize> Codec for [T; N] {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        T::encode_each(self, sink)
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        T::decode_each(N, bytes)?.try_into().map_err(|_| Malformed)
-    }
-}
-
 /// The keys must rise from entry to entry, so that a map has only one encoding.
 impl<K: Codec + Ord, V: Codec> Codec for BTreeMap<K, V> {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {

@@ -26,6 +26,7 @@
 
 mod execute;
 mod input;
+pub(crate) mod member;
 mod outbox;
 mod output;
 mod payloads;

@@ -30,6 +30,9 @@ pub struct Request<C> {
     pub work: Work<C>,
 }
 
+crate::impl_codec!(enum Work<C> { 0 => Command(command), 1 => Read });
+crate::impl_codec!(struct Request<C> { client, sequence, work });
+
 /// Requests that are ordered together at one position.
 pub type Batch<C> = List<Request<C>, { MOST.batch }>;
 

@@ -13,7 +13,7 @@ use crate::rules::RAISER;
 use crate::state_machine::Position;
 
 /// One place for each client, and one for [`RAISER`].
-const PLACES: usize = limits::MOST.sessions.saturating_add(1);
+pub(super) const PLACES: usize = limits::MOST.sessions.saturating_add(1);
 
 /// The last answer to a client.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]

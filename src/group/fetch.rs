@@ -52,6 +52,9 @@ pub struct Segment {
     pub count: u32,
 }
 
+crate::impl_codec!(struct Fetch { epoch, after });
+crate::impl_codec!(struct Segment { epoch, after, term, count });
+
 impl Segment {
     fn last(&self) -> Index {
         self.after.index.plus(u64::from(self.count))

@@ -89,6 +89,7 @@ mod schedule;
 mod seats;
 mod step;
 mod time;
+pub(crate) mod wiring;
 
 pub use crate::mergeable::Mergeable;
 pub use crate::replica::session_of;

@@ -51,7 +51,8 @@
 mod checkpoint;
 mod config;
 pub mod durability;
-pub mod evidence;
+pub mod encoding;
+mod evidence;
 mod input;
 mod message;
 mod new_view;
@@ -177,6 +178,11 @@ pub struct Pbft {
     stopped: Option<Stopped>,
 }
 
+pub(crate) fn primary_among(members: Members, view: View) -> Option<Slot> {
+    let turn = view.number().checked_rem(members.len() as u64)?;
+    members.iter().nth(usize::try_from(turn).ok()?)
+}
+
 impl Pbft {
     /// Creates a member at the start of its group. After a restart, first restore its state: call
     /// [`replay`](Pbft::replay) with each stored record, in the order of writing, before the first
@@ -260,10 +266,7 @@ impl Pbft {
     /// The primary of a view. The members take turns in the order of their slots.
     #[must_use]
     pub fn primary_of(&self, view: View) -> Slot {
-        let members = self.config.members;
-        let turn = view.number().checked_rem(members.len() as u64).unwrap_or(0);
-        let turn = usize::try_from(turn).unwrap_or(0);
-        members.iter().nth(turn).unwrap_or(self.config.me)
+        primary_among(self.config.members, view).unwrap_or(self.config.me)
     }
 
     /// Whether this member is the primary of a view that has begun.

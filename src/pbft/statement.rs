@@ -7,9 +7,7 @@
 //! group, configuration, epoch or signer (Abadi and Needham, *Prudent engineering practice for
 //! cryptographic protocols*, 1996, principle 1).
 
-use super::message::{
-    Checkpoint, Message, Phase, Prepared, Stable, Status, Value, ViewChange, Vote,
-};
+use super::message::{Checkpoint, Message, Phase, Status, ViewChange, Vote};
 use crate::codec::{Codec, NoRoom, Sink};
 use crate::id::{ClientId, Digest, GroupId, Slot, View};
 
@@ -127,7 +125,7 @@ impl Statement<'_> {
                 committed.encode(sink)?;
                 prepared.encode(sink)
             }
-            Self::ViewChange(change) => change.encode(sink),
+            Self::ViewChange(change) => change.encode_signed(sink),
             Self::NewView { view, changes } => {
                 view.encode(sink)?;
                 (changes.len() as u64).encode(sink)?;
@@ -176,39 +174,9 @@ impl Statement<'_> {
 /// The slot that stands for a client in signed bytes. No member has it.
 pub const CLIENT: Slot = Slot::new(u8::MAX);
 
-impl Value {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.digest.encode(sink)?;
-        self.stamp.encode(sink)
-    }
-}
-
-impl Checkpoint {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.index.encode(sink)?;
-        self.state.encode(sink)?;
-        self.stamp.encode(sink)
-    }
-}
-
-impl Stable {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.checkpoint.encode(sink)?;
-        self.signers.encode(sink)
-    }
-}
-
-impl Prepared {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.view.encode(sink)?;
-        self.index.encode(sink)?;
-        self.value.encode(sink)?;
-        self.signers.encode(sink)
-    }
-}
-
 impl ViewChange {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+    /// Unlike its [`Codec`], this gives the number of claims eight bytes.
+    fn encode_signed<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.view.encode(sink)?;
         self.stable.encode(sink)?;
         (self.claims.len() as u64).encode(sink)?;

@@ -1,77 +1,41 @@
 //! The encoding of messages and writes, for hosts without serde. An enum is the number of its variant, then its fields.
 
 use super::{Base, Message, Snapshot, Write};
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::impl_codec;
 
-macro_rules! fields {
-    ($name:ident { $($field:ident),* }) => {
-        impl Codec for $name {
-            fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-                $(self.$field.encode(sink)?;)*
-                Ok(())
-            }
-            fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-                Ok(Self { $($field: Codec::decode(bytes)?),* })
-            }
-        }
-    };
-}
+impl_codec!(struct Snapshot { boundary, size, digest });
+impl_codec!(struct Base { snapshot, configuration });
 
-macro_rules! variants {
-    ($name:ident { $($number:literal $variant:ident { $($field:ident),* },)* }) => {
-        impl Codec for $name {
-            fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-                match self {$(
-                    Self::$variant { $($field),* } => {
-                        sink.put(&[$number])?;
-                        $($field.encode(sink)?;)*
-                    }
-                )*}
-                Ok(())
-            }
-            fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-                Ok(match u8::decode(bytes)? {
-                    $($number => Self::$variant { $($field: Codec::decode(bytes)?),* },)*
-                    _ => return Err(Malformed),
-                })
-            }
-        }
-    };
-}
-
-fields!(Snapshot { boundary, size, digest });
-fields!(Base { snapshot, configuration });
-
-variants!(Write {
-    0 Ballot { term, vote },
-    1 Append { term, first, last },
-    2 Configure { entry, configuration },
-    3 Rebase { term, vote, base },
+impl_codec!(enum Write {
+    0 => Ballot { term, vote },
+    1 => Append { term, first, last },
+    2 => Configure { entry, configuration },
+    3 => Rebase { term, vote, base },
 });
 
-variants!(Message {
-    0 PreVote { term, last },
-    1 PreVoteReply { term, proposed, granted },
-    2 Vote { term, last, asked_to },
-    3 Campaign { term, last },
-    4 VoteReply { term, granted },
-    5 Append { term, prev, entries, count, commit, round },
-    6 Configure { term, prev, of, configuration, committed },
-    7 Matched { term, matched, round },
-    8 Conflict { term, rejected, hint, round },
-    9 Chunk { term, boundary, digest, size, offset, length, round },
-    10 Received { term, digest, received, round },
-    11 Stale { term },
-    12 ReadIndex { term, life, number },
-    13 ReadIndexReply { term, life, number, index },
-    14 Rest { term, last },
+impl_codec!(enum Message {
+    0 => PreVote { term, last },
+    1 => PreVoteReply { term, proposed, granted },
+    2 => Vote { term, last, asked_to },
+    3 => Campaign { term, last },
+    4 => VoteReply { term, granted },
+    5 => Append { term, prev, entries, count, commit, round },
+    6 => Configure { term, prev, of, configuration, committed },
+    7 => Matched { term, matched, round },
+    8 => Conflict { term, rejected, hint, round },
+    9 => Chunk { term, boundary, digest, size, offset, length, round },
+    10 => Received { term, digest, received, round },
+    11 => Stale { term },
+    12 => ReadIndex { term, life, number },
+    13 => ReadIndexReply { term, life, number, index },
+    14 => Rest { term, last },
 });
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::bounded::List;
-    use crate::codec::decode_all;
+    use crate::codec::{Codec, Malformed, decode_all};
     use crate::id::{EntryId, Index, Members, Slot, Term};
     use crate::raft::Configuration;
     use core::fmt::Debug;

@@ -38,6 +38,8 @@ pub enum Request<C> {
     },
 }
 
+crate::impl_codec!(enum Request<C> { 0 => Open { client }, 1 => Command { client, sequence, command } });
+
 /// The content of an entry.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

@@ -104,6 +104,23 @@ pub enum Decree<C> {
     },
 }
 
+crate::impl_codec!(enum Decree<C> {
+    0 => Critical(command),
+    1 => Wish { epoch },
+    2 => Report(report),
+    3 => Change { members },
+    4 => RaiseRules { to, command },
+    5 => EarlyReport { request, report },
+    6 => List(listing),
+    7 => Offer(offer),
+    8 => IdleReport(report),
+    9 => Seat { generation, members, seats },
+    10 => AnnotatedReport { report, notes },
+    11 => Batch(commands),
+    12 => ReportForRequests { report, notes, further },
+    13 => Named { name, commands, is_batch },
+});
+
 impl<C> Decree<C> {
     /// Gives critical commands a name that no other request of their client has, such as a part of a digest. `None` if they have one.
     ///

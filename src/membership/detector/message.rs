@@ -27,6 +27,8 @@ pub enum Message {
     },
 }
 
+crate::impl_codec!(enum Message { 0 => Ping { incarnation, number, doubts }, 1 => Pong { incarnation, number } });
+
 /// The detector's verdict on a peer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

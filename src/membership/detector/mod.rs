@@ -101,7 +101,7 @@ impl Detector {
     const RECOVERS_AFTER: u64 = 8;
     const LATE_AFTER: u64 = 4;
     /// A ping and a verdict for each peer, a pong, the local health, and a later incarnation.
-    const MOST_OUTPUTS: usize = PEERS.saturating_mul(2).saturating_add(3);
+    pub(crate) const MOST_OUTPUTS: usize = PEERS.saturating_mul(2).saturating_add(3);
 
     /// Creates a detector that watches no peer yet.
     ///

@@ -171,20 +171,3 @@ impl Codec for Message {
         Ok(Self { sender, incarnation, kind })
     }
 }
-
-/// A count and then the updates. More updates than a message may carry are malformed.
-impl Codec for Updates {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        u8::try_from(self.len()).map_err(|_| NoRoom)?.encode(sink)?;
-        self.iter().try_for_each(|update| update.encode(sink))
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        let count = u8::decode(bytes)?;
-        let mut updates = Self::new();
-        for _ in 0..count {
-            updates.push(Update::decode(bytes)?).map_err(|_| Malformed)?;
-        }
-        Ok(updates)
-    }
-}

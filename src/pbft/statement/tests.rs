@@ -6,7 +6,7 @@ use crate::codec::{Malformed, take};
 use crate::hlc::Stamp;
 use crate::id::{EntryId, Index, Members, Term};
 use crate::limits::MOST;
-use crate::pbft::Claims;
+use crate::pbft::{Claims, Prepared, Stable, Value};
 use crate::rng::Rng;
 use crate::state_machine::Position;
 use quickcheck::{Gen, QuickCheck};

@@ -37,7 +37,7 @@ use std::path::Path;
 
 /// The window of the council. A quarter of it, one position, is the interval of its checkpoints, as a group requires
 /// ([`quorate::group::council_interval`]).
-const WINDOW: u32 = 4;
+const WINDOW: u32 = quorate::__private::council::SHORT_WINDOW;
 /// The clients of critical commands have numbers below this one.
 const CLIENTS: u64 = 1 << 32;
 

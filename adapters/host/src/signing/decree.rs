@@ -7,6 +7,7 @@
 use super::hash::command_digest;
 use super::wire::{Request, Signature};
 use super::{Rejected, Signer, Verifier};
+use quorate::__private::certificates::Sign;
 use quorate::bounded::List;
 use quorate::id::{Members, Slot};
 use quorate::pbft::Statement;

@@ -105,6 +105,15 @@ pub fn statement_digest(statement: &Statement<'_>, scope: &Scope, from: Slot) ->
     digest(&context::STATEMENT, &[&signed_bytes(statement, scope, from)])
 }
 
+/// Names statements in a scope.
+pub(super) struct InScope<'a>(pub(super) &'a Scope);
+
+impl quorate::__private::certificates::Name for InScope<'_> {
+    fn name(&self, statement: &Statement<'_>, from: Slot) -> Digest {
+        statement_digest(statement, self.0, from)
+    }
+}
+
 pub(super) fn digest(context: &Context, parts: &[&[u8]]) -> Digest {
     let mut hasher = context.hasher();
     for part in parts {

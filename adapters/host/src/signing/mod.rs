@@ -5,25 +5,6 @@
 //! messages that the machine accepts. A [`Vault`] stores the signatures from which certificates and
 //! accusations are made. The server's jobs check signatures in batches.
 //!
-//! # What a host does, in order
-//!
-//! The machine names signers, and the host must have their signatures. So it keeps this order:
-//!
-//! - **A message arrives.** Ask the machine whether it wants the message. If so, check the signature, then
-//!   store it in the vault. Pass the message to the machine only if the vault stored it.
-//! - **The machine outputs a message.** Sign it and store the signature in the vault too, in the order of the
-//!   outputs: this member's own vote comes before the certificate that contains it.
-//! - **The machine outputs a write.** Write the certificate together with it: [`Vault::hold`] returns the one
-//!   of a prepared value, [`Vault::hold_stable`] the one of a stable checkpoint. A full image can contain a
-//!   value whose certificate includes this member's own vote before that vote is sent. Then the host signs
-//!   the vote for it.
-//! - **The machine leaves a view.** Call [`Vault::enter`], then sign the view-change message and store it at
-//!   once. Do the same while reading the log after a restart, because later records may remove the
-//!   certificates that it needs.
-//! - **The machine writes that a view has begun.** Call [`Vault::enter`]. The primary signs the new-view
-//!   message and stores it now, from the view-change messages that the machine has chosen: the vault may have
-//!   newer ones by the time the write is durable.
-//!
 //! # Why signatures and not MACs, which are a hundred times as fast
 //!
 //! A message authentication code (MAC) convinces one receiver, which cannot know whether it convinces others
@@ -58,9 +39,7 @@
 #![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
-mod accusation;
 mod cache;
-mod checked;
 mod decree;
 pub mod evidence;
 mod former_keys;
@@ -69,12 +48,10 @@ mod hello;
 mod keys;
 pub(crate) mod queues;
 mod roll;
-mod share;
 pub(crate) mod shared;
 mod signer;
 pub(crate) mod speed;
 mod validity;
-mod vault;
 mod verifier;
 mod wire;
 pub(crate) mod words;
@@ -82,23 +59,24 @@ pub(crate) mod words;
 #[cfg(test)]
 mod tests;
 
-pub use accusation::Accusation;
-pub use checked::{Checked, Checks, Rejected};
 pub use former_keys::FormerKeys;
 pub use hash::{LogHash, LogHasher};
 pub use hash::{command_digest, payload_digest, result_digest, state_digest, statement_digest};
 pub use hello::{Hello, Speaker, nonce};
 pub use keys::{Keys, KeysError, PublicKey};
+pub use quorate::__private::certificates::{Accusation, Checked, Kept, Rejected};
 pub use roll::{Roll, RollError};
 pub(crate) use signer::Unsigned;
 pub use signer::{NotMine, Signer};
-pub use vault::{Kept, Vault};
-pub use verifier::Verifier;
+pub use verifier::{Checks, Verifier};
 pub(crate) use verifier::{Single, Verdict};
 pub use wire::{
     Begun, Certificate, MOST_COMMAND, Proofs, Reply, Request, Signature, Signed, SignedNewView,
     SignedPrepared, SignedStable, SignedViewChange,
 };
+
+/// The store of signatures from which certificates and accusations are made.
+pub type Vault = quorate::__private::certificates::Vault<Signature>;
 
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]

@@ -1,15 +1,15 @@
 //! Signs what this member sends.
 
-use super::checked::Checked;
-use super::hash::{result_digest, signed_bytes};
+use super::Checked;
+use super::hash::{result_digest, signed_bytes, statement_digest};
 use super::hello::{Hello, Speaker};
 use super::keys::Keys;
 use super::roll::Roll;
 use super::shared;
-use super::verifier::named;
 use super::wire::{Proofs, Reply, Request, Signature, Signed, SignedNewView, SignedViewChange};
+use quorate::__private::certificates::{Name, Sign};
 use quorate::bounded::List;
-use quorate::id::{ClientId, Slot, View};
+use quorate::id::{ClientId, Digest, Slot, View};
 use quorate::pbft::{Message, Scope, Statement, ViewChange};
 use quorate::state_machine::Position;
 use std::fmt;
@@ -86,10 +86,6 @@ impl Signer {
         self.made.load(Ordering::Relaxed)
     }
 
-    pub(super) fn sign(&self, statement: &Statement<'_>) -> Signature {
-        self.counted().sign(&signed_bytes(statement, &self.scope, self.me))
-    }
-
     /// Signs a hello for the member that has sent this nonce.
     #[must_use]
     pub fn hello(&self, to: Slot, nonce: u64) -> Hello {
@@ -99,14 +95,13 @@ impl Signer {
     /// Signs a message.
     #[must_use]
     pub fn message(&self, what: Message) -> Checked<Signed<Message>> {
-        Checked(Signed { from: self.me, what, signature: self.sign(&what.into()) })
+        self.sign_message(what)
     }
 
-    /// Signs a view-change message. [`Vault::proofs`](super::Vault::proofs) returns its certificates.
+    /// Signs a view-change message. `Vault::proofs` returns its certificates.
     #[must_use]
     pub fn view_change(&self, what: ViewChange, proofs: Proofs) -> Checked<SignedViewChange> {
-        let signature = self.sign(&Statement::ViewChange(&what));
-        Checked(SignedViewChange { change: Signed { from: self.me, what, signature }, proofs })
+        self.sign_view_change(what, proofs)
     }
 
     /// Signs a new-view message. `None` if it has more view-change messages than a group can have members.
@@ -116,14 +111,7 @@ impl Signer {
         view: View,
         changes: impl IntoIterator<Item = &'a Checked<SignedViewChange>>,
     ) -> Option<Checked<SignedNewView>> {
-        let (mut bodies, mut proofs) = (List::new(), List::new());
-        for it in changes {
-            bodies.push((it.change.from, it.change.what.clone())).ok()?;
-            proofs.push((it.change.signature, it.proofs.clone())).ok()?;
-        }
-        let named = named(&bodies, &self.scope);
-        let signature = self.sign(&Statement::NewView { view, changes: &named });
-        Some(Checked(SignedNewView { from: self.me, view, changes: bodies, proofs, signature }))
+        self.sign_new_view(view, changes)
     }
 
     /// Signs a request of this member, as a client of its council. `None` if the command is too long.
@@ -196,5 +184,21 @@ impl Signer {
             );
         }
         replies
+    }
+}
+
+impl Name for Signer {
+    fn name(&self, statement: &Statement<'_>, from: Slot) -> Digest {
+        statement_digest(statement, &self.scope, from)
+    }
+}
+
+impl Sign<Signature> for Signer {
+    fn slot(&self) -> Slot {
+        self.me
+    }
+
+    fn sign(&self, statement: &Statement<'_>) -> Signature {
+        self.counted().sign(&signed_bytes(statement, &self.scope, self.me))
     }
 }

@@ -1,153 +1,34 @@
-//! Signed messages and certificates, in the form in which they are sent and stored.
-//!
-//! A decoder stops at the limit of a list, whatever length the list claims. The signers of a certificate are
-//! named once, as a set in the message itself. The certificate has one signature for each of them, in the
-//! order of the set.
+//! Signed requests and replies, in the form in which they are sent and stored.
 
 use super::hash::{command_digest, result_digest, signed_bytes};
 use super::keys::Keys;
 use super::shared;
 use crate::wire::frame::{self, MOST_REQUEST};
+use quorate::__private::certificates;
 use quorate::bounded::List;
 use quorate::hlc::Stamp;
-use quorate::id::{ClientId, EntryId, Members, Slot, View};
-use quorate::limits::{MOST, SLOTS};
+use quorate::id::{ClientId, EntryId, Slot};
 use quorate::pbft::statement::CLIENT;
-use quorate::pbft::{NewView, Prepared, Scope, Stable, Statement, ViewChange};
+use quorate::pbft::{Scope, Statement};
 use quorate::state_machine::Position;
 use serde::{Deserialize, Serialize};
 
-/// The most members.
-pub(super) const MEMBERS: usize = MOST.members;
-
-/// An Ed25519 signature.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub struct Signature {
-    r: [u8; 32],
-    s: [u8; 32],
-}
-
-impl Signature {
-    /// The signature with these bytes.
-    #[must_use]
-    pub fn from_bytes(bytes: &[u8; 64]) -> Self {
-        let mut signature = Self { r: [0; 32], s: [0; 32] };
-        let halves = signature.r.iter_mut().chain(&mut signature.s);
-        halves.zip(bytes).for_each(|(to, from)| *to = *from);
-        signature
-    }
-
-    /// Its two halves.
-    #[must_use]
-    pub const fn halves(&self) -> (&[u8; 32], &[u8; 32]) {
-        (&self.r, &self.s)
-    }
-}
+pub use certificates::{Begun, Signature};
 
 /// A message of a member, with its signature.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub struct Signed<T> {
-    /// The member.
-    pub from: Slot,
-    /// The message.
-    pub what: T,
-    /// The signature of the member.
-    pub signature: Signature,
-}
-
-/// The signatures of the signers that a message names, in the order of their slots.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
-pub struct Certificate {
-    /// One signature for each signer.
-    pub signatures: List<Signature, MEMBERS>,
-}
-
-impl Certificate {
-    /// Each signer with its signature. `None` if there are more or fewer signatures than signers.
-    #[must_use]
-    pub fn of(&self, signers: Members) -> Option<impl Iterator<Item = (Slot, Signature)>> {
-        let is_whole = self.signatures.len() == signers.len();
-        is_whole.then(|| signers.iter().zip(self.signatures.iter().copied()))
-    }
-}
-
-/// A prepared value with its certificate. A member sends it in view-change messages and writes it to its
-/// disk.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub struct SignedPrepared {
-    /// The value, its position, and the members that voted for it.
-    pub prepared: Prepared,
-    /// Their signatures.
-    pub certificate: Certificate,
-}
-
-/// A checkpoint with its proof. A receiver need not trust the sender.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub struct SignedStable {
-    /// The checkpoint, and the members that signed it.
-    pub stable: Stable,
-    /// Their signatures.
-    pub certificate: Certificate,
-}
-
+pub type Signed<T> = certificates::Signed<T, Signature>;
+/// The signatures of the signers that a message names.
+pub type Certificate = certificates::Certificate<Signature>;
+/// A prepared value with its certificate.
+pub type SignedPrepared = certificates::SignedPrepared<Signature>;
+/// A checkpoint with its proof.
+pub type SignedStable = certificates::SignedStable<Signature>;
 /// The certificates in a view-change message.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
-pub struct Proofs {
-    /// The proof of its checkpoint.
-    pub stable: Certificate,
-    /// The certificate of each prepared value, in the same order.
-    pub claims: List<Certificate, SLOTS>,
-}
-
+pub type Proofs = certificates::Proofs<Signature>;
 /// A view-change message with its certificates.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub struct SignedViewChange {
-    /// The message.
-    pub change: Signed<ViewChange>,
-    /// Its certificates.
-    pub proofs: Proofs,
-}
-
-/// A new-view message. Its primary signs the digests of the view-change messages in it, without their
-/// certificates: different sets of signatures can prove the same message.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub struct SignedNewView {
-    /// The primary.
-    pub from: Slot,
-    /// The view.
-    pub view: View,
-    /// The view-change messages, each with its sender.
-    pub changes: List<(Slot, ViewChange), MEMBERS>,
-    /// The senders' signatures and certificates, in the same order.
-    pub proofs: List<(Signature, Proofs), MEMBERS>,
-    /// The primary's signature.
-    pub signature: Signature,
-}
-
-/// The content of a new-view message, without certificates.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub struct Begun {
-    /// The view.
-    pub view: View,
-    /// The view-change messages with which the view begins, each with its sender.
-    pub changes: List<(Slot, ViewChange), MEMBERS>,
-}
-
-impl SignedNewView {
-    /// The signed content, without certificates.
-    #[must_use]
-    pub fn alone(&self) -> Signed<Begun> {
-        let Self { from, view, changes, signature, .. } = self;
-        let what = Begun { view: *view, changes: changes.clone() };
-        Signed { from: *from, what, signature: *signature }
-    }
-
-    /// The content, as the machine receives it.
-    #[must_use]
-    pub fn said(&self) -> NewView<'_> {
-        NewView { view: self.view, changes: &self.changes }
-    }
-}
+pub type SignedViewChange = certificates::SignedViewChange<Signature>;
+/// A new-view message.
+pub type SignedNewView = certificates::SignedNewView<Signature>;
 
 /// The most bytes in a client's signed command or query, of which up to three say what kind it is. With client, sequence number and
 /// signature it fits a frame.

@@ -6,20 +6,19 @@ use crate::disk::Disk;
 use crate::disk::log::{self, Log, Options};
 use crate::disk::snapshot::Snapshots;
 use crate::group::council::Beginning;
-use crate::group::council::member::{Executed, Member, Recovered, Seen, detector};
+use crate::group::council::member::{Member, SIZES, Seen};
 use crate::group::council::wire::recall;
 use crate::group::hybrid;
 use crate::observer::Durations;
 use crate::service::{Service, rules};
 use crate::signing::{
-    FormerKeys, Keys, PublicKey, Rejected, SignedPrepared, SignedStable, Signer, Vault, Verifier,
-    payload_digest, state_digest,
+    FormerKeys, Keys, PublicKey, Rejected, Signer, Verifier, payload_digest, state_digest,
 };
-use crate::sorted::SortedMap;
 use crate::storage::council::{Entry, LoggedStates, OpenError, Proof, Store, Stored};
 use crate::storage::evidence;
 use crate::storage::platform::{Os, Platform, read_file};
 use crate::storage::records::{Outbox, SEEN};
+use quorate::__private::council::{CouncilMember, ReplayError};
 use quorate::council::{self, Council};
 use quorate::hlc;
 use quorate::id::{Index, Slot};
@@ -96,15 +95,14 @@ pub(crate) fn open_after<S: Service, P: Platform>(
 }
 
 /// The messages that the member has kept of the others. It goes on without those that cannot be read.
-fn seen(platform: &impl Platform, config: &Config) -> Seen {
+fn seen(platform: &impl Platform, config: &Config) -> Vec<Seen> {
     /// The most bytes that are read of a file. Every message is shorter.
     const MOST: u64 = 1_024;
     let folder = config.data.join(SEEN);
     let disk = platform.has(&folder).unwrap_or(false).then(|| platform.open(&folder));
-    let Some(Ok(disk)) = disk else { return Seen::new() };
-    let read = |slot: Slot| {
-        Some((slot, postcard::from_bytes(&read_file(&disk, &slot.to_string(), MOST).ok()?).ok()?))
-    };
+    let Some(Ok(disk)) = disk else { return Vec::new() };
+    let read =
+        |slot: Slot| postcard::from_bytes(&read_file(&disk, &slot.to_string(), MOST).ok()?).ok();
     config.machine(0).members.iter().filter_map(read).collect()
 }
 
@@ -165,7 +163,7 @@ fn recover<S: Service, D: Disk>(
         (stored, Arc::clone(&syncs)),
         rules::at_first(state),
     )?;
-    let appends = Arc::clone(&member.appends);
+    let appends = Arc::clone(&member.host.appends);
     Ok((member, Store { log, states, logged, appends, base: None, syncs, _lock: None }))
 }
 
@@ -184,77 +182,42 @@ pub(super) fn recover_from<S: Service>(
     if let Some((floor, _)) = &beginning.floor {
         pbft.floor = *floor;
     }
-    let verifier = Arc::new(Verifier::new(roll.clone(), scope, &pbft));
+    let verifier = Verifier::new(roll.clone(), scope, &pbft);
     for keys in former_keys(&entries, &verifier.member_keys(), config.window)? {
         verifier.accept_former_keys(keys).map_err(OpenError::Roll)?;
     }
     let signer = Signer::new(keys, &roll, scope, pbft.me).map_err(OpenError::NotMine)?;
-    let mut vault = Vault::new(&pbft);
     let clock = hlc::Config { max_offset: pbft.max_offset, reserve: None };
-    let detector = detector(&pbft).map_err(|error| {
+    let setup = council::Config { pbft, clock, epoch: scope.epoch, depth: config.depth };
+    let council = Council::new(setup, state).map_err(OpenError::Machine)?;
+    let mut core = CouncilMember::new(council, SIZES).map_err(|error| {
         OpenError::Config(ConfigError(format!("request_timeout_ms is too short: {error}")))
     })?;
-    let setup = council::Config { pbft, clock, epoch: scope.epoch, depth: config.depth };
-    let mut council = Council::new(setup, state).map_err(OpenError::Machine)?;
-    let mut payloads = SortedMap::new();
-    let mut executed = Executed::default();
     for entry in entries {
         match entry {
             Entry::Payload(at, bytes) => {
-                // Do not check the signatures again. The payload was checked before it was written, and may
-                // be decided already, so it counts even if one of its clients is no longer listed.
-                let digest = payload_digest(&bytes);
-                let payload =
-                    recall::<S>(&verifier, digest, bytes).map_err(|_| OpenError::Record)?;
-                payloads.insert(payload.digest, (at, payload.bytes));
+                recall::<S>(&verifier, &bytes).map_err(|_| OpenError::Record)?;
+                core.replay_payload(payload_digest(&bytes), at, &bytes)
+                    .map_err(|_| OpenError::Record)?;
             }
-            Entry::Executed(requests) => requests.into_iter().for_each(|it| executed.restore(it)),
+            Entry::Executed(requests) => {
+                requests.into_iter().for_each(|it| core.replay_executed(it))
+            }
             Entry::Keys { .. } => {}
             // The store that writes these has resolved them.
             Entry::State(..) | Entry::Image(_) => return Err(OpenError::Record),
             Entry::Write(write, proof) => {
-                let at = match write {
-                    Write::Accepted { index, .. } => index,
-                    Write::Prepared(prepared) => prepared.index,
-                    _ => Index::ZERO,
+                let record = match proof {
+                    Proof::None => (write, None, None),
+                    Proof::Some(it) => (write, Some(it), None),
+                    Proof::NewView(it) => (write, None, Some(*it)),
                 };
-                if at > council.pbft().high() {
-                    let why =
-                        "the window is smaller than before the restart; set it to its former size";
-                    return Err(OpenError::Config(ConfigError(why.to_owned())));
-                }
-                council.replay(&write);
-                if let Write::Accepted { index, value, .. } = write {
-                    payloads.entry(value.digest).and_modify(|it| it.0 = it.0.max(index));
-                }
-                if let (Write::Left { view }, Some(own)) = (&write, council.pbft().view_change()) {
-                    // Now, because a later checkpoint removes the certificates that this message needs.
-                    if own.view == *view
-                        && let Some(proofs) = vault.proofs(own)
-                    {
-                        let signed = signer.view_change(own.clone(), proofs);
-                        let _ = vault.keep_view_change(&Arc::new(signed));
-                    }
-                }
-                keep(&mut vault, &verifier, &write, proof)?;
+                core.replay(record, &signer, &verifier).map_err(explain)?;
             }
         }
     }
-    let mut known: SortedMap<_, _> =
-        beginning.floor.into_iter().map(|it| (it.0.index, it)).collect();
-    for (checkpoint, bytes) in states {
-        // Skip a state at the stable checkpoint's position with another digest: it is wrong, and may have
-        // been saved before the right one was fetched.
-        let stable = council.pbft().stable().checkpoint;
-        if checkpoint.index != stable.index || checkpoint == stable {
-            known.insert(checkpoint.index, (checkpoint, bytes));
-        }
-    }
-    if let Some((checkpoint, bytes)) = known.values().next_back() {
-        council.recover(*checkpoint, bytes).map_err(|_| OpenError::Record)?;
-    }
-    let recovered = Recovered { vault, payloads, states: known, executed, is_log_empty, syncs };
-    Ok(Member::new(council, detector, Arc::new(signer), verifier, recovered))
+    core.resume(beginning.floor.into_iter().chain(states)).map_err(|_| OpenError::Record)?;
+    Ok(Member::new(core, (signer, verifier), is_log_empty, syncs))
 }
 
 /// The keys from before replacements of members that still count in certificates.
@@ -308,40 +271,18 @@ fn read_states<D: Disk>(states: &Snapshots<D>) -> Result<Vec<(Checkpoint, Vec<u8
     states.list().map_err(OpenError::State)?.into_iter().map(read).collect()
 }
 
-/// Puts the signatures that were stored with a write back into the vault, if they are valid.
-fn keep(
-    vault: &mut Vault,
-    verifier: &Verifier,
-    write: &Write,
-    proof: Proof,
-) -> Result<(), OpenError> {
-    let wrong = |why| match why {
-        Rejected::Forged(_) => {
-            let why = "the log was written with other keys of the members, which it does not contain; start \
-                       this member once with the former keys, then replace a key";
-            OpenError::Config(ConfigError(why.to_owned()))
+fn explain(error: ReplayError) -> OpenError {
+    let why = match error {
+        ReplayError::Window => {
+            "the window is smaller than before the restart; set it to its former size"
         }
-        _ => OpenError::Record,
+        ReplayError::Proof(Rejected::Forged(_)) => {
+            "the log was written with other keys of the members, which it does not contain; start this member once with the former keys, \
+             then replace a key"
+        }
+        ReplayError::Proof(_) => return OpenError::Record,
     };
-    // The vault refuses what is older than what it has, which does no harm.
-    match (*write, proof) {
-        (Write::Prepared(prepared), Proof::Some(certificate)) => {
-            let it = verifier.prepared(SignedPrepared { prepared, certificate }).map_err(wrong)?;
-            let _ = vault.keep_prepared(it);
-        }
-        (Write::Stable(stable), Proof::Some(certificate)) => {
-            let it = verifier.stable(SignedStable { stable, certificate }, true).map_err(wrong)?;
-            let _ = vault.keep_stable(it);
-        }
-        (Write::Entered { view, .. }, Proof::NewView(new_view)) => {
-            let it = verifier.new_view(*new_view, true).map_err(wrong)?;
-            let _ = vault.keep_new_view(Arc::new(it));
-            vault.enter(view);
-        }
-        (Write::Left { view }, Proof::None) => vault.enter(view),
-        _ => {}
-    }
-    Ok(())
+    OpenError::Config(ConfigError(why.to_owned()))
 }
 
 /// Why a member did not start.

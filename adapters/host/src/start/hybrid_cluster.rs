@@ -292,8 +292,7 @@ fn council<S: Service>(
     // `HybridMember::watch_turn` ends the turns.
     let config = crate::config::council::Config { turn: None, ..seat.config.council.clone() };
     let member = recover_from(&config, seat.generation.beginning(), own.keys.clone(), read, rules)?;
-    let seen =
-        stored.seen.iter().filter_map(|(from, it)| Some((*from, postcard::from_bytes(it).ok()?)));
+    let seen = stored.seen.iter().filter_map(|(_, it)| postcard::from_bytes(it).ok());
     Ok(member
         .with_seen(seen.collect())
         .with_records(Outbox::Queue(Vec::new()))

@@ -14,7 +14,7 @@ use crate::observer::Durations;
 use crate::signing::{
     Certificate, FormerKeys, KeysError, NotMine, PublicKey, RollError, SignedNewView,
 };
-use quorate::id::{ClientId, Digest};
+use quorate::__private::council::LastRequest;
 use quorate::id::{Index, Slot};
 use quorate::pbft::{self, Checkpoint, Receipt, Write};
 use serde::{Deserialize, Serialize};
@@ -285,12 +285,4 @@ pub enum Done {
     Persisted(Receipt),
     /// This state is durable.
     Stored(Checkpoint),
-}
-
-/// The last request of a client: its number and its name.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct LastRequest {
-    pub(crate) client: ClientId,
-    pub(crate) sequence: u64,
-    pub(crate) name: Digest,
 }

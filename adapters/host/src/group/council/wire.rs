@@ -1,6 +1,6 @@
 //! The packets that members of a Byzantine group exchange, and how they are checked and decoded.
 
-use super::member::{Part, QUESTION, RULES};
+use super::member::{QUESTION, RULES};
 use super::{Asked, status};
 use crate::service::Service;
 use crate::signing::{
@@ -8,6 +8,7 @@ use crate::signing::{
     Verdict, Verifier, payload_digest, state_digest,
 };
 use crate::wire::bytes;
+use quorate::__private::council::Part;
 use quorate::council::{self, Work};
 use quorate::id::Digest;
 use quorate::membership::detector::Message as Sign;
@@ -232,27 +233,22 @@ pub(super) fn understand<S: Service>(
     if bytes.len() > MOST_PAYLOAD || payload_digest(&bytes) != digest {
         return Err(Rejected::Unsound);
     }
-    let payload = recall(verifier, digest, bytes)?;
-    let is_signed = verifier
-        .verdicts_on(payload.requests.iter().map(|it| &it.signed))
-        .iter()
-        .all(Result::is_ok);
-    Ok(Payload { is_signed, ..payload })
+    let requests = recall(verifier, &bytes)?;
+    let is_signed =
+        verifier.verdicts_on(requests.iter().map(|it| &it.signed)).iter().all(Result::is_ok);
+    Ok(Payload { digest, bytes, requests, is_signed })
 }
 
 /// Decodes a payload that was checked before.
 pub(crate) fn recall<S: Service>(
     verifier: &Verifier,
-    digest: Digest,
-    bytes: Vec<u8>,
-) -> Result<Payload<S>, Rejected> {
-    let signed: Vec<Request> = postcard::from_bytes(&bytes).map_err(|_| Rejected::Unsound)?;
+    bytes: &[u8],
+) -> Result<Vec<Understood<S>>, Rejected> {
+    let signed = Request::read_all(bytes).ok_or(Rejected::Unsound)?;
     if !(1..=quorate::limits::MOST.batch).contains(&signed.len()) {
         return Err(Rejected::Unsound);
     }
-    let requests = signed.into_iter().map(|it| read(verifier, it));
-    let requests = requests.collect::<Result<_, _>>()?;
-    Ok(Payload { digest, bytes, requests, is_signed: true })
+    signed.into_iter().map(|it| read(verifier, it)).collect()
 }
 
 /// What a member replies to a request that it cannot execute.

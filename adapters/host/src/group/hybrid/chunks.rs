@@ -1,14 +1,9 @@
-//! A state that is too long for one frame travels in chunks.
-//!
-//! A member that is asked for such a state sends the first chunk, and each further one on request. Only the whole state has a digest, so
-//! the member that lacks it takes a copy from each of the others at the same time: no liar can spoil or delay another member's copy.
+//! The messages by which a long state travels [in chunks](quorate::__private::wiring::Copies).
 //!
 //! Each message travels as a [`Packet::State`](super::Packet::State). Version 0.1.0 drops it, because its digest is wrong.
 
-use crate::sorted::SortedMap;
+use quorate::__private::wiring::Place;
 use quorate::group::Checkpoint;
-use quorate::id::Slot;
-use quorate::limits::MOST;
 use serde::{Deserialize, Serialize};
 
 /// The longest state that travels whole.
@@ -17,13 +12,6 @@ const WHOLE: usize = crate::wire::frame::MOST - 4_096;
 const CHUNK: usize = 512 << 10;
 /// How a message begins. No snapshot does.
 const MARK: &[u8] = b"quorate: a chunk of a state";
-
-/// A place in the state of a checkpoint.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(super) struct Place {
-    pub(super) checkpoint: Checkpoint,
-    offset: usize,
-}
 
 #[derive(PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(super) enum Message<'a> {
@@ -38,7 +26,7 @@ impl<'a> Message<'a> {
         postcard::from_bytes(bytes.strip_prefix(MARK)?).ok()
     }
 
-    fn to_bytes(&self) -> Option<Vec<u8>> {
+    pub(super) fn to_bytes(&self) -> Option<Vec<u8>> {
         postcard::to_extend(self, MARK.to_vec()).ok()
     }
 }
@@ -54,63 +42,16 @@ pub(super) fn begin(checkpoint: Checkpoint, state: &[u8]) -> Option<Vec<u8>> {
 
 /// The answer to a request for a chunk.
 pub(super) fn chunk(place: Place, state: &[u8]) -> Option<Vec<u8>> {
-    Message::Chunk(place, state.len(), state.get(place.offset..)?.chunks(CHUNK).next()?).to_bytes()
-}
-
-/// What follows from a chunk.
-#[derive(PartialEq, Eq, Debug)]
-pub(super) enum Next {
-    /// Send this to the chunk's sender.
-    Ask(Vec<u8>),
-    /// The sender's copy is whole. Its digest is not checked yet.
-    Whole(Vec<u8>),
-}
-
-/// The copies of the state that a member lacks.
-#[derive(Default)]
-pub(super) struct Copies {
-    of: Option<Checkpoint>,
-    /// What each member has sent. None once its copy was whole.
-    received: SortedMap<Slot, Option<Vec<u8>>>,
-}
-
-impl Copies {
-    /// Takes chunks of this state only, or of none.
-    pub(super) fn want(&mut self, checkpoint: Option<Checkpoint>) {
-        if self.of != checkpoint {
-            *self = Self { of: checkpoint, received: SortedMap::new() };
-        }
-    }
-
-    pub(super) fn take(
-        &mut self,
-        from: Slot,
-        place: Place,
-        length: usize,
-        chunk: &[u8],
-    ) -> Option<Next> {
-        if self.of != Some(place.checkpoint) || length > MOST.snapshot {
-            return None;
-        }
-        let entry = self.received.entry(from).or_insert_with(|| Some(Vec::new()));
-        let copy = entry.as_mut()?;
-        if place.offset == copy.len() && chunk.len() <= length.saturating_sub(copy.len()) {
-            copy.extend_from_slice(chunk);
-        } else if place.offset > 0 {
-            return None;
-        }
-        if copy.len() == length {
-            return entry.take().map(Next::Whole);
-        }
-        // The group repeats its request for the state, so the first chunk comes again and again. That makes up for lost messages.
-        Message::Want(Place { offset: copy.len(), ..place }).to_bytes().map(Next::Ask)
-    }
+    Message::Chunk(place, state.len(), place.chunk_of(state, CHUNK)?).to_bytes()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use quorate::__private::wiring::{Copies, Next};
     use quorate::codec::Codec;
+    use quorate::id::Slot;
+    use quorate::limits::MOST;
 
     fn checkpoint(byte: u8) -> Checkpoint {
         Checkpoint::decode(&mut &[byte; 128][..]).unwrap()
@@ -134,7 +75,7 @@ mod tests {
             take(&mut copies, 3, &chunk(Place { checkpoint: of, offset: 0 }, b"false").unwrap());
             let request = match take(&mut copies, 1, &answer).unwrap() {
                 Next::Whole(whole) => break whole,
-                Next::Ask(request) => request,
+                Next::Ask(place) => Message::Want(place).to_bytes().unwrap(),
             };
             let Some(Message::Want(place)) = Message::from_bytes(&request) else {
                 panic!("no request")
@@ -142,7 +83,7 @@ mod tests {
             requests += 1;
             answer = if requests % 4 == 0 { first.clone() } else { chunk(place, &state).unwrap() };
         };
-        assert!(whole == state);
+        assert!(*whole == *state);
         assert_eq!((requests, take(&mut copies, 1, &first)), (41, None));
     }
 
@@ -151,10 +92,11 @@ mod tests {
         let (mut copies, from) = (Copies::default(), Slot::new(1));
         let [wanted, other] = [1, 2].map(|it| Place { checkpoint: checkpoint(it), offset: 0 });
         copies.want(Some(wanted.checkpoint));
+        let before = copies.clone();
         assert_eq!(copies.take(from, other, 10, b"abc"), None);
         assert_eq!(copies.take(from, wanted, MOST.snapshot + 1, b"abc"), None);
-        assert!(copies.received.is_empty());
+        assert_eq!(copies, before);
         assert!(matches!(copies.take(from, wanted, MOST.snapshot, b"abc"), Some(Next::Ask(_))));
-        assert_eq!(chunk(Place { offset: usize::MAX, ..wanted }, b"abc"), None);
+        assert_eq!(chunk(Place { offset: u32::MAX, ..wanted }, b"abc"), None);
     }
 }

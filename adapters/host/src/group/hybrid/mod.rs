@@ -15,7 +15,6 @@ pub(crate) mod generation;
 mod lifecycle;
 pub(crate) mod listing;
 mod member;
-mod pauses;
 mod reads;
 pub(crate) mod rules;
 pub(crate) mod seating;

@@ -227,3 +227,11 @@ impl<S: Service<Command: Codec>> Service for Rules<S> {
         }
     }
 }
+
+impl<S: Service<Command: Codec>> quorate::__private::wiring::Governing<S::Command, LogHash>
+    for Rules<S>
+{
+    fn charter(&self) -> &Charter<S::Command, LogHash> {
+        &self.0
+    }
+}

@@ -25,13 +25,14 @@ pub use statement::Kind;
 #[allow(deprecated)]
 pub use crate::legacy::exports::evidence::EvidenceFolder;
 
-use super::accusation::Accusation;
+use super::Accusation;
 use super::hash::signed_bytes;
 use super::keys::PublicKey;
 use super::validity::Claim;
-use super::verifier::{Verifier, named};
+use super::verifier::Verifier;
 use super::wire::Signature;
 use crate::text::{hex, unhex};
+use quorate::__private::certificates::Name as _;
 use quorate::id::Slot;
 use quorate::pbft::Statement as Said;
 use serde::{Deserialize, Serialize};
@@ -111,7 +112,7 @@ impl Evidence {
                 [first, second].map(|it| signed(&Said::ViewChange(&it.what), it.signature))
             }
             Accusation::NewViews(first, second) => [first, second].map(|it| {
-                let changes = named(&it.what.changes, scope);
+                let changes = super::hash::InScope(scope).names_of(&it.what.changes);
                 signed(&Said::NewView { view: it.what.view, changes: &changes }, it.signature)
             }),
         };

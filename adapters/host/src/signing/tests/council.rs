@@ -398,13 +398,3 @@ fn a_member_that_votes_twice_is_accused_with_a_valid_proof() {
     assert_eq!(proof.evidence(), Some(Evidence::Votes { by: slot(3), first, second }));
     assert!(council.hosts[2].verifier.accusation(proof, true).is_ok());
 }
-
-#[test]
-fn the_verifier_and_the_machine_agree_on_the_primary_of_a_view() {
-    let group = Group::of(4);
-    let machine = group.host(0, 1).pbft;
-    let verifier = group.verifier();
-    for view in [0, 1, 2, 3, 4, 6, u64::MAX - 1, u64::MAX].map(View::new) {
-        assert_eq!(verifier.primary_of(view), Some(machine.primary_of(view)), "{view}");
-    }
-}

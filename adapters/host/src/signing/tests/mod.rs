@@ -144,7 +144,8 @@ impl Group {
     }
 
     fn new_view(&self, senders: &[u8]) -> SignedNewView {
-        let changes: Vec<_> = senders.iter().map(|&by| Checked(self.view_change(by))).collect();
+        let changes: Vec<_> =
+            senders.iter().map(|&by| Checked::attest(self.view_change(by))).collect();
         (*self.signers[2].new_view(View::new(2), &changes).unwrap()).clone()
     }
 }

@@ -71,17 +71,17 @@ fn the_checkpoint_proof_in_a_view_change_message_outlives_the_message() {
     let mut vault = group.vault();
     vault.enter(View::new(2));
     let mut later = group.view_change(1);
-    let first = Arc::new(Checked(later.clone()));
+    let first = Arc::new(Checked::attest(later.clone()));
     later.change.what.view = View::new(3);
     later.change.what.stable = Stable { checkpoint: group.config.floor, signers: Members::NONE };
     later.proofs.stable = Certificate::default();
     assert_eq!(vault.keep_view_change(&first), Kept::New);
-    assert_eq!(vault.keep_view_change(&Arc::new(Checked(later))), Kept::New);
+    assert_eq!(vault.keep_view_change(&Arc::new(Checked::attest(later))), Kept::New);
     assert_eq!(vault.stable_certificate(&group.stable()), Some(first.proofs.stable.clone()));
     let mut old = group.view_change(2);
     old.change.what.view = View::new(1);
     assert_eq!(
-        vault.keep_view_change(&Arc::new(Checked(old))),
+        vault.keep_view_change(&Arc::new(Checked::attest(old))),
         Kept::Refused,
         "of a view that was left"
     );
@@ -110,7 +110,7 @@ fn certificates_outlive_their_view_until_a_checkpoint_or_a_later_certificate_rep
     let old =
         SignedPrepared { prepared: five, certificate: group.certificate(five.vote(), &[0, 1, 2]) };
     assert_eq!(
-        vault.keep_prepared(Checked(old)),
+        vault.keep_prepared(Checked::attest(old)),
         Kept::Refused,
         "an older one does not replace it"
     );
@@ -126,7 +126,7 @@ fn certificates_outlive_their_view_until_a_checkpoint_or_a_later_certificate_rep
 fn a_view_change_message_keeps_its_certificates_after_a_later_checkpoint() {
     let group = Group::of(4);
     let (mut vault, own) = (group.busy_vault(), group.view_change(0));
-    assert_eq!(vault.keep_view_change(&Arc::new(Checked(own.clone()))), Kept::New);
+    assert_eq!(vault.keep_view_change(&Arc::new(Checked::attest(own.clone()))), Kept::New);
     for by in 0..3 {
         assert_eq!(vault.keep(&group.checkpoint(by, checkpoint(8, 8))), Kept::New);
     }
@@ -192,11 +192,11 @@ fn only_the_newest_view_change_message_of_a_member_is_kept() {
     let first = group.view_change(1);
     let mut other = first.clone();
     other.change.what.claims.pop();
-    let other = Arc::new(Checked(group.signed_again(&other)));
+    let other = Arc::new(Checked::attest(group.signed_again(&other)));
     let mut later = first.clone();
     later.change.what.view = View::new(3);
-    let later = Arc::new(Checked(group.signed_again(&later)));
-    let first = Arc::new(Checked(first));
+    let later = Arc::new(Checked::attest(group.signed_again(&later)));
+    let first = Arc::new(Checked::attest(first));
     assert_eq!(vault.keep_view_change(&first), Kept::New);
     assert_eq!(vault.keep_view_change(&first), Kept::Before);
     let evidence = |view| Evidence::ViewChanges { by: slot(1), view: View::new(view) };
@@ -216,8 +216,8 @@ fn only_the_newest_view_change_message_of_a_member_is_kept() {
 fn the_first_new_view_message_of_a_view_is_kept() {
     let group = Group::of(4);
     let mut vault = group.vault();
-    let first = Arc::new(Checked(group.new_view(&[0, 1, 3])));
-    let other = Arc::new(Checked(group.new_view(&[0, 1, 2])));
+    let first = Arc::new(Checked::attest(group.new_view(&[0, 1, 3])));
+    let other = Arc::new(Checked::attest(group.new_view(&[0, 1, 2])));
     assert_eq!(vault.keep_new_view(Arc::clone(&first)), Kept::New);
     let evidence = |by| Evidence::NewViews { by: slot(by), view: first.view };
     assert_eq!(vault.keep_new_view(Arc::clone(&first)), Kept::Before);
@@ -230,7 +230,7 @@ fn the_first_new_view_message_of_a_view_is_kept() {
     assert_eq!(vault.accusation(&evidence(1)), None, "member 1 did not sign them");
     let mut later = group.new_view(&[0, 1, 2]);
     later.view = View::new(6);
-    assert_eq!(vault.keep_new_view(Arc::new(Checked(later))), Kept::New);
+    assert_eq!(vault.keep_new_view(Arc::new(Checked::attest(later))), Kept::New);
     assert_eq!(vault.keep_new_view(first), Kept::Refused);
 }
 
@@ -255,7 +255,7 @@ fn useless_messages_and_those_of_strangers_are_not_stored() {
 fn flood(group: &Group, vault: &mut Vault, by: u8) {
     let signature = Signature::from_bytes(&[by; 64]);
     let mut say = |what| {
-        let _ = vault.keep(&Checked(Signed { from: slot(by), what, signature }));
+        let _ = vault.keep(&Checked::attest(Signed { from: slot(by), what, signature }));
     };
     for view in [9, 1, u64::MAX, 10, 11] {
         for index in 0..=u64::from(SLOTS) + 1 {
@@ -270,7 +270,7 @@ fn flood(group: &Group, vault: &mut Vault, by: u8) {
     for view in [9, 3, 9, u64::MAX, u64::MAX, 12] {
         for of in [1, 2] {
             let change = full_change(group, by, view, of);
-            let _ = vault.keep_view_change(&Arc::new(Checked(change)));
+            let _ = vault.keep_view_change(&Arc::new(Checked::attest(change)));
         }
     }
 }
@@ -294,7 +294,7 @@ fn a_flood_by_one_member_displaces_nothing_of_the_others() {
     let group = Group::of(4);
     let mut vault = group.vault();
     let claim = prepared(1, 5, 5, &[0, 1, 2]);
-    let honest = Arc::new(Checked(group.view_change(1)));
+    let honest = Arc::new(Checked::attest(group.view_change(1)));
     // The flooding member has voted before, and its vote was counted.
     let counted = prepared(1, 5, 5, &[0, 1, 3]);
     assert_eq!(vault.keep(&group.vote(3, counted.vote())), Kept::New);
@@ -320,14 +320,14 @@ fn a_vault_reaches_its_documented_limit_and_does_not_exceed_it() {
     for index in 1..=u64::from(SLOTS) {
         let certificate = group.certificate(claim(index).vote(), &[0, 1, 2, 3]);
         let it = SignedPrepared { prepared: claim(index), certificate };
-        let _ = vault.keep_prepared(Checked(it));
+        let _ = vault.keep_prepared(Checked::attest(it));
         assert!(vault.len() <= most);
     }
     for by in 0..4 {
         flood(&group, &mut vault, by);
         assert!(vault.len() <= most);
     }
-    let changes: Vec<_> = (0..4).map(|by| Checked(full_change(&group, by, 9, 1))).collect();
+    let changes: Vec<_> = (0..4).map(|by| Checked::attest(full_change(&group, by, 9, 1))).collect();
     let new_view = group.signers[2].new_view(View::new(9), &changes).unwrap();
     assert_eq!(vault.keep_new_view(Arc::new(new_view)), Kept::New);
     let another = group.signers[2].new_view(View::new(9), &changes[1..]).unwrap();

@@ -170,7 +170,7 @@ fn a_new_view_message_with_wrong_view_change_messages_is_rejected() {
         let signed =
             it.changes.iter().zip(it.proofs.iter()).map(|((from, what), (own, proofs))| {
                 let change = Signed { from: *from, what: what.clone(), signature: *own };
-                Checked(SignedViewChange { change, proofs: proofs.clone() })
+                Checked::attest(SignedViewChange { change, proofs: proofs.clone() })
             });
         let signed: Vec<_> = signed.collect();
         (*group.signers[2].new_view(it.view, &signed).unwrap()).clone()

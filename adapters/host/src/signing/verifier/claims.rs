@@ -2,12 +2,12 @@
 
 use super::{Single, Verdict, Verifier, wanted};
 use crate::signing::cache::{SignatureCache, name_of};
-use crate::signing::checked::{Checked, Rejected};
 use crate::signing::hash::signed_bytes;
 use crate::signing::hello::Speaker;
 use crate::signing::shared::{self, Path};
 use crate::signing::validity::{self, BATCH, Claim};
 use crate::signing::wire::{Reply, Request, Signature};
+use crate::signing::{Checked, Rejected};
 use ed25519_zebra::VerificationKey;
 use quorate::id::{Digest, Slot};
 use quorate::pbft::statement::CLIENT;
@@ -141,7 +141,11 @@ impl Verifier {
     ) -> Vec<Result<Checked<T>, Rejected>> {
         let claims: Vec<_> = items.iter().map(claim_of).collect();
         let verdicts = self.verdicts(&claims);
-        items.into_iter().zip(verdicts).map(|(it, verdict)| verdict.map(|()| Checked(it))).collect()
+        items
+            .into_iter()
+            .zip(verdicts)
+            .map(|(it, verdict)| verdict.map(|()| Checked::attest(it)))
+            .collect()
     }
 
     /// Stops after the first batch that contains an invalid signature.
@@ -177,7 +181,7 @@ impl Verifier {
                 some.iter().flat_map(|it| it.2.iter().flatten()),
             ));
             some.iter().map(move |(verifier, message, claim)| {
-                verifier.verdict(claim, are_valid).map(|()| message.map(|it| Checked(*it)))
+                verifier.verdict(claim, are_valid).map(|()| message.map(|it| Checked::attest(*it)))
             })
         });
         verdicts.collect()

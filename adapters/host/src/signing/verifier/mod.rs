@@ -4,11 +4,8 @@ mod certificates;
 mod claims;
 mod keys;
 
-pub(super) use certificates::named;
-
-use super::accusation::Accusation;
+use super::Accusation;
 use super::cache::SignatureCache;
-use super::checked::{Checked, Checks, Rejected};
 use super::former_keys::Former;
 use super::hash::{signed_bytes, statement_digest};
 use super::hello::{Hello, Speaker};
@@ -16,14 +13,24 @@ use super::keys::PublicKey;
 use super::roll::Roll;
 use super::validity::Claim;
 use super::wire::{Reply, Request, Signed};
+use super::{Checked, Rejected};
 use crate::sorted::SortedMap;
 use ed25519_zebra::VerificationKey;
-use quorate::id::{ClientId, Digest, Slot, View};
+use quorate::id::{ClientId, Digest, Slot};
 use quorate::pbft::statement::CLIENT;
-use quorate::pbft::{Checkpoint, Config, Message, Scope, Statement};
+use quorate::pbft::{Checkpoint, Config, Message, Scope};
 use quorate::rules::RulesNumber;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, RwLock};
+
+/// How much work a [`Verifier`](super::Verifier) had.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Checks {
+    /// How many signatures were checked.
+    pub made: u64,
+    /// How many signatures were known to be valid already.
+    pub spared: u64,
+}
 
 /// The part of a packet whose signature is checked in a batch with others.
 #[derive(Clone, Copy)]
@@ -119,7 +126,7 @@ impl Verifier {
             Rejected::NoSuchSigner => no_such_signer,
             Rejected::Unsound => unsound,
             // It may be valid.
-            Rejected::Unwanted => return,
+            _ => return,
         };
         counter.fetch_add(1, Ordering::Relaxed);
     }
@@ -155,7 +162,7 @@ impl Verifier {
     ) -> Result<Checked<Signed<Message>>, Rejected> {
         wanted(wants)?;
         self.member(&message.what.into(), message.from, &message.signature)?;
-        Ok(Checked(message))
+        Ok(Checked::attest(message))
     }
 
     /// Whether a member has signed a message in this scope, with the key that it has now.
@@ -183,7 +190,7 @@ impl Verifier {
     pub fn request(&self, request: Request, wants: bool) -> Result<Checked<Request>, Rejected> {
         wanted(wants)?;
         self.are_right(&[self.claim_of_client(&request)])?;
-        Ok(Checked(request))
+        Ok(Checked::attest(request))
     }
 
     /// Checks requests that the machine wants, in batches. Each result is the same as that of a single check.
@@ -215,7 +222,7 @@ impl Verifier {
     pub fn reply(&self, reply: Reply, wants: bool) -> Result<Checked<Reply>, Rejected> {
         wanted(wants)?;
         self.are_right(&[self.claim_of_reply(&reply)])?;
-        Ok(Checked(reply))
+        Ok(Checked::attest(reply))
     }
 
     /// Checks answers in batches. Each result is the same as that of a single check.
@@ -251,33 +258,8 @@ impl Verifier {
         if !it.is_sound() {
             return Err(Rejected::Unsound);
         }
-        match &it {
-            Accusation::Messages(first, second) => {
-                for said in [first, second] {
-                    self.member(&said.what.into(), said.from, &said.signature)?;
-                }
-            }
-            Accusation::ViewChanges(first, second) => {
-                for said in [first, second] {
-                    self.member(&Statement::ViewChange(&said.what), said.from, &said.signature)?;
-                }
-            }
-            Accusation::NewViews(first, second) => {
-                for said in [first, second] {
-                    let changes = named(&said.what.changes, &self.scope);
-                    let statement = Statement::NewView { view: said.what.view, changes: &changes };
-                    self.member(&statement, said.from, &said.signature)?;
-                }
-            }
-        }
-        Ok(Checked(it))
-    }
-
-    /// The primary of a view, by the same rule as in the machine: the members take turns.
-    pub(super) fn primary_of(&self, view: View) -> Option<Slot> {
-        let members = self.roll.members();
-        let turn = view.number().checked_rem(members.len() as u64)?;
-        members.iter().nth(usize::try_from(turn).ok()?)
+        it.try_each(self, |said, signature| self.member(said, it.by(), signature))?;
+        Ok(Checked::attest(it))
     }
 }
 

@@ -77,7 +77,7 @@ impl<S: Service> Member<S> {
     }
 
     fn check_quorum(&mut self, now: Instant, effects: &mut Vec<Effect>) -> Readiness {
-        let (config, health) = (self.council.pbft().config(), &mut self.health);
+        let (config, health) = (self.core.council().pbft().config(), &mut self.health);
         let others = config.members.without(self.me);
         let paused = health.pinged_at.map_or(FRESH, |at| now.since(at));
         let to = health.silent(now, others, FRESH.divided(2));

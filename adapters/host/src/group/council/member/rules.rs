@@ -44,7 +44,7 @@ impl<S: Service> Member<S> {
 
     /// The rules number for operators. `None` if the state has none.
     pub(crate) fn rules(&self) -> Option<Standing> {
-        self.council.state().rules_number().map(|it| self.agreement.standing(it))
+        self.core.council().state().rules_number().map(|it| self.agreement.standing(it))
     }
 
     /// Handles another member's message about the rules number.
@@ -58,7 +58,7 @@ impl<S: Service> Member<S> {
         let Some(message) = Message::from_bytes(bytes) else { return };
         let is_valid = |to, signature: Option<Signature>| {
             raise::<S>(to).zip(signature).is_some_and(|((sequence, command), signature)| {
-                self.verifier.decree(sequence, &command, (from, signature)).is_ok()
+                self.host.verifier.decree(sequence, &command, (from, signature)).is_ok()
             })
         };
         let answer = self.agreement.hear(now.mono, from, message, &is_valid);
@@ -68,13 +68,13 @@ impl<S: Service> Member<S> {
 
     /// Asks and decrees when that is due, and submits the request once enough members have decreed.
     pub(super) fn follow_rules(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        let rules = self.council.state().rules_number();
+        let rules = self.core.council().state().rules_number();
         let Some(rules) = rules.filter(|it| !self.agreement.is_settled(*it)) else { return };
-        let config = self.council.pbft().config();
+        let config = self.core.council().pbft().config();
         let (members, timeout) = (config.members, config.timeout);
         let (others, quorum) = (members.without(self.me), quorum::correct(members.len()));
         let group = Group { rules, members, voters: members, quorum, timeout };
-        let sign = |to| raise::<S>(to).map(|(sequence, it)| self.signer.decree(sequence, &it));
+        let sign = |to| raise::<S>(to).map(|(sequence, it)| self.host.signer.decree(sequence, &it));
         let (messages, risen) = self.agreement.settle(now.mono, group, &sign);
         effects.extend(messages.into_iter().map(|it| send(others, it)));
         effects.extend(risen.map(|to| Effect::Event(Event::RulesRaised { to: to.number() })));
@@ -85,7 +85,7 @@ impl<S: Service> Member<S> {
             let decrees = decrees.into_iter().map(|(from, it)| Some((from, it?)));
             Request::decreed(sequence, &command, &decrees.collect::<Option<Vec<_>>>()?)
         });
-        if let Some(request) = request.and_then(|it| read(&self.verifier, it).ok()) {
+        if let Some(request) = request.and_then(|it| read(&self.host.verifier, it).ok()) {
             let packet = Packet::Request(Box::new(request.signed.clone()));
             effects.push(Effect::Send(others, Arc::new(packet)));
             self.request(now, self.me, request, effects);

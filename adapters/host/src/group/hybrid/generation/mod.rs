@@ -121,7 +121,7 @@ impl Generation {
     pub(super) fn after<S: Service<Command: Codec>>(
         council: &council::Member<Rules<S>>,
     ) -> Option<Self> {
-        let (stable, state) = council.last_state()?;
+        let (stable, state) = council.core.last_state()?;
         let charter = council.council().state().charter();
         let members = council.verifier().member_keys();
         let end = End { members, stable: stable.clone(), state: state.to_vec() };

@@ -25,7 +25,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
 
     fn backup(&self) -> Option<Backup> {
         let ((stable, state), (group, driver)) =
-            (self.council.stable_state()?, (self.group(), &self.node.driver));
+            (self.council.core.stable_state()?, (self.group(), &self.node.driver));
         let signed = End {
             members: self.verifier().member_keys(),
             stable: stable.clone(),

@@ -3,15 +3,15 @@
 use super::packet::Packet;
 use super::{Effect, HybridMember};
 use crate::group::council::{self, Heard};
-use crate::group::hybrid::chunks::{self, Message, Next, Place};
+use crate::group::hybrid::chunks::{self, Message};
 use crate::group::hybrid::core::GroupHolder;
-use crate::group::hybrid::rules::{Rules, is_critical};
+use crate::group::hybrid::rules::Rules;
 use crate::group::raft::driver;
 use crate::group::raft::member::Host;
 use crate::service::Service;
 use crate::wire::protocol::MemberMessage;
+use quorate::__private::wiring::{Next, Place, Wiring};
 use quorate::codec::Codec;
-use quorate::council::Work;
 use quorate::group::Input;
 use quorate::id::{Index, Members, Slot};
 use quorate::time::Now;
@@ -30,7 +30,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         effects: &mut Vec<Effect<S::Command>>,
     ) {
         self.tell_held_back(now, from, effects);
-        self.closings.hear(Members::only(from).shared(self.others));
+        self.wiring.hear(from);
         let heard = match heard {
             Heard::Request(request) if !self.admits(&request) => return,
             Heard::Request(request) if council::reads_the_log(&request.signed.command) => {
@@ -52,18 +52,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             }
         }
         if let Heard::Request(request) = &heard
-            && let Work::Command(decree) = &request.request.work
-            && is_critical(&request.request.work)
-            && self
-                .council
-                .council()
-                .answer(request.request.client)
-                .is_none_or(|last| last.sequence < request.request.sequence)
+            && let Some(input) = Wiring::announce(&self.council.core, &request.request)
         {
-            let charter = self.council.council().state().charter();
-            let (client, sequence) =
-                (request.request.client, charter.name_of(request.request.sequence, decree));
-            self.feed(now, Input::Request { client, sequence });
+            self.feed(now, input);
         }
         let mut all = Vec::new();
         self.council.hear(self.clock.at(now), from, heard, &mut all);
@@ -91,14 +82,14 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
                 return Some(driver::Event::Member(from, message));
             }
             Packet::Fetch(request) => {
-                let request = self.segments.admit(now.mono, from, request)?;
+                let request = self.wiring.segments.admit(now.mono, from, request)?;
                 self.feed(now, Input::Fetch { from, request });
             }
             Packet::Segment(segment, entries) => {
                 self.feed(now, Input::Segment { from, segment, entries: &entries })
             }
             Packet::NeedState(checkpoint) => {
-                let checkpoint = self.states.admit(now.mono, from, checkpoint)?;
+                let checkpoint = self.wiring.states.admit(now.mono, from, checkpoint)?;
                 let state = self.group().state_at(&checkpoint);
                 effects
                     .extend(send_state(from, state.and_then(|it| chunks::begin(checkpoint, it))));
@@ -106,8 +97,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             Packet::State(bytes) => match Message::from_bytes(&bytes) {
                 Some(Message::Want(place)) => self.send_chunk(now, from, place, effects),
                 Some(Message::Chunk(place, length, chunk)) => {
-                    match self.copies.take(from, place, length, chunk)? {
-                        Next::Ask(request) => effects.extend(send_state(from, Some(request))),
+                    match self.wiring.copies.take(from, place, length, chunk)? {
+                        Next::Ask(next) => {
+                            effects.extend(send_state(from, Message::Want(next).to_bytes()))
+                        }
                         Next::Whole(state) => self.feed(now, Input::State(&state)),
                     }
                 }
@@ -125,7 +118,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         place: Place,
         effects: &mut Vec<Effect<S::Command>>,
     ) {
-        let Some(place) = self.chunks.admit(now.mono, to, place) else { return };
+        let Some(place) = self.wiring.chunks.admit(now.mono, to, place) else { return };
         let state = self.group().state_at(&place.checkpoint);
         effects.extend(send_state(to, state.and_then(|it| chunks::chunk(place, it))));
     }

@@ -14,10 +14,8 @@ pub(crate) use accepted::AllAccepted;
 pub use packet::{Packet, PacketRewriter};
 
 use super::CouncilClock;
-use super::chunks::{Copies, Place};
 use super::core::{CouncilView, GroupEffect, GroupHolder};
 use super::generation::Generation;
-use super::pauses::Pauses;
 use super::reads::Reads;
 use super::rules::Rules;
 use crate::group::council::{self, Asked, check};
@@ -29,8 +27,9 @@ use crate::signing::{Accusation, LogHash, Reply, Signer, Verifier};
 use crate::sorted::SortedMap;
 use crate::storage::council::Done;
 use crate::wire::generation::generation_of;
+use quorate::__private::wiring::Wiring;
 use quorate::codec::Codec;
-use quorate::group::{Checkpoint, Decree, Fetch, Group, Input, Mode, client_of};
+use quorate::group::{Decree, Group, Input, client_of};
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, GroupId, Index, Members, Slot};
 use quorate::rules::RulesNumber;
@@ -55,11 +54,6 @@ pub enum Effect<C> {
     Event(Event),
 }
 
-/// The least time between two answers to one member: with entries, with a state, and with a chunk of one.
-const BETWEEN_SEGMENTS: Span = Span::micros(200);
-const BETWEEN_STATES: Span = Span::millis(100);
-const BETWEEN_CHUNKS: Span = Span::millis(1);
-
 /// A member, without its sockets and threads.
 pub(crate) struct HybridMember<S: Service<Command: Codec>, M, H> {
     me: Slot,
@@ -75,32 +69,20 @@ pub(crate) struct HybridMember<S: Service<Command: Codec>, M, H> {
     answered: accepted::AllAnswered,
     /// Those that earlier councils have accepted. They are answered when their clients ask this one.
     inherited: AllAccepted,
-    /// The last position of the council that the group knows.
-    followed: Option<Index>,
-    /// The liars that it knows.
-    accused: Members,
-    /// The requests of other members: for entries, for a state, and for a chunk of one.
-    segments: Pauses<Fetch>,
-    states: Pauses<Checkpoint>,
-    chunks: Pauses<Place>,
-    copies: Copies,
+    pub(crate) wiring: Wiring,
     clients: clients::Listing,
     reads: Reads<S>,
     /// This member's signature of the council's last checkpoint, while it is [held back](ending).
     withheld: Option<council::Packet>,
     is_among_many: bool,
-    closings: gathering::Closings,
     clock: CouncilClock,
     /// The number of the last decree, and from when on it may be repeated, by that clock.
     decreed: (u64, Instant),
-    /// Until when this primary [waits for more requests](gathering), by that clock.
-    pub(crate) gathers_until: Option<Instant>,
     /// A wish that waits until the host [admits](Self::admit_wish) it: its number, its epoch, and when the group has last output it.
     held_wish: Option<(u64, u32, Instant)>,
     /// Set while the host hears too few members for a quorum. The council's timers then rest.
     pub(crate) is_cut_off: bool,
     turn: Option<turns::Turn>,
-    told: held_back::Told,
 }
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
@@ -110,8 +92,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         mut council: council::Member<Rules<S>>,
         node: raft::Participant<S, M, H>,
     ) -> Self {
-        (council.is_sent, council.gathers) = (accepted::is_sent, true);
-        council.is_outdated =
+        (council.host.replies.is_sent, council.core.gathers) = (accepted::is_sent, true);
+        council.host.is_outdated =
             |rules, client, sequence| rules.charter().is_outdated(client, sequence);
         let config = council.council().pbft().config();
         let (me, others) = (config.me, config.members.without(config.me));
@@ -126,24 +108,16 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             checked_at: (0, Index::ZERO),
             answered: SortedMap::new(),
             inherited: SortedMap::new(),
-            followed: None,
-            accused: Members::NONE,
-            segments: Pauses::new(BETWEEN_SEGMENTS),
-            states: Pauses::new(BETWEEN_STATES),
-            chunks: Pauses::new(BETWEEN_CHUNKS),
-            copies: Copies::default(),
+            wiring: Wiring::new(me, others),
             clients: clients::Listing::default(),
             reads: Reads::new(),
             withheld: None,
             is_among_many: false,
-            closings: gathering::Closings::new(others),
             clock: CouncilClock::new(),
             decreed: (0, Instant::ORIGIN),
-            gathers_until: None,
             held_wish: None,
             is_cut_off: false,
             turn: None,
-            told: held_back::Told::default(),
         }
     }
 
@@ -234,14 +208,14 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
     pub(crate) fn deadline(&self) -> Option<Instant> {
         earlier(
             self.deadline_of_log(),
-            earlier(self.council.deadline(), self.gathers_until)
+            earlier(self.council.deadline(), self.wiring.gathers_until)
                 .map(|at| at.after(self.clock.lag())),
         )
     }
 
     /// The same without the council.
     pub(crate) fn deadline_of_log(&self) -> Option<Instant> {
-        earlier(self.node.deadline(), earlier(self.segments.deadline(), self.chunks.deadline()))
+        earlier(self.node.deadline(), self.wiring.deadline())
     }
 
     fn feed(&mut self, now: Now, input: Input<'_, S::Command, LogHash>) {
@@ -295,10 +269,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         inbox: &mut Inbox<S>,
         effects: &mut Vec<Effect<S::Command>>,
     ) -> Result<bool, Stopped> {
-        while let Some((from, request)) = self.segments.take_due(now.mono) {
+        while let Some((from, request)) = self.wiring.segments.take_due(now.mono) {
             self.receive(now, from, Packet::Fetch(request), effects);
         }
-        while let Some((from, place)) = self.chunks.take_due(now.mono) {
+        while let Some((from, place)) = self.wiring.chunks.take_due(now.mono) {
             self.send_chunk(now, from, place, effects);
         }
         self.give_backups(inbox);
@@ -330,18 +304,15 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             for effect in new.drain(..) {
                 effects.extend(self.translate(effect));
             }
-            let executed = self.council.council().executed();
-            if self.followed != Some(executed) {
-                self.followed = Some(executed);
-                self.drop_late_reports(now, &mut new);
+            if let Some(late) = self.wiring.follow(&self.council.core) {
+                late.for_each(|it| self.council.drop_request(self.clock.at(now), it, &mut new));
                 let charter = self.council.council().state().charter();
                 self.node.step_observed(now, |core, out| {
                     core.inner_mut().follow(now, charter, out);
                 });
             }
-            if self.accused != self.council.accused() {
-                self.accused = self.council.accused();
-                self.feed(now, Input::Accused(self.accused));
+            if let Some(input) = self.wiring.accuse(self.council.accused()) {
+                self.feed(now, input);
             }
             let has_offered = self.follow_clients(now, &mut new, effects);
             self.serve_reads(now, effects);
@@ -364,7 +335,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
                         let packet = Packet::Segment(segment, entries);
                         effects.push(Effect::Send(Members::only(to), packet));
                     }
-                    GroupEffect::EndTurn => self.council.end_turn(),
+                    GroupEffect::EndTurn => self.council.core.end_turn(),
                     GroupEffect::HeldBack(to, word) => {
                         effects.push(Effect::Send(to, Packet::of_word(word)));
                     }
@@ -375,18 +346,14 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
                             self.feed(now, Input::State(&state));
                             continue;
                         }
-                        self.copies.want(Some(checkpoint));
+                        self.wiring.copies.want(Some(checkpoint));
                         // All are asked, because some may lie and others may not have it.
                         effects.push(Effect::Send(self.others, Packet::NeedState(checkpoint)));
                     }
                 }
             }
         }
-        let mode = self.group().mode();
-        self.closings.watch(now.mono, mode);
-        if mode != Mode::Behind {
-            self.copies.want(None);
-        }
+        self.wiring.settle(now.mono, self.group().mode());
         self.answer_accepted(effects);
         effects.extend(self.release_signature());
         let (council, pbft) = (self.council.council(), self.council.council().pbft());

@@ -29,7 +29,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         let since = before.as_ref().map_or(now, |it| it.since);
         let is_over = now.since(since) >= pbft.config().timeout.times(TIMEOUTS);
         if is_over && before.is_some_and(|it| it.rounds < rounds) {
-            self.council.end_turn();
+            self.council.core.end_turn();
         }
         self.turn = Some(Turn { view, since, rounds });
     }

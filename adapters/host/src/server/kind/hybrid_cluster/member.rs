@@ -377,7 +377,7 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
                 earlier(self.served.member.deadline_of_log(), self.served.lifecycle.deadline()),
                 self.served.inbox.events.first().map(|_| Instant::ORIGIN),
             ),
-            earlier(of_council, self.served.member.gathers_until),
+            earlier(of_council, self.served.member.wiring.gathers_until),
         ]
     }
 

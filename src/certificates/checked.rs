@@ -1,15 +1,13 @@
 //! The type of messages whose signatures are valid, and the reasons for rejecting others.
 
-use super::wire::{Signed, SignedNewView, SignedStable, SignedViewChange};
-use quorate::id::Slot;
-use quorate::pbft::statement::CLIENT;
-use quorate::pbft::{Message, NewView, Stable, Verified, ViewChange};
-use std::fmt;
-use std::ops::Deref;
+use super::signed::{Signed, SignedNewView, SignedStable, SignedViewChange};
+use crate::id::Slot;
+use crate::pbft::statement::CLIENT;
+use crate::pbft::{Message, NewView, Stable, Verified, ViewChange};
+use core::fmt;
+use core::ops::Deref;
 
-/// A message whose signatures are valid. Only a [`Verifier`](super::Verifier) makes it of what arrives, and
-/// only a
-/// [`Signer`](super::Signer) of what this host sends.
+/// A message whose signatures are valid. Only a verifier makes it of what arrives, and only a signer of what this host sends.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Checked<T>(pub(super) T);
 
@@ -21,6 +19,12 @@ impl<T> Deref for Checked<T> {
 }
 
 impl<T> Checked<T> {
+    /// The caller has checked the signatures.
+    #[doc(hidden)]
+    pub const fn attest(message: T) -> Self {
+        Self(message)
+    }
+
     /// The message alone.
     #[must_use]
     pub fn into_inner(self) -> T {
@@ -28,7 +32,7 @@ impl<T> Checked<T> {
     }
 }
 
-impl Checked<Signed<Message>> {
+impl<P: Clone> Checked<Signed<Message, P>> {
     /// The message in the form that the machine accepts.
     #[must_use]
     pub const fn verified(&self) -> Verified<Message> {
@@ -36,7 +40,7 @@ impl Checked<Signed<Message>> {
     }
 }
 
-impl Checked<SignedViewChange> {
+impl<P: Clone> Checked<SignedViewChange<P>> {
     /// The message in the form that the machine accepts.
     #[must_use]
     pub const fn verified(&self) -> Verified<&ViewChange> {
@@ -45,13 +49,13 @@ impl Checked<SignedViewChange> {
 
     /// The checkpoint in the message, with its proof.
     #[must_use]
-    pub fn stable(&self) -> Checked<SignedStable> {
+    pub fn stable(&self) -> Checked<SignedStable<P>> {
         let certificate = self.0.proofs.stable.clone();
         Checked(SignedStable { stable: self.0.change.what.stable, certificate })
     }
 }
 
-impl Checked<SignedNewView> {
+impl<P: Clone> Checked<SignedNewView<P>> {
     /// The message in the form that the machine accepts.
     #[must_use]
     pub fn verified(&self) -> Verified<NewView<'_>> {
@@ -59,7 +63,7 @@ impl Checked<SignedNewView> {
     }
 
     /// The checkpoints in the view-change messages, with their proofs.
-    pub fn stables(&self) -> impl Iterator<Item = Checked<SignedStable>> + '_ {
+    pub fn stables(&self) -> impl Iterator<Item = Checked<SignedStable<P>>> + '_ {
         let each = self.0.changes.iter().zip(self.0.proofs.iter());
         each.map(|((_, change), (_, proofs))| {
             let certificate = proofs.stable.clone();
@@ -68,21 +72,12 @@ impl Checked<SignedNewView> {
     }
 }
 
-impl Checked<SignedStable> {
+impl<P: Clone> Checked<SignedStable<P>> {
     /// The proof in the form that the machine accepts.
     #[must_use]
     pub const fn verified(&self) -> Stable {
         self.0.stable
     }
-}
-
-/// How much work a [`Verifier`](super::Verifier) had.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Checks {
-    /// How many signatures were checked.
-    pub made: u64,
-    /// How many signatures were known to be valid already.
-    pub spared: u64,
 }
 
 /// Why a message was rejected.
@@ -115,4 +110,4 @@ impl fmt::Display for Rejected {
     }
 }
 
-impl std::error::Error for Rejected {}
+impl core::error::Error for Rejected {}

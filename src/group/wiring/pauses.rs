@@ -1,35 +1,38 @@
 //! How often a member is sent what it lacks. A short request can cause much work, so each member is served once in a while.
 
-use crate::sorted::SortedMap;
-use quorate::id::Slot;
-use quorate::time::{Instant, Span};
+use crate::bounded::Map;
+use crate::id::Slot;
+use crate::limits::MOST;
+use crate::time::{Instant, Span};
 
 /// When each member's next request of one kind may be answered.
-pub(super) struct Pauses<R> {
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Pauses<R> {
     pause: Span,
     /// With the newest request that came before that time. A correct member sends one if the round trip is shorter than the pause.
-    next: SortedMap<Slot, (Instant, Option<R>)>,
+    next: Map<Slot, (Instant, Option<R>), { MOST.members }>,
 }
 
 impl<R> Pauses<R> {
     pub(super) const fn new(pause: Span) -> Self {
-        Self { pause, next: SortedMap::new() }
+        Self { pause, next: Map::new() }
     }
 
     /// The request, if it may be answered now. Otherwise [`take_due`](Self::take_due) returns it after the pause.
-    pub(super) fn admit(&mut self, now: Instant, from: Slot, request: R) -> Option<R> {
-        let (next, waiting) = self.next.entry(from).or_insert((now, None));
+    pub fn admit(&mut self, now: Instant, from: Slot, request: R) -> Option<R> {
+        let (next, waiting) = self.next.or_insert(from, (now, None))?;
         *waiting = Some(request);
         waiting.take_if(|_| now >= *next).inspect(|_| *next = now.after(self.pause))
     }
 
     /// When the first request that waits is due.
-    pub(super) fn deadline(&self) -> Option<Instant> {
+    #[must_use]
+    pub fn deadline(&self) -> Option<Instant> {
         self.next.values().filter(|it| it.1.is_some()).map(|it| it.0).min()
     }
 
     /// A request whose pause is over, and its sender.
-    pub(super) fn take_due(&mut self, now: Instant) -> Option<(Slot, R)> {
+    pub fn take_due(&mut self, now: Instant) -> Option<(Slot, R)> {
         let mut due = self.next.iter_mut().filter(|(_, (next, _))| now >= *next);
         due.find_map(|(from, (_, waiting))| Some((*from, waiting.take()?)))
     }

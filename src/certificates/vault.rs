@@ -1,5 +1,24 @@
 //! The store of signatures from which certificates and accusations are made.
 //!
+//! # What a host does, in order
+//!
+//! The machine names signers, and the host must have their signatures. So it keeps this order:
+//!
+//! - **A message arrives.** Ask the machine whether it wants the message. If so, check the signature, then
+//!   store it in the vault. Pass the message to the machine only if the vault stored it.
+//! - **The machine outputs a message.** Sign it and store the signature in the vault too, in the order of the
+//!   outputs: this member's own vote comes before the certificate that contains it.
+//! - **The machine outputs a write.** Write the certificate together with it: [`Vault::hold`] returns the one
+//!   of a prepared value, [`Vault::hold_stable`] the one of a stable checkpoint. A full image can contain a
+//!   value whose certificate includes this member's own vote before that vote is sent. Then the host signs
+//!   the vote for it.
+//! - **The machine leaves a view.** Call [`Vault::enter`], then sign the view-change message and store it at
+//!   once. Do the same while reading the log after a restart, because later records may remove the
+//!   certificates that it needs.
+//! - **The machine writes that a view has begun.** Call [`Vault::enter`]. The primary signs the new-view
+//!   message and stores it now, from the view-change messages that the machine has chosen: the vault may have
+//!   newer ones by the time the write is durable.
+//!
 //! # Memory
 //!
 //! Each member has a share of its own. Whatever does not fit into a member's share is refused, and the other
@@ -18,13 +37,14 @@
 use super::accusation::Accusation;
 use super::checked::Checked;
 use super::share::{Change, Share, put, weigh};
-use super::wire::{
-    Begun, Certificate, Proofs, Signature, Signed, SignedNewView, SignedPrepared, SignedStable,
+use super::signed::{
+    Begun, Certificate, Proofs, Signed, SignedNewView, SignedPrepared, SignedStable,
 };
-use crate::sorted::SortedMap;
-use quorate::id::{Index, Members, Slot, View};
-use quorate::pbft::{Config, Evidence, Message, Phase, Prepared, Stable, ViewChange, Vote};
-use std::sync::Arc;
+use crate::bounded::Map;
+use crate::bounded::Shared;
+use crate::id::{Index, Members, Slot, View};
+use crate::limits::{MOST, SLOTS};
+use crate::pbft::{Config, Evidence, Message, Phase, Prepared, Stable, ViewChange, Vote};
 
 /// What the vault did with something that it was to store.
 #[must_use = "the machine must not be told what was refused"]
@@ -44,34 +64,36 @@ pub enum Kept {
 
 /// The store of signatures. It must follow the machine: the window through
 /// [`hold_stable`](Self::hold_stable), the view through [`enter`](Self::enter).
-#[derive(Clone, Debug)]
-pub struct Vault {
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Vault<P> {
     slots: usize,
     checkpoints: usize,
     view: View,
     low: Index,
-    shares: SortedMap<Slot, Share>,
-    claims: SortedMap<Index, SignedPrepared>,
-    stable: Option<SignedStable>,
+    shares: Map<Slot, Share<P>, { MOST.members }>,
+    claims: Map<Index, SignedPrepared<P>, SLOTS>,
+    stable: Option<SignedStable<P>>,
     /// The newest proof of a checkpoint that the machine has received. The machine may not have reached it
     /// yet.
-    ahead: Option<SignedStable>,
-    new_view: Option<Arc<Checked<SignedNewView>>>,
+    ahead: Option<SignedStable<P>>,
+    new_view: Option<Shared<Checked<SignedNewView<P>>>>,
     /// The newest new-view message that contradicts that one.
-    odd_new_view: Option<Signed<Begun>>,
+    odd_new_view: Option<Signed<Begun, P>>,
 }
 
-impl Vault {
+impl<P: Clone> Vault<P> {
     /// An empty vault for a member with this configuration.
     #[must_use]
     pub fn new(config: &Config) -> Self {
+        let mut shares = Map::new();
+        config.members.iter().for_each(|slot| drop(shares.insert(slot, Share::new())));
         Self {
             slots: config.slots as usize,
             checkpoints: checkpoints(config),
             view: View::ZERO,
             low: config.floor.index,
-            shares: config.members.iter().map(|slot| (slot, Share::default())).collect(),
-            claims: SortedMap::new(),
+            shares,
+            claims: Map::new(),
             stable: None,
             ahead: None,
             new_view: None,
@@ -92,8 +114,8 @@ impl Vault {
     }
 
     /// Stores a member's signed message. Also call this for this member's own.
-    pub fn keep(&mut self, message: &Checked<Signed<Message>>) -> Kept {
-        let Signed { from, what, signature } = **message;
+    pub fn keep(&mut self, message: &Checked<Signed<Message, P>>) -> Kept {
+        let Signed { from, what, signature } = message.0.clone();
         let (low, high) = (self.low, self.low.plus(self.slots as u64));
         let Some(share) = self.shares.get_mut(&from) else { return Kept::Refused };
         let kept = match what {
@@ -111,13 +133,13 @@ impl Vault {
             Message::Status(_) => Kept::Before,
         };
         if kept == Kept::Contradiction {
-            share.odd = Some(**message);
+            share.odd = Some(message.0.clone());
         }
         kept
     }
 
     /// Stores a member's view-change message in place of an older one. Also call this for this member's own.
-    pub fn keep_view_change(&mut self, it: &Change) -> Kept {
+    pub fn keep_view_change(&mut self, it: &Change<P>) -> Kept {
         let Some(share) = self.shares.get_mut(&it.change.from) else { return Kept::Refused };
         let view = it.change.what.view;
         let kept = match &share.change {
@@ -125,11 +147,11 @@ impl Vault {
             Some(known) if known.change.what == it.change.what => return Kept::Before,
             Some(known) if known.change.what.view > view => return Kept::Refused,
             Some(known) if known.change.what.view == view => {
-                share.odd_change = Some(Arc::clone(it));
+                share.odd_change = Some(Shared::clone(it));
                 Kept::Contradiction
             }
             _ => {
-                (share.change, share.odd_change) = (Some(Arc::clone(it)), None);
+                (share.change, share.odd_change) = (Some(Shared::clone(it)), None);
                 Kept::New
             }
         };
@@ -142,7 +164,7 @@ impl Vault {
     /// Stores a new-view message, unless the vault has that of a later view. A primary stores its own one
     /// when it writes the beginning of the view to the disk: newer view-change messages may arrive before
     /// that write is durable.
-    pub fn keep_new_view(&mut self, it: Arc<Checked<SignedNewView>>) -> Kept {
+    pub fn keep_new_view(&mut self, it: Shared<Checked<SignedNewView<P>>>) -> Kept {
         match &self.new_view {
             Some(known) if known.view > it.view => Kept::Refused,
             Some(known) if known.view == it.view && known.changes == it.changes => Kept::Before,
@@ -158,7 +180,7 @@ impl Vault {
     }
 
     /// Stores the certificate of a prepared value, read from the disk.
-    pub fn keep_prepared(&mut self, it: Checked<SignedPrepared>) -> Kept {
+    pub fn keep_prepared(&mut self, it: Checked<SignedPrepared<P>>) -> Kept {
         let Prepared { index, view, signers, .. } = it.prepared;
         let is_newer = self.claims.get(&index).is_none_or(|SignedPrepared { prepared, .. }| {
             let is_part = prepared.signers.minus(signers).is_empty();
@@ -167,12 +189,11 @@ impl Vault {
         if index <= self.low || self.low.plus(self.slots as u64) < index || !is_newer {
             return Kept::Refused;
         }
-        self.claims.insert(index, it.0);
-        Kept::New
+        self.claims.insert(index, it.0).map_or(Kept::Refused, |_| Kept::New)
     }
 
     /// Stores the proof of a stable checkpoint, read from the disk.
-    pub fn keep_stable(&mut self, it: Checked<SignedStable>) -> Kept {
+    pub fn keep_stable(&mut self, it: Checked<SignedStable<P>>) -> Kept {
         if it.stable.checkpoint.index <= self.low {
             return Kept::Refused;
         }
@@ -182,7 +203,7 @@ impl Vault {
 
     /// Stores the proof of a checkpoint that the machine is about to receive. Once the machine has moved its
     /// window there, the host calls [`hold_stable`](Self::hold_stable).
-    pub fn keep_ahead(&mut self, it: Checked<SignedStable>) {
+    pub fn keep_ahead(&mut self, it: Checked<SignedStable<P>>) {
         let newest = self.ahead.as_ref().map_or(self.low, |it| it.stable.checkpoint.index);
         if it.stable.checkpoint.index > newest.max(self.low) {
             self.ahead = Some(it.0);
@@ -191,11 +212,11 @@ impl Vault {
 
     /// The certificate of a prepared value: the votes of its signers, if the vault has them all.
     #[must_use]
-    pub fn certificate(&self, prepared: &Prepared) -> Option<Certificate> {
+    pub fn certificate(&self, prepared: &Prepared) -> Option<Certificate<P>> {
         let Prepared { view, index, value, signers } = *prepared;
         collect(signers, |signer| {
             let vote = self.shares.get(&signer)?.votes.get(&(view, index, Phase::Prepare));
-            let heard = vote.filter(|(of, _)| *of == value).map(|(_, signature)| *signature);
+            let heard = vote.filter(|(of, _)| *of == value).map(|(_, signature)| signature.clone());
             let is_it = |(it, _): &(&Prepared, _)| it.vote() == prepared.vote();
             let mut proofs = self.claim_proofs(index).filter(is_it);
             heard.or_else(|| proofs.find_map(|(it, proof)| of(proof, it.signers, signer)))
@@ -205,7 +226,7 @@ impl Vault {
     /// Every stored certificate of a prepared value at a position. After this member has left a view it may
     /// have to send its view-change message again, when a stable checkpoint has removed the votes. The
     /// certificates are then in that message itself.
-    fn claim_proofs(&self, index: Index) -> impl Iterator<Item = (&Prepared, &Certificate)> {
+    fn claim_proofs(&self, index: Index) -> impl Iterator<Item = (&Prepared, &Certificate<P>)> {
         let held = self.claims.get(&index).map(|it| (&it.prepared, &it.certificate));
         let changes = self.shares.values().filter_map(|share| share.change.as_ref());
         let claims =
@@ -216,7 +237,7 @@ impl Vault {
     /// Like [`certificate`](Self::certificate), and keeps the result. To be called when the machine has
     /// prepared the value. The machine claims it in view-change messages until a checkpoint there is stable,
     /// or until it prepares another value at that position in a later view.
-    pub fn hold(&mut self, prepared: &Prepared) -> Option<SignedPrepared> {
+    pub fn hold(&mut self, prepared: &Prepared) -> Option<SignedPrepared<P>> {
         let certificate = self.certificate(prepared)?;
         let held = SignedPrepared { prepared: *prepared, certificate };
         // It is refused if it is stored already or no longer needed.
@@ -226,18 +247,19 @@ impl Vault {
 
     /// The proof of a checkpoint: the signatures of its signers, if the vault has them all.
     #[must_use]
-    pub fn stable_certificate(&self, stable: &Stable) -> Option<Certificate> {
+    pub fn stable_certificate(&self, stable: &Stable) -> Option<Certificate<P>> {
         let Stable { checkpoint, signers } = stable;
         collect(*signers, |signer| {
             let known = self.shares.get(&signer)?.checkpoints.get(&checkpoint.index);
-            let heard = known.filter(|(it, _)| it == checkpoint).map(|(_, signature)| *signature);
+            let heard =
+                known.filter(|(it, _)| it == checkpoint).map(|(_, signature)| signature.clone());
             let mut proofs = self.stable_proofs().filter(|(it, _)| it.checkpoint == *checkpoint);
             heard.or_else(|| proofs.find_map(|(it, proof)| of(proof, it.signers, signer)))
         })
     }
 
     /// Every stored proof of a checkpoint.
-    fn stable_proofs(&self) -> impl Iterator<Item = (&Stable, &Certificate)> {
+    fn stable_proofs(&self) -> impl Iterator<Item = (&Stable, &Certificate<P>)> {
         let own = self.stable.iter().chain(&self.ahead).map(|it| (&it.stable, &it.certificate));
         let changes = self.shares.values().filter_map(|share| share.change.as_ref());
         let changes = changes.map(|it| (&it.change.what.stable, &it.proofs.stable));
@@ -247,7 +269,7 @@ impl Vault {
 
     /// Like [`stable_certificate`](Self::stable_certificate), and keeps the result. To be called when the
     /// checkpoint is stable. Removes what was needed only up to there.
-    pub fn hold_stable(&mut self, stable: &Stable) -> Option<SignedStable> {
+    pub fn hold_stable(&mut self, stable: &Stable) -> Option<SignedStable<P>> {
         let certificate = self.stable_certificate(stable)?;
         let it = SignedStable { stable: *stable, certificate };
         if self.low <= it.stable.checkpoint.index {
@@ -257,7 +279,7 @@ impl Vault {
     }
 
     /// Moves the window to a stable checkpoint.
-    fn move_window(&mut self, it: SignedStable) {
+    fn move_window(&mut self, it: SignedStable<P>) {
         let low = it.stable.checkpoint.index;
         self.low = low;
         self.stable = Some(it);
@@ -279,7 +301,7 @@ impl Vault {
 
     /// The certificates that belong to a view-change message which the machine of this member has just made.
     #[must_use]
-    pub fn proofs(&self, change: &ViewChange) -> Option<Proofs> {
+    pub fn proofs(&self, change: &ViewChange) -> Option<Proofs<P>> {
         let stable = self.stable_certificate(&change.stable)?;
         let mut proofs = Proofs { stable, ..Proofs::default() };
         for claim in change.claims.iter() {
@@ -290,7 +312,7 @@ impl Vault {
 
     /// A vote or checkpoint of a member, from a certificate that the machine relies on.
     #[must_use]
-    pub fn signed_by(&self, from: Slot) -> Option<Signed<Message>> {
+    pub fn signed_by(&self, from: Slot) -> Option<Signed<Message, P>> {
         let votes = self.claims.values().rev().filter_map(|it| {
             let signature = of(&it.certificate, it.prepared.signers, from)?;
             Some(Signed { from, what: Message::Vote(it.prepared.vote()), signature })
@@ -303,32 +325,32 @@ impl Vault {
     }
 
     /// A vote or checkpoint of a member with its signature, if it is stored.
-    pub(crate) fn said(&self, from: Slot, what: Message) -> Option<Checked<Signed<Message>>> {
+    pub(crate) fn said(&self, from: Slot, what: Message) -> Option<Checked<Signed<Message, P>>> {
         self.shares.get(&from)?.said(from, what).map(Checked)
     }
 
     /// The newest view-change message of a member.
     #[must_use]
-    pub fn view_change(&self, from: Slot) -> Option<&Change> {
+    pub fn view_change(&self, from: Slot) -> Option<&Change<P>> {
         self.shares.get(&from)?.change.as_ref()
     }
 
     /// The newest new-view message.
     #[must_use]
-    pub fn new_view(&self) -> Option<&Arc<Checked<SignedNewView>>> {
+    pub fn new_view(&self) -> Option<&Shared<Checked<SignedNewView<P>>>> {
         self.new_view.as_ref()
     }
 
     /// The proof of the newest stable checkpoint. `None` until the first one after the start of the group.
     #[must_use]
-    pub fn stable(&self) -> Option<&SignedStable> {
+    pub fn stable(&self) -> Option<&SignedStable<P>> {
         self.stable.as_ref()
     }
 
     /// The two messages by which a member has convicted itself. To be called when the machine accuses the
     /// member, before anything more is stored.
     #[must_use]
-    pub fn accusation(&self, evidence: &Evidence) -> Option<Accusation> {
+    pub fn accusation(&self, evidence: &Evidence) -> Option<Accusation<P>> {
         let share = self.shares.get(&evidence.by())?;
         let said = |what: Message| share.said(evidence.by(), what);
         let accusation = match *evidence {
@@ -383,10 +405,7 @@ fn checkpoints(config: &Config) -> usize {
 }
 
 /// A certificate with the signatures of these signers, if `find` has them all.
-fn collect(
-    signers: Members,
-    mut find: impl FnMut(Slot) -> Option<Signature>,
-) -> Option<Certificate> {
+fn collect<P>(signers: Members, mut find: impl FnMut(Slot) -> Option<P>) -> Option<Certificate<P>> {
     let mut certificate = Certificate::default();
     for signer in signers.iter() {
         certificate.signatures.push(find(signer)?).ok()?;
@@ -395,6 +414,6 @@ fn collect(
 }
 
 /// The signature of one signer in a certificate.
-fn of(certificate: &Certificate, signers: Members, signer: Slot) -> Option<Signature> {
+fn of<P: Clone>(certificate: &Certificate<P>, signers: Members, signer: Slot) -> Option<P> {
     certificate.of(signers)?.find(|(it, _)| *it == signer).map(|(_, signature)| signature)
 }

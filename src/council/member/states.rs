@@ -9,29 +9,21 @@
 //! A part is requested and sent like a payload, under a digest that names the part. Members of the first release
 //! ignore such a request, and send a state only as a whole.
 
-use super::input::{ABOUT_EACH, QUOTA};
-use super::{Effect, Member, Served};
-use crate::group::council::wire::{MOST_PAYLOAD, Packet};
-use crate::service::Service;
-use crate::signing::state_digest;
-use quorate::council::Input;
-use quorate::id::{Digest, Index, Members, Slot};
-use quorate::pbft::Checkpoint;
-use quorate::time::{Instant, Now};
-use std::sync::Arc;
-
-/// The length of a part. A longer state is sent in parts.
-const PART: usize = 2 * MOST_PAYLOAD;
-
-/// The longest state that is fetched. A liar can make a member store so much of a wrong state.
-const MOST_STATE: u64 = 256 << 20;
+use super::{CouncilMember, Host, Packet, Served, SignedRequest, StateBytes};
+use crate::bounded::List;
+use crate::council::Input;
+use crate::id::{Digest, Index, Members, Slot};
+use crate::limits::COUNCIL_STATE;
+use crate::pbft::Checkpoint;
+use crate::state_machine::StateMachine;
+use crate::time::{Instant, Now};
 
 /// The beginning of each digest that names a part. The digests of payloads are random.
 const MARK: [u8; 8] = *b"stateprt";
 
 /// A part of a state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Part {
+pub struct Part {
     index: Index,
     /// The beginning of the state's digest.
     state: [u8; 8],
@@ -45,7 +37,8 @@ impl Part {
     }
 
     /// The part that a digest names.
-    pub(crate) fn named(digest: Digest) -> Option<Self> {
+    #[must_use]
+    pub fn named(digest: Digest) -> Option<Self> {
         let (chunks, _) = digest.bytes().as_chunks::<8>();
         let &[MARK, index, state, nth] = chunks else { return None };
         let (index, nth) = (Index::new(u64::from_le_bytes(index)), u64::from_le_bytes(nth));
@@ -61,27 +54,28 @@ impl Part {
 }
 
 /// A state that is being fetched in parts.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Fetch {
     checkpoint: Checkpoint,
     from: Slot,
     since: Instant,
-    bytes: Vec<u8>,
+    parts: u64,
+    bytes: StateBytes,
 }
 
 impl Fetch {
     fn next(&self) -> Part {
-        Part::new(&self.checkpoint, (self.bytes.len() / PART) as u64)
+        Part::new(&self.checkpoint, self.parts)
     }
 }
 
-impl<S: Service> Member<S> {
+impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// Requests the states from which this member could continue.
-    pub(super) fn request_states(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        let wanted: Vec<_> = self.council.fetching().collect();
+    pub(super) fn request_states(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
+        let wanted = List::<_, 2>::first_of(self.council.fetching());
         let timeout = self.council.pbft().config().timeout;
         if let Some(fetch) = self.fetch.take_if(|it| {
-            let parts = (it.bytes.len() / PART) as u64;
-            let allowed = timeout.plus(timeout.divided(8).times(parts));
+            let allowed = timeout.plus(timeout.divided(8).times(it.parts));
             !wanted.contains(&it.checkpoint) || now.mono >= it.since.after(allowed)
         }) && wanted.contains(&fetch.checkpoint)
         {
@@ -90,18 +84,18 @@ impl<S: Service> Member<S> {
         if let Some(fetch) = &self.fetch {
             // The request or the answer was perhaps lost.
             let ask = Packet::NeedPayload(fetch.next().name());
-            effects.push(Effect::Send(Members::only(fetch.from), Arc::new(ask)));
+            host.send(Members::only(fetch.from), ask);
             return;
         }
-        let others = self.council.pbft().config().members.without(self.me);
+        let others = self.others();
         if others.minus(self.slow).is_empty() {
             self.slow = Members::NONE;
         }
-        for checkpoint in wanted {
+        for &checkpoint in wanted.iter() {
             // In this order: a member that sends the first part ignores the request for the whole state.
             let part = Packet::NeedPayload(Part::new(&checkpoint, 0).name());
-            effects.push(Effect::Send(others.minus(self.slow), Arc::new(part)));
-            effects.push(Effect::Send(others, Arc::new(Packet::NeedState(checkpoint))));
+            host.send(others.minus(self.slow), part);
+            host.send(others, Packet::NeedState(checkpoint));
         }
     }
 
@@ -114,13 +108,13 @@ impl<S: Service> Member<S> {
     }
 
     /// Handles a part: the length of the whole state, and the bytes.
-    pub(super) fn on_part(
+    pub fn on_part(
         &mut self,
         now: Now,
         from: Slot,
         part: Part,
         bytes: &[u8],
-        effects: &mut Vec<Effect>,
+        host: &mut impl Host<S, P, Q>,
     ) {
         let Some((length, bytes)) = bytes.split_first_chunk() else { return };
         let length = u64::from_le_bytes(*length);
@@ -129,85 +123,128 @@ impl<S: Service> Member<S> {
         }
         if self.fetch.is_none() {
             let checkpoint = self.council.fetching().find(|it| Part::new(it, 0) == part);
-            let begin = |checkpoint| Fetch { checkpoint, from, since: now.mono, bytes: Vec::new() };
+            let begin = |checkpoint| Fetch {
+                checkpoint,
+                from,
+                since: now.mono,
+                parts: 0,
+                bytes: List::new(),
+            };
             self.fetch = checkpoint.map(begin);
         }
         let Some(fetch) = &mut self.fetch else { return };
         let rest = length.saturating_sub(fetch.bytes.len() as u64);
-        if length > MOST_STATE || bytes.len() as u64 != rest.min(PART as u64) || bytes.is_empty() {
+        if length > COUNCIL_STATE as u64
+            || bytes.len() as u64 != rest.min(self.sizes.part as u64)
+            || bytes.is_empty()
+        {
             self.slow = self.slow.with(from);
             self.fetch = None;
             return;
         }
-        fetch.bytes.extend_from_slice(bytes);
+        // The whole has room.
+        let _ = fetch.bytes.extend(bytes);
+        fetch.parts = fetch.parts.saturating_add(1);
         if (fetch.bytes.len() as u64) < length {
             let ask = Packet::NeedPayload(fetch.next().name());
-            effects.push(Effect::Send(Members::only(from), Arc::new(ask)));
+            host.send(Members::only(from), ask);
             return;
         }
         let Some(Fetch { checkpoint, bytes, .. }) = self.fetch.take() else { return };
-        if state_digest(&bytes) != checkpoint.state {
+        if host.state_digest(&bytes) != checkpoint.state {
             self.slow = self.slow.with(from);
             return;
         }
         self.slow = Members::NONE;
-        self.restore(now, checkpoint, bytes, effects);
+        self.restore(now, checkpoint, bytes, host);
     }
 
-    /// Gives the machine a state that was fetched.
-    pub(super) fn restore(
+    /// Handles a whole state, which has the digest of the checkpoint.
+    pub fn on_state(
         &mut self,
         now: Now,
         checkpoint: Checkpoint,
-        bytes: Vec<u8>,
-        effects: &mut Vec<Effect>,
+        bytes: &[u8],
+        host: &mut impl Host<S, P, Q>,
     ) {
-        if self.feed(now, Input::Restore { checkpoint, bytes: &bytes }, effects) {
-            self.keep_state(checkpoint, bytes, effects);
+        if let Some(bytes) = List::copy_of(bytes) {
+            self.restore(now, checkpoint, bytes, host);
+        }
+    }
+
+    /// Holds a state, if necessary in the place of the oldest one.
+    pub(super) fn hold_state(&mut self, checkpoint: Checkpoint, bytes: StateBytes) {
+        if let Some((&oldest, _)) = self.states.first().filter(|_| self.states.is_full()) {
+            self.states.remove(&oldest);
+        }
+        let _ = self.states.insert(checkpoint.index, (checkpoint, bytes));
+    }
+
+    /// The states that a restart may need.
+    pub(crate) fn states(&self) -> impl Iterator<Item = &(Checkpoint, StateBytes)> {
+        self.states.values()
+    }
+
+    /// Gives the machine a state that was fetched.
+    fn restore(
+        &mut self,
+        now: Now,
+        checkpoint: Checkpoint,
+        bytes: StateBytes,
+        host: &mut impl Host<S, P, Q>,
+    ) {
+        if self.feed(now, Input::Restore { checkpoint, bytes: &bytes }, host) {
+            self.keep_state(checkpoint, bytes, host);
         }
     }
 
     /// Sends a part of a long state to a member that has asked for it, unless it has used up its quota.
-    pub(super) fn serve_part(&mut self, now: Now, to: Slot, part: Part, effects: &mut Vec<Effect>) {
+    pub(super) fn serve_part(
+        &mut self,
+        now: Now,
+        to: Slot,
+        part: Part,
+        host: &mut impl Host<S, P, Q>,
+    ) {
         let Some((checkpoint, state)) = self.states.get(&part.index) else { return };
-        let at = usize::try_from(part.nth).ok().and_then(|it| it.checked_mul(PART));
-        let rest = at.and_then(|at| state.get(at..)).filter(|it| !it.is_empty());
-        let is_it = Part::new(checkpoint, part.nth) == part && state.len() > PART;
-        let Some(rest) = rest.filter(|_| is_it) else { return };
-        let mut bytes = (state.len() as u64).to_le_bytes().to_vec();
-        bytes.extend_from_slice(rest.get(..PART).unwrap_or(rest));
+        let is_it = Part::new(checkpoint, part.nth) == part && state.len() > self.sizes.part;
+        let nth = usize::try_from(part.nth).ok().filter(|_| is_it);
+        let Some(bytes) = nth.and_then(|it| state.chunks(self.sizes.part.max(1)).nth(it)) else {
+            return;
+        };
         let pause = self.council.pbft().config().resend.divided(2);
-        let served = self.served.entry(to).or_insert(Served::none_at(now.mono));
+        let Some(served) = self.served.or_insert(to, Served::none_at(now.mono)) else { return };
         served.state = Some((part.index, now.mono));
         served.takes_parts = true;
-        if served.payloads.has_room(now.mono, pause, QUOTA) {
-            served.payloads.spend(bytes.len());
-            let packet = Arc::new(Packet::Payload(part.name(), bytes));
-            effects.push(Effect::Send(Members::only(to), packet));
+        if served.take(now.mono, pause, bytes.len()) {
+            host.send(
+                Members::only(to),
+                Packet::Payload(part.name(), [&(state.len() as u64).to_le_bytes(), bytes]),
+            );
         }
     }
 
     /// Sends a whole state to a member that has asked for it, with a pause between two.
-    pub(super) fn serve_state(
+    pub fn serve_state(
         &mut self,
         now: Now,
         to: Slot,
         it: Checkpoint,
-        effects: &mut Vec<Effect>,
+        host: &mut impl Host<S, P, Q>,
     ) {
         let pause = self.council.pbft().config().resend.divided(2);
         let Some((_, bytes)) = self.states.get(&it.index).filter(|known| known.0 == it) else {
             return;
         };
-        let served = self.served.entry(to).or_insert(Served::none_at(now.mono));
-        let is_long = bytes.len() > PART && served.takes_parts;
-        if is_long || bytes.len() > crate::wire::frame::MOST.saturating_sub(ABOUT_EACH) {
+        let Some(served) = self.served.or_insert(to, Served::none_at(now.mono)) else { return };
+        let is_long = bytes.len() > self.sizes.part && served.takes_parts;
+        if is_long || bytes.len() > self.sizes.whole {
             return;
         }
         if served.state.is_none_or(|(_, last)| now.mono >= last.after(pause)) {
             served.state = Some((it.index, now.mono));
-            let packet = Packet::State(it, bytes.clone());
-            effects.push(Effect::Send(Members::only(to), Arc::new(packet)));
+            let packet = Packet::State(it, bytes);
+            host.send(Members::only(to), packet);
         }
     }
 }
@@ -215,7 +252,7 @@ impl<S: Service> Member<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate::hlc::Stamp;
+    use crate::hlc::Stamp;
 
     #[test]
     fn a_digest_names_one_part_and_other_digests_name_none() {
@@ -229,6 +266,6 @@ mod tests {
             assert_eq!(Part::named(part.name()), Some(*part));
             assert!(parts.iter().skip(at + 1).all(|it| it.name() != part.name()));
         }
-        assert_eq!(Part::named(state_digest(b"a state")), None);
+        assert_eq!(Part::named(Digest::new([7; 32])), None);
     }
 }

@@ -1,23 +1,25 @@
 //! Proof that a member lies, which everybody who knows the group's keys can check.
 
-use super::wire::{Begun, Signed};
-use quorate::id::Slot;
-use quorate::pbft::{Evidence, Message, ViewChange};
-use serde::{Deserialize, Serialize};
+use super::Name;
+use super::signed::{Begun, Signed};
+use crate::id::Slot;
+use crate::pbft::{Evidence, Message, Statement, ViewChange};
 
 /// Two complete signed messages of one member that contradict each other: no correct member signs both. A
-/// [`Verifier`](super::Verifier) of the same group, configuration and epoch can check it.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub enum Accusation {
+/// verifier of the same group, configuration and epoch can check it.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[allow(clippy::large_enum_variant, reason = "without an allocator, messages must be inline")]
+pub enum Accusation<P = super::Signature> {
     /// Two votes, or two checkpoints.
-    Messages(Signed<Message>, Signed<Message>),
+    Messages(Signed<Message, P>, Signed<Message, P>),
     /// Two view-change messages for the same view.
-    ViewChanges(Signed<ViewChange>, Signed<ViewChange>),
+    ViewChanges(Signed<ViewChange, P>, Signed<ViewChange, P>),
     /// Two new-view messages of the same view.
-    NewViews(Signed<Begun>, Signed<Begun>),
+    NewViews(Signed<Begun, P>, Signed<Begun, P>),
 }
 
-impl Accusation {
+impl<P: Clone> Accusation<P> {
     /// The accused member.
     #[must_use]
     pub fn by(&self) -> Slot {
@@ -45,6 +47,32 @@ impl Accusation {
                     && first.what.view == second.what.view
                     && first.what != second.what
             }
+        }
+    }
+
+    /// Calls `each` with both statements and their signatures, until it fails.
+    #[doc(hidden)]
+    pub fn try_each<E>(
+        &self,
+        names: &impl Name,
+        mut each: impl FnMut(&Statement<'_>, &P) -> Result<(), E>,
+    ) -> Result<(), E> {
+        match self {
+            Self::Messages(first, second) => {
+                [first, second].iter().try_for_each(|it| each(&it.what.into(), &it.signature))
+            }
+            Self::ViewChanges(first, second) => [first, second]
+                .iter()
+                .try_for_each(|it| each(&Statement::ViewChange(&it.what), &it.signature)),
+            Self::NewViews(first, second) => [first, second].iter().try_for_each(|it| {
+                each(
+                    &Statement::NewView {
+                        view: it.what.view,
+                        changes: &names.names_of(&it.what.changes),
+                    },
+                    &it.signature,
+                )
+            }),
         }
     }
 

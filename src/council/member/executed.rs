@@ -2,20 +2,26 @@
 //!
 //! The replicated state has the number and the answer of the last request of each client, but not the request.
 //! Two requests can have one number: a client's clock stood still, or two programs use its key. A member
-//! therefore remembers the names of the last requests, and writes them to its log. It also keeps their short replies in
-//! memory, because one program can ask again after the request of another was executed.
+//! therefore remembers the names of the last requests, and writes them to its log.
 
-use crate::signing::Reply;
-use crate::sorted::{SortedMap, SortedSet};
-use crate::storage::council::LastRequest;
-use quorate::id::{ClientId, Digest};
-use std::collections::VecDeque;
-use std::sync::Arc;
+use crate::bounded::{List, Map, Ring};
+use crate::council::session::PLACES;
+use crate::id::{ClientId, Digest};
+use crate::limits::by_backend;
 
 /// How many requests of each client are remembered.
-const RECENT: usize = 64;
-/// The most bytes of a result that is kept beyond the next request of its client.
-const SHORT: usize = 128;
+const RECENT: usize = by_backend(64, 4);
+
+/// The last request of a client: its number and its name.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct LastRequest {
+    client: ClientId,
+    sequence: u64,
+    name: Digest,
+}
+
+crate::impl_codec!(struct LastRequest { client, sequence, name });
 
 /// What has happened to a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -31,7 +37,7 @@ pub(super) enum Fate {
 }
 
 /// The requests of one client.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 struct History {
     /// The number of the last request that was executed.
     last: u64,
@@ -39,53 +45,52 @@ struct History {
     name: Option<Digest>,
     /// All executed requests with a higher number than this one are in `recent`.
     since: u64,
-    recent: VecDeque<(u64, Digest)>,
-    /// The short replies to the last requests.
-    replies: VecDeque<Arc<Reply>>,
+    recent: Ring<(u64, Digest), RECENT>,
+    /// Whether the last request is not in the log yet.
+    is_unsaved: bool,
 }
 
 /// The executed requests of all clients.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Executed {
-    clients: SortedMap<ClientId, History>,
-    /// The clients whose last request is not in the log yet.
-    unsaved: SortedSet<ClientId>,
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Executed {
+    clients: Map<ClientId, History, PLACES>,
 }
 
 impl Executed {
     /// Records a request of a payload that was executed, unless it had no effect: another one had its number or a
     /// higher one before. `newest` is the number of the client's last request in the state after that payload.
     pub(super) fn push(&mut self, client: ClientId, sequence: u64, name: Digest, newest: u64) {
-        let history = self.clients.entry(client).or_default();
-        let is_named = history.recent.back().is_some_and(|it| it.0 >= sequence);
+        let Some(history) = self.clients.or_insert(client, History::default()) else { return };
+        let is_named = history.recent.last().is_some_and(|it| it.0 >= sequence);
         // A state that was adopted together with this payload already counts the newest request.
         if is_named || !(sequence > history.last || sequence == newest) {
             return;
         }
         (history.last, history.name) = (sequence, Some(name));
-        history.recent.push_back((sequence, name));
-        if history.recent.len() > RECENT
+        if history.recent.room() == 0
             && let Some((oldest, _)) = history.recent.pop_front()
         {
             history.since = oldest;
         }
-        self.unsaved.insert(client);
+        let _ = history.recent.push((sequence, name));
+        history.is_unsaved = true;
     }
 
     /// Adopts the numbers of a state that was read from the disk or fetched. The names that are known stay.
     pub(super) fn follow(&mut self, state: impl Iterator<Item = (ClientId, u64)>) {
-        let mut known = std::mem::take(&mut self.clients);
+        let mut known = core::mem::take(&mut self.clients);
         for (client, last) in state {
-            let history = known.remove(&client).filter(|it| it.last == last);
+            let history = known.get_mut(&client).map(core::mem::take).filter(|it| it.last == last);
             let unnamed = History { last, since: last, ..History::default() };
-            self.clients.insert(client, history.unwrap_or(unnamed));
+            let _ = self.clients.insert(client, history.unwrap_or(unnamed));
         }
     }
 
     /// Restores a record of the log. Only the newest one of a client counts.
-    pub(crate) fn restore(&mut self, it: LastRequest) {
+    pub(super) fn restore(&mut self, it: LastRequest) {
         let LastRequest { client, sequence, name } = it;
-        let recent = VecDeque::from([(sequence, name)]);
+        let mut recent = Ring::new();
+        let _ = recent.push((sequence, name));
         let history = History {
             last: sequence,
             name: Some(name),
@@ -93,24 +98,7 @@ impl Executed {
             recent,
             ..History::default()
         };
-        self.clients.insert(client, history);
-    }
-
-    /// Keeps the reply to a request that was executed, if it is short.
-    pub(super) fn keep_reply(&mut self, reply: &Arc<Reply>) {
-        let history =
-            self.clients.get_mut(&reply.client).filter(|_| reply.content().len() <= SHORT);
-        let Some(History { replies, .. }) = history else { return };
-        if replies.len() >= RECENT {
-            replies.pop_front();
-        }
-        replies.push_back(Arc::clone(reply));
-    }
-
-    /// The reply to the request with this name, while it is kept. A result ends with that name.
-    pub(super) fn reply_to(&self, client: ClientId, name: Digest) -> Option<Arc<Reply>> {
-        let replies = &self.clients.get(&client)?.replies;
-        replies.iter().find(|it| it.content().ends_with(name.bytes())).cloned()
+        let _ = self.clients.insert(client, history);
     }
 
     /// The name of the last request of a client.
@@ -137,23 +125,20 @@ impl Executed {
     }
 
     /// The last request of each client that was not returned before.
-    pub(super) fn take_unsaved(&mut self) -> Vec<LastRequest> {
-        let unsaved = std::mem::take(&mut self.unsaved);
-        unsaved
-            .into_iter()
-            .filter_map(|client| self.clients.get(&client)?.last_request(client))
-            .collect()
+    pub(super) fn take_unsaved(&mut self) -> List<LastRequest, PLACES> {
+        let unsaved = self.clients.iter_mut().filter(|it| it.1.is_unsaved);
+        List::first_of(unsaved.filter_map(|(client, it)| it.save(*client)))
     }
 
     /// The last request of each client.
-    pub(super) fn all(&mut self) -> Vec<LastRequest> {
-        self.unsaved.clear();
-        self.clients.iter().filter_map(|(client, it)| it.last_request(*client)).collect()
+    pub(super) fn all(&mut self) -> List<LastRequest, PLACES> {
+        List::first_of(self.clients.iter_mut().filter_map(|(client, it)| it.save(*client)))
     }
 }
 
 impl History {
-    fn last_request(&self, client: ClientId) -> Option<LastRequest> {
+    fn save(&mut self, client: ClientId) -> Option<LastRequest> {
+        self.is_unsaved = false;
         Some(LastRequest { client, sequence: self.last, name: self.name? })
     }
 }
@@ -186,7 +171,7 @@ mod tests {
         assert_eq!(fate(&executed, 7, 3), Fate::Unknown, "it is forgotten what had these numbers");
         let last = 9 + RECENT as u64;
         let mut restarted = Executed::default();
-        executed.all().into_iter().for_each(|it| restarted.restore(it));
+        executed.all().iter().for_each(|it| restarted.restore(*it));
         restarted.follow([(CLIENT, last)].into_iter());
         assert_eq!(fate(&restarted, last, 4), Fate::Last);
         assert_eq!(fate(&restarted, last, 5), Fate::Void);

@@ -1,0 +1,26 @@
+//! A large value that several owners may hold. They share it on the heap, or each has a copy.
+
+#[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
+pub(crate) use alloc::sync::Arc as Shared;
+
+/// A value that stands where an `Arc` would.
+#[cfg(not(all(feature = "alloc", target_has_atomic = "ptr")))]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Shared<T>(T);
+
+#[cfg(not(all(feature = "alloc", target_has_atomic = "ptr")))]
+const _: () = {
+    impl<T> Shared<T> {
+        pub(crate) const fn new(value: T) -> Self {
+            Self(value)
+        }
+    }
+
+    impl<T> core::ops::Deref for Shared<T> {
+        type Target = T;
+
+        fn deref(&self) -> &T {
+            &self.0
+        }
+    }
+};

@@ -1,0 +1,25 @@
+//! PBFT's signed messages and certificates, and the store from which a member makes them.
+//!
+//! `P` is a proof that a member has said something: a signature, or a signature with a Merkle path. The host supplies keys and hashes
+//! through [`Sign`] and [`Verify`].
+#![expect(clippy::missing_errors_doc, reason = "each check fails with `Rejected`")]
+
+mod accusation;
+mod checked;
+mod share;
+mod sign;
+mod signature;
+mod signed;
+mod vault;
+mod verify;
+
+pub use accusation::Accusation;
+pub use checked::{Checked, Rejected};
+pub use sign::{Name, Sign};
+pub use signature::Signature;
+pub use signed::{
+    Begun, Certificate, Proofs, Signed, SignedNewView, SignedPrepared, SignedStable,
+    SignedViewChange,
+};
+pub use vault::{Kept, Vault};
+pub use verify::{Attestation, Bounds, Verify};

@@ -1,0 +1,36 @@
+//! Arrays and bounded lists. A list begins with its length: one byte below 255, and otherwise that byte and a `u32`.
+
+use super::{Codec, Malformed, NoRoom, Sink};
+use crate::bounded::List;
+
+const LONG: u8 = u8::MAX;
+
+impl<T: Codec, const N: usize> Codec for List<T, N> {
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        match u8::try_from(self.len()) {
+            Ok(short) if short < LONG => short.encode(sink)?,
+            _ => (LONG, u32::try_from(self.len()).map_err(|_| NoRoom)?).encode(sink)?,
+        }
+        T::encode_each(self, sink)
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        let length = match u8::decode(bytes)? {
+            LONG => Some(u32::decode(bytes)? as usize)
+                .filter(|it| *it >= LONG.into())
+                .ok_or(Malformed)?,
+            short => short.into(),
+        };
+        if length > N { Err(Malformed) } else { Self::decode_items(length, bytes) }
+    }
+}
+
+impl<T: Codec, const N: usize> Codec for [T; N] {
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        T::encode_each(self, sink)
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        List::<T, N>::decode_items(N, bytes)?.into_array().ok_or(Malformed)
+    }
+}

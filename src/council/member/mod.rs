@@ -1,0 +1,207 @@
+//! A [`Council`] with the signatures, payloads and states that it knows only by name.
+//!
+//! This is the typed layer: the [`Host`] has the keys, and chooses the bytes of packets and records. It asks whether the member
+//! [wants](CouncilMember::wants) a packet, checks the signatures, and calls the method for that kind of packet. A member whose log is empty
+//! [begins](CouncilMember::begin) only when [`Joining`] allows that.
+
+mod detection;
+mod executed;
+mod host;
+mod input;
+mod joining;
+mod output;
+mod overflow;
+mod payloads;
+mod quota;
+mod recovery;
+mod requests;
+mod states;
+mod step;
+
+pub use executed::LastRequest;
+pub use host::{
+    CheckedRequest, Decoded, Host, Packet, Payload, PayloadBytes, Record, SignedRequest, Sizes,
+};
+pub use joining::{Joining, Scoped, Witness};
+pub use quota::Quota;
+pub use recovery::ReplayError;
+pub use states::Part;
+
+use super::{Council, Input};
+use crate::bounded::{List, Map};
+use crate::certificates::{SignedStable, Vault};
+use crate::id::{ClientId, Digest, Index, Members, Slot};
+use crate::limits::{COUNCIL_STATE, MOST, REQUESTS, inline};
+use crate::machine::Machine;
+use crate::membership::{Detector, detector};
+use crate::pbft::Checkpoint;
+use crate::state_machine::StateMachine;
+use crate::time::{Instant, Now};
+use executed::Executed;
+use overflow::Overflow;
+use quota::Served;
+use states::Fetch;
+
+/// How many windows of payloads are held before any are removed. Beside those that the machine works on,
+/// there are payloads that were voted for in earlier views, and members may still claim them.
+const WINDOWS: usize = 4;
+
+/// The window of a council that governs a Raft log. Without an allocator, a member has room for no larger one.
+pub const SHORT_WINDOW: u32 = 4;
+const PAYLOADS: usize = inline((MOST.members + 3) * SHORT_WINDOW as usize);
+const STATES: usize = inline(SHORT_WINDOW as usize + MOST.members + 2);
+
+pub(crate) type StateBytes = List<u8, COUNCIL_STATE>;
+
+/// A member of a council, whose proofs are `P` and whose signed requests are `Q`.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct CouncilMember<S: StateMachine, P, Q> {
+    council: Council<S>,
+    detector: Detector,
+    sizes: Sizes,
+    vault: Vault<P>,
+    /// The payloads by digest, each with the highest position at which it was proposed.
+    payloads: Map<Digest, (Index, PayloadBytes), PAYLOADS>,
+    /// How many payloads were written to the log since its last full image.
+    logged: usize,
+    /// The newest waiting request of each client, with the digest by which the machine knows it.
+    requests: Map<ClientId, (Digest, Q), { 2 * REQUESTS }>,
+    overflow: Overflow<S::Command, Q>,
+    executed: Executed,
+    /// The states from the last but one stable checkpoint on, durable or being written, for members that lack
+    /// one. Also older ones that were just sent to a member.
+    states: Map<Index, (Checkpoint, StateBytes), STATES>,
+    /// The payloads that the machine has asked for since the last step.
+    wanted: List<Digest, PAYLOADS>,
+    /// The payloads that this member requests from others, and when it last did.
+    missing: Map<Digest, (), PAYLOADS>,
+    asked_at: Instant,
+    /// While this is set, a primary proposes only in [`release`](Self::release).
+    pub gathers: bool,
+    /// What each member was sent lately because it had asked for it.
+    served: Map<Slot, Served, { MOST.members }>,
+    /// The state that is being fetched in parts.
+    fetch: Option<Fetch>,
+    /// The members that have sent a wrong state, or one too slowly.
+    slow: Members,
+}
+
+impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
+    /// A member around a new machine. After a restart, replay its records and [resume](Self::resume) it.
+    ///
+    /// # Errors
+    /// If the council's timeout is too short for a failure detector.
+    pub fn new(council: Council<S>, sizes: Sizes) -> Result<Self, detector::ConfigError> {
+        Ok(Self {
+            detector: detection::detector(council.pbft().config())?,
+            vault: Vault::new(council.pbft().config()),
+            council,
+            sizes,
+            payloads: Map::new(),
+            logged: 0,
+            requests: Map::new(),
+            overflow: Overflow::new(),
+            executed: Executed::default(),
+            states: Map::new(),
+            wanted: List::new(),
+            missing: Map::new(),
+            asked_at: Instant::ORIGIN,
+            gathers: false,
+            served: Map::new(),
+            fetch: None,
+            slow: Members::NONE,
+        })
+    }
+
+    /// Takes the first step, and continues what was under way before a restart.
+    pub fn begin(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
+        self.sign_view_change(host.signer());
+        self.feed(now, Input::Tick, host);
+        if let Some(new_view) = self.vault.new_view().cloned() {
+            self.feed(now, Input::NewView(new_view.verified()), host);
+        }
+        let newest = self.states.values().next_back().map(|it| it.0);
+        if let Some(checkpoint) = newest {
+            self.feed(now, Input::Stored(checkpoint), host);
+        }
+        // Only now: the new-view message says which payloads are still needed.
+        self.make_room(host);
+    }
+
+    /// When to call [`tick`](Self::tick). A machine that has stopped has no deadline.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.detector.deadline().into_iter().chain([self.council.deadline()?]).min()
+    }
+
+    /// Handles the passing of time.
+    pub fn tick(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
+        self.feed(now, Input::Tick, host);
+        self.check_primary(now, host);
+        let config = self.council.pbft().config();
+        let (pause, timeout) = (config.resend, config.timeout);
+        // A member that has not asked for this long no longer lacks anything.
+        self.served.retain(|_, it| now.mono < it.last().after(timeout));
+        if now.mono >= self.asked_at.after(pause) {
+            self.request_missing(now, host);
+        }
+    }
+
+    /// Makes the next tick leave the view.
+    pub fn end_turn(&mut self) {
+        self.council.end_turn();
+    }
+
+    /// The last state of a council that [has ended](Council::has_ended), with its proof.
+    #[must_use]
+    pub fn last_state(&self) -> Option<(&SignedStable<P>, &[u8])> {
+        let is_last =
+            |it: &(&SignedStable<P>, _)| it.0.stable.checkpoint.index == self.council.executed();
+        self.stable_state().filter(|it| self.council.has_ended() && is_last(it))
+    }
+
+    /// The state at the stable checkpoint, with its proof.
+    pub fn stable_state(&self) -> Option<(&SignedStable<P>, &[u8])> {
+        let stable = self.vault.stable()?;
+        let (checkpoint, bytes) = self.states.get(&stable.stable.checkpoint.index)?;
+        (*checkpoint == stable.stable.checkpoint).then_some((stable, bytes))
+    }
+
+    /// The machine.
+    #[must_use]
+    pub const fn council(&self) -> &Council<S> {
+        &self.council
+    }
+
+    /// The stored signatures.
+    #[must_use]
+    pub const fn vault(&self) -> &Vault<P> {
+        &self.vault
+    }
+
+    /// How many payloads and how many states are held. At most [`most_held`](Self::most_held).
+    #[must_use]
+    pub fn held(&self) -> [usize; 2] {
+        [self.payloads.len(), self.states.len()]
+    }
+
+    /// The most payloads and the most states that are held, whatever others send. Payloads: four windows or,
+    /// if that is more, one window for each member, which may claim them, and two more. States: those of one
+    /// window, one before it, and one for each member that fetches one.
+    #[must_use]
+    pub fn most_held(&self) -> [usize; 2] {
+        let config = self.council.pbft().config();
+        let (slots, interval) = (config.slots as usize, config.interval.max(1) as usize);
+        let states = slots.div_ceil(interval).saturating_add(config.members.len());
+        let windows = WINDOWS.max(config.members.len().saturating_add(2));
+        [windows.saturating_mul(slots), states.saturating_add(1)]
+    }
+
+    const fn me(&self) -> Slot {
+        self.council.pbft().config().me
+    }
+
+    /// The other members. A client's request comes under a slot that none of them has.
+    pub const fn others(&self) -> Members {
+        self.council.pbft().config().members.without(self.me())
+    }
+}

@@ -1,0 +1,112 @@
+//! Restores a member from its records. The host gives those of the log in the order of their writing, and then the states.
+
+use super::{CouncilMember, LastRequest, SignedRequest};
+use crate::bounded::{List, Shared};
+use crate::certificates::{
+    Certificate, Rejected, Sign, SignedNewView, SignedPrepared, SignedStable, Verify,
+};
+use crate::codec::Malformed;
+use crate::id::{Digest, Index};
+use crate::pbft::{Checkpoint, Write};
+use crate::state_machine::StateMachine;
+
+/// Why a write of the log cannot be replayed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ReplayError {
+    /// The window is smaller than before the restart.
+    Window,
+    /// Its proof is invalid.
+    Proof(Rejected),
+}
+
+#[expect(
+    clippy::missing_errors_doc,
+    reason = "each error means that the records do not fit this member"
+)]
+impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
+    /// Restores a payload. Its signatures are not checked again: it may be decided, so it counts even if one of its clients is no longer listed.
+    pub fn replay_payload(
+        &mut self,
+        digest: Digest,
+        at: Index,
+        bytes: &[u8],
+    ) -> Result<(), Malformed> {
+        self.payloads
+            .insert(digest, (at, List::copy_of(bytes).ok_or(Malformed)?))
+            .map_err(|_| Malformed)?;
+        self.logged = self.payloads.len();
+        Ok(())
+    }
+
+    /// Restores the name of a client's last request.
+    pub fn replay_executed(&mut self, last: LastRequest) {
+        self.executed.restore(last);
+    }
+
+    /// Takes over the names of the requests that the council before has executed.
+    pub(crate) fn inherit(&mut self, former: &Self) {
+        self.executed = former.executed.clone();
+        self.executed.follow(self.council.clients());
+    }
+
+    /// Restores a write of the machine, and puts its signatures back into the vault.
+    pub fn replay(
+        &mut self,
+        record: (Write, Option<Certificate<P>>, Option<SignedNewView<P>>),
+        signer: &impl Sign<P>,
+        verifier: &impl Verify<P>,
+    ) -> Result<(), ReplayError> {
+        let at = match record.0 {
+            Write::Accepted { index, .. } => index,
+            Write::Prepared(prepared) => prepared.index,
+            _ => Index::ZERO,
+        };
+        if at > self.council.pbft().high() {
+            return Err(ReplayError::Window);
+        }
+        self.council.replay(&record.0);
+        // The vault refuses what is older than what it has, which does no harm.
+        match record {
+            (Write::Accepted { value, .. }, ..) => _ = self.note_position(value.digest, at),
+            (Write::Prepared(prepared), Some(certificate), _) => {
+                let it = verifier.check_prepared(SignedPrepared { prepared, certificate });
+                let _ = self.vault.keep_prepared(it.map_err(ReplayError::Proof)?);
+            }
+            (Write::Stable(stable), Some(certificate), _) => {
+                let it = verifier.check_stable(SignedStable { stable, certificate });
+                let _ = self.vault.keep_stable(it.map_err(ReplayError::Proof)?);
+            }
+            (Write::Entered { view, .. }, _, Some(new_view)) => {
+                let it = verifier.check_new_view(new_view).map_err(ReplayError::Proof)?;
+                let _ = self.vault.keep_new_view(Shared::new(it));
+                self.vault.enter(view);
+            }
+            (Write::Left { view }, ..) => {
+                // Now, because a later checkpoint removes the certificates that this message needs.
+                self.sign_view_change(signer);
+                self.vault.enter(view);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Takes the stored states, and continues from the newest. That of the council's floor is among them.
+    pub fn resume<B: AsRef<[u8]>>(
+        &mut self,
+        states: impl IntoIterator<Item = (Checkpoint, B)>,
+    ) -> Result<(), Malformed> {
+        let stable = self.council.pbft().stable().checkpoint;
+        for (checkpoint, bytes) in states {
+            // A state at the stable checkpoint's position with another digest is wrong. It was saved before the right one was fetched.
+            if checkpoint.index != stable.index || checkpoint == stable {
+                self.hold_state(checkpoint, List::copy_of(bytes.as_ref()).ok_or(Malformed)?);
+            }
+        }
+        if let Some((checkpoint, bytes)) = self.states.values().next_back() {
+            self.council.recover(*checkpoint, bytes)?;
+        }
+        self.executed.follow(self.council.clients());
+        Ok(())
+    }
+}

@@ -1,0 +1,135 @@
+//! Steps the machine, and passes on its outputs and events.
+
+use super::{CouncilMember, Host, SignedRequest, StateBytes};
+use crate::bounded::List;
+use crate::council::{Input, Output};
+use crate::hlc::Stamp;
+use crate::limits::{REQUESTS, inline};
+use crate::machine::{Collect, Machine, Refused};
+use crate::pbft::Checkpoint;
+use crate::state_machine::StateMachine;
+use crate::time::Now;
+
+/// The outputs of a step.
+pub(super) type Outputs = List<Output, { inline(288) }>;
+
+impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
+    /// Steps the machine, then does what has become possible. Returns whether the machine accepted the input.
+    pub fn feed(
+        &mut self,
+        now: Now,
+        input: Input<'_, S::Command>,
+        host: &mut impl Host<S, P, Q>,
+    ) -> bool {
+        let is_taken = self.step(now, input, host).is_ok();
+        self.go_on(now, host);
+        is_taken
+    }
+
+    /// Gives the machine the payloads that it needs, and proposes the requests that wait. If more batches can
+    /// be executed, proposes nothing yet: the machine sets a deadline for them, because this step may already
+    /// have taken long.
+    pub fn go_on(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
+        self.fetch_claimed(now, host);
+        while self.council.waiting() < REQUESTS
+            && let Some((from, request)) = self.overflow.pop()
+        {
+            self.take_request(now, from, request, host);
+        }
+        loop {
+            if let Some(digest) = self.wanted.pop() {
+                self.load_payload(now, digest, host);
+            } else if self.council.has_more() || !self.propose(now, host) {
+                return;
+            }
+        }
+    }
+
+    pub(super) fn step(
+        &mut self,
+        now: Now,
+        input: Input<'_, S::Command>,
+        host: &mut impl Host<S, P, Q>,
+    ) -> Result<(), Refused> {
+        let outputs = self.transition(now, input, host)?;
+        self.perform_all(now, &outputs, host);
+        Ok(())
+    }
+
+    /// Steps the machine. The caller must perform the outputs before the next step.
+    pub(super) fn transition(
+        &mut self,
+        now: Now,
+        input: Input<'_, S::Command>,
+        host: &mut impl Host<S, P, Q>,
+    ) -> Result<Outputs, Refused> {
+        let restored = match input {
+            Input::Restore { checkpoint, .. } => Some(checkpoint.stamp),
+            _ => None,
+        };
+        let (before, mut outputs) = (self.council.at().stamp, Outputs::new());
+        self.council.step(now, input, &mut Collect(&mut outputs, |it| host.event(it)))?;
+        if restored.is_some() {
+            self.executed.follow(self.council.clients());
+        }
+        self.note_executed(restored.unwrap_or(before), host);
+        Ok(outputs)
+    }
+
+    pub(super) fn perform_all(
+        &mut self,
+        now: Now,
+        outputs: &[Output],
+        host: &mut impl Host<S, P, Q>,
+    ) {
+        for output in outputs {
+            match *output {
+                Output::Pbft(output) => self.perform(output, host),
+                Output::Reply { client } => {
+                    // Without the name of the request, the client could take this for the answer to another one.
+                    if let Some(name) = self.executed.name_of_last(client) {
+                        host.answer(&self.council, client, name);
+                    }
+                }
+                Output::Snapshot { index, stamp } => {
+                    let mut bytes = StateBytes::new();
+                    if self.council.snapshot(&mut bytes).is_ok() {
+                        self.keep_state(
+                            Checkpoint { index, state: host.state_digest(&bytes), stamp },
+                            bytes,
+                            host,
+                        );
+                    } else {
+                        host.event(crate::Event::StateTooLarge {
+                            limit: crate::limits::COUNCIL_STATE.try_into().unwrap_or(u32::MAX),
+                        });
+                    }
+                }
+                Output::Payload { digest, .. } => drop(self.wanted.push(digest)),
+                Output::Fetch(_) => self.request_missing(now, host),
+            }
+        }
+        host.stepped(&self.council);
+    }
+
+    /// Remembers which requests were executed in this step: the answers to them have a timestamp after `before`.
+    fn note_executed(&mut self, before: Stamp, host: &mut impl Host<S, P, Q>) {
+        if self.council.at().stamp <= before {
+            return;
+        }
+        let Some((_, payload)) =
+            self.council.executed_payload().and_then(|it| self.payloads.get(&it))
+        else {
+            return;
+        };
+        for it in Q::decode_all(payload) {
+            let (client, sequence) = it.number();
+            if let Some(last) = self.council.answer(client).filter(|it| it.at.stamp > before) {
+                let waited = self.requests.get(&client).filter(|(_, waited)| *waited == it);
+                let name = waited.map_or_else(|| host.name_of(&it), |(name, _)| *name);
+                self.executed.push(client, sequence, name, last.sequence);
+                host.executed(&self.council, name, it);
+            }
+        }
+    }
+}

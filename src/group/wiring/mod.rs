@@ -1,0 +1,151 @@
+//! What passes between a [`Group`] and the member of its council, and between the groups of two members.
+//!
+//! A host steps both machines, and asks [`Wiring`] after each step what the other one must hear.
+
+mod copies;
+mod gathering;
+mod pauses;
+
+pub use copies::{Copies, Next, Place};
+pub use pauses::Pauses;
+
+use super::{
+    Charter, Checkpoint, Command, Decree, Fetch, Group, HashFunction, HeldBack, Input, Mode,
+    client_of,
+};
+use crate::council::member::{CouncilMember, SignedRequest};
+use crate::council::{Request, Work};
+use crate::id::{ClientId, Index, Members, Slot};
+use crate::state_machine::StateMachine;
+use crate::time::{Instant, Now, Span};
+use gathering::Closings;
+
+/// The least time between two answers to one member: with entries, with a state, and with a chunk of one.
+const BETWEEN_SEGMENTS: Span = Span::micros(200);
+const BETWEEN_STATES: Span = Span::millis(100);
+const BETWEEN_CHUNKS: Span = Span::millis(1);
+/// The least time between two words about the time in one epoch, unless a member is heard for the first time in it.
+const BETWEEN_WORDS: Span = Span::millis(100);
+
+/// The state machine of a council that contains a charter.
+pub trait Governing<C, H>: StateMachine<Command = Decree<C>> {
+    /// The charter.
+    fn charter(&self) -> &Charter<C, H>;
+}
+
+/// What a member remembers between its two machines, for as long as one council lasts.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Wiring {
+    me: Slot,
+    others: Members,
+    /// The last position of the council that the group knows, and the liars that it knows.
+    followed: Option<Index>,
+    accused: Members,
+    /// The requests of other members for entries.
+    pub segments: Pauses<Fetch>,
+    /// Those for a state.
+    pub states: Pauses<Checkpoint>,
+    /// Those for a chunk of one.
+    pub chunks: Pauses<Place>,
+    /// The chunks that this member has received.
+    pub copies: Copies,
+    closings: Closings,
+    /// Until when this primary waits for more requests, by the council's clock.
+    pub gathers_until: Option<Instant>,
+    /// The members that were heard since the last word about the time, the epoch of that word, and when the next one is due.
+    told: (Members, u32, Instant),
+}
+
+impl Wiring {
+    /// For this member of a council.
+    #[must_use]
+    pub fn new(me: Slot, others: Members) -> Self {
+        Self {
+            me,
+            others,
+            followed: None,
+            accused: Members::NONE,
+            segments: Pauses::new(BETWEEN_SEGMENTS),
+            states: Pauses::new(BETWEEN_STATES),
+            chunks: Pauses::new(BETWEEN_CHUNKS),
+            copies: Copies::default(),
+            closings: Closings::new(others),
+            gathers_until: None,
+            told: Default::default(),
+        }
+    }
+
+    /// When a request of another member has waited long enough.
+    #[must_use]
+    pub fn deadline(&self) -> Option<Instant> {
+        self.segments.deadline().into_iter().chain(self.chunks.deadline()).min()
+    }
+
+    /// If the council has executed more: the clients whose reports have come too late. The host drops their requests, and then gives the
+    /// group the charter.
+    pub fn follow<C: Command, H: HashFunction, R: Governing<C, H>, P: Clone, Q: SignedRequest>(
+        &mut self,
+        member: &CouncilMember<R, P, Q>,
+    ) -> Option<impl Iterator<Item = ClientId> + use<C, H, R, P, Q>> {
+        let (executed, charter) = (member.council().executed(), member.council().state().charter());
+        let is_late = |client| {
+            member.waiting_request(client).is_some_and(|it| charter.is_outdated(client, it))
+        };
+        let late = self.others.with(self.me).iter().filter(|it| is_late(client_of(*it)));
+        (self.followed.replace(executed) != Some(executed))
+            .then(|| late.collect::<Members>().iter().map(client_of))
+    }
+
+    /// What tells the group of these liars, if it does not know them.
+    pub fn accuse<C, H>(&mut self, accused: Members) -> Option<Input<'static, C, H>> {
+        (core::mem::replace(&mut self.accused, accused) != accused)
+            .then_some(Input::Accused(accused))
+    }
+
+    /// What the group must hear before the council gets this request, whose signature is valid.
+    pub fn announce<C: Command, H: HashFunction, R: Governing<C, H>, P: Clone, Q: SignedRequest>(
+        member: &CouncilMember<R, P, Q>,
+        request: &Request<Decree<C>>,
+    ) -> Option<Input<'static, C, H>> {
+        let Request { client, sequence, work: Work::Command(ref decree) } = *request else {
+            return None;
+        };
+        let ends_epoch =
+            !decree.critical_commands().is_empty() && member.is_open((client, sequence));
+        ends_epoch.then(|| Input::Request {
+            client,
+            sequence: member.council().state().charter().name_of(sequence, decree),
+        })
+    }
+
+    /// The council has heard a member.
+    pub const fn hear(&mut self, from: Slot) {
+        self.closings.hear(Members::only(from).shared(self.others));
+    }
+
+    /// Neither machine has news for the other, and the group is in this mode.
+    pub fn settle(&mut self, now: Instant, mode: Mode) {
+        self.closings.watch(now, mode);
+        if mode != Mode::Behind {
+            self.copies.want(None);
+        }
+    }
+
+    /// Whom to tell that the group's time is [held back](Group::held_back). Call this for each packet that is no such word, so an idle
+    /// group stays silent. All members are told, because followers hear only their leader.
+    pub fn tell_held_back<S: StateMachine<Command: Command>, H: HashFunction>(
+        &mut self,
+        now: Now,
+        group: &Group<S, H>,
+        from: Slot,
+    ) -> Option<(Members, HeldBack)> {
+        let word = S::MEASURES_TIME.then(|| group.held_back(now))??;
+        let ((heard, epoch, next_at), from) = (self.told, self.others.shared(Members::only(from)));
+        if epoch != group.opening().epoch || now.mono >= next_at {
+            self.told = (from, group.opening().epoch, now.mono.after(BETWEEN_WORDS));
+            return Some((self.others, word));
+        }
+        self.told.0 = heard.and(from);
+        Some((from.minus(heard), word)).filter(|it| !it.0.is_empty())
+    }
+}
